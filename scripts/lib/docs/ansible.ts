@@ -44,7 +44,7 @@ const specDetails: Readonly<Record<string, object>> = {
  * Ansible evaluates the options of `main` on every host. These may use variables that only compute
  * hosts have, or a vault that only fencing needs.
  */
-const fencingFileOptions = ['hostmonitor_bmc', 'hostmonitor_bmc_defaults'];
+const fencingFileOptions = ['hostmonitor_bmc', 'hostmonitor_bmc_defaults', 'hostmonitor_block'];
 
 function ansibleTypeOf(value: unknown): string {
 	if (typeof value === 'boolean') return 'bool';

@@ -50,7 +50,8 @@ const checkPurposes: Readonly<Record<string, string>> = {
 		'Repeats the work of both handlers, because Consul does not retry them. Reports failed and held hosts, and faults of controllers and networks.',
 	'hostmonitor-masakari':
 		"Checks that Masakari is reachable and would accept a notification, and that its failover segments match Consul's nodes.",
-	'hostmonitor-fencing': "Reads the power state of each host's BMC. Only with fencing.",
+	'hostmonitor-fencing':
+		"Reads the power state of each host's BMC, and with `fencing.block` Ceph's clients. Only with fencing.",
 	'hostmonitor-events': 'Runs the program `events.run` for each event. Only if that is set.',
 	'hostmonitor-room':
 		"Forecasts whether each host's VMs would fit on the other hosts. It reads OpenStack every 10 min, and repeats its result in between. Only with Keystone.",

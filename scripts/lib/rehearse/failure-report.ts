@@ -6,8 +6,10 @@
 import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { type MarkedProof, markedProofOf } from '../../../handlers/lib/model/incident.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timers } from '../../../handlers/lib/model/timers.ts';
+import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { problemLines } from '../operate/status.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
 import { compareNaturally } from './input.ts';
@@ -175,7 +177,17 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 	];
 }
 
-function explanationsOf({ outcomes, recorder, testbed: { input } }: FinishedRun): string[] {
+const proofExplanations: Readonly<Record<MarkedProof, string>> = {
+	'crash-kernel':
+		'Its crash kernel proves that its VMs are gone, so it is reported at once and keeps its power. The simulation assumes a first message after 20 s.',
+	block:
+		'Its BMC does not answer after the grace period, so its address is blocked in Ceph before Masakari is notified.',
+};
+
+function explanationsOf({ outcomes, recorder, testbed }: FinishedRun): string[] {
+	const { input, cloud } = testbed;
+	const { entries, index } = cloud.kv.readAll();
+	const { incidents } = parseStored(entries, index);
 	const { settings } = input;
 	const byCause = causeExplanations(settings);
 	const sentences = outcomes.flatMap(({ host, kind, cause }) => {
@@ -183,6 +195,8 @@ function explanationsOf({ outcomes, recorder, testbed: { input } }: FinishedRun)
 			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
+		const proof = markedProofOf(incidents[host]?.value ?? {});
+		if (proof) return proofExplanations[proof];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
 		return reportExplanations(settings, lost.length < settings.networks.length);
 	});
@@ -224,7 +238,9 @@ function describeOperatorAction(
 	const { kind, hosts, refusal, reported } = attempt;
 	const actions = {
 		repair: failure.repairText,
-		recover: 'cuts the power by BMC or PDU, so that no VM can still be running, and then runs',
+		recover: testbed.input.settings.fencing.block
+			? 'decides not to wait for the hosts, and runs'
+			: 'cuts the power by BMC or PDU, so that no VM can still be running, and then runs',
 		recoverOff: 'confirms on site that the power is off, and then runs',
 		switchOff: `powers off ${namesText(hosts)}`,
 	};

@@ -123,6 +123,12 @@ export function failuresOf(
 	});
 	const all: (Failure | false)[] = [
 		{ id: 'crash', name: 'a host crashes', hosts: firstHost, inject: (testbed) => crash(testbed) },
+		!!settings.fencing.kdump && {
+			id: 'panic',
+			name: 'a host panics and writes a crash dump',
+			hosts: firstHost,
+			inject: (testbed) => testbed.panic(firstHost),
+		},
 		brokenBmcVictims.length > 0 && {
 			id: 'broken-bmc',
 			name: 'a host with a broken BMC crashes',

@@ -137,7 +137,7 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 			'With fencing.mode: verify, hostmonitor only reads the power state. To compare, add --set fencing.mode=power-off.',
 		],
 		[
-			fencing.mode !== 'none' && hostsWithBrokenBmc.length > 0,
+			fencing.mode !== 'none' && !fencing.block && hostsWithBrokenBmc.length > 0,
 			'broken-bmcs',
 			`Repair the ${hostsWithBrokenBmc.length === 1 ? 'BMC' : 'BMCs'} of ${nameListText(hostsWithBrokenBmc)}.`,
 			'A host with a broken BMC cannot be fenced, so it is not evacuated until an operator acts.',
@@ -201,7 +201,7 @@ function summaryOf({
 	return [
 		`${countText(healthyHosts.length + unhealthyHosts.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
 		`Grace period: ${gracePeriods}.`,
-		`Fencing: ${fencingTexts[fencing.mode]}. storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`Fencing: ${fencingTexts[fencing.mode]}${fencing.kdump ? ', kdump' : ''}${fencing.block ? ', block in Ceph' : ''}. storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 

@@ -82,6 +82,7 @@ export class Testbed {
 		};
 		for (const host of settings.holdsForDisks ? hosts : []) cloud.power.vms.set(host, [localVm]);
 		this.#copyKv();
+		this.#copyCephClients();
 	}
 
 	#copyKv(): void {
@@ -105,6 +106,16 @@ export class Testbed {
 					.setCheckStatus(hosts, '_node_maintenance', 'critical');
 			}
 		}
+	}
+
+	/** Without a result of the fencing check, Ceph is assumed to see every host at its address. */
+	#copyCephClients(): void {
+		const { block: network } = this.input.settings.fencing;
+		const record = network && this.input.stored.annotations['ceph-clients'][network]?.value;
+		if (!network || !record) return;
+		for (const host of this.cloud.hosts.filter((each) => record.seen[each] === undefined))
+			this.cloud.ceph.clientAddresses.set(host, record.doubted[host] ?? null);
+		this.cloud.recordCephClients(network);
 	}
 
 	get elapsedSeconds(): number {
@@ -148,6 +159,13 @@ export class Testbed {
 		if (hosts.length > 1) cutAll();
 		else cloud.time.withFixedRandom(typicalRandom, cutAll);
 		this.#addEvent(at, hosts, text);
+	}
+
+	/** The hosts panic, and their crash kernels send from the hub's network. */
+	panic(hosts: readonly string[]): void {
+		this.cut(hosts, 'kernel panic: it writes a crash dump', {});
+		for (const host of hosts)
+			this.cloud.crashKernels.boot(host, warmUpSeconds, this.input.settings.hub);
 	}
 
 	shutDown(hosts: readonly string[]): void {

@@ -44,6 +44,13 @@ describe('rehearse', () => {
 	const failureReport = async (cloud: InventedCloud, id: string, ...argv: string[]) =>
 		(await report(cloud, '--failure', id, ...argv)).failures[0]?.now ?? assert.fail(id);
 
+	test('a crash kernel and a block in Ceph are rehearsed, and named as the reason', async () => {
+		const fencing = { mode: 'power-off', kdump: true, block: 'storage' };
+		const textOf = (id: string) => outputOf({ settings: { fencing } }, '--failure', id);
+		assert.match(await textOf('panic'), /crash\s+kernel\s+proves/);
+		assert.match(await textOf('power'), /is\s+blocked\s+in\s+Ceph/);
+	});
+
 	test("each failure has the expected outcome, and the operator's actions leave no host waiting", async () => {
 		const { failures, advice } = await report({ settings: { mode: 'observe' } });
 		const results = failures.map(({ id, now }) => [

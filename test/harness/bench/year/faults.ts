@@ -179,6 +179,7 @@ export const assumptions = [
 	'Turner et al. measured a wide-area network. Gill et al. 2011 have a median of about 5 min in data centres.',
 	'Half of the failures of hosts and racks come in bursts here. Ford et al. 2010 measured 37 %.',
 	'Assumed: of single deaths 35 % reboot after 3 to 10 min, 35 % hang, 20 % are off, and 10 % take their BMC along.',
+	'Assumed: with kdump, the hosts that reboot have had a panic, and announce their crash kernel after 20 s.',
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
 	'Each fault hits a healthy cloud. Planned reboots are left out.',

@@ -35,6 +35,11 @@ const rows: readonly Row[] = [
 	{ name: 'upstream-10x3', kind: 'upstream', polling: { intervalSeconds: 10, sampleCount: 3 } },
 	{ name: 'default', kind: 'hostmonitor', config: [] },
 	{ name: 'power-off', kind: 'hostmonitor', config: [fencing] },
+	{
+		name: 'power-off-kdump-block',
+		kind: 'hostmonitor',
+		config: ['fencing: { mode: power-off, kdump: true, block: storage }'],
+	},
 	{ name: 'confirm-15s', kind: 'hostmonitor', config: [confirm] },
 	{ name: 'power-off-confirm-15s', kind: 'hostmonitor', config: [fencing, confirm] },
 ];

@@ -123,6 +123,12 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 		const outage = sample.outages.find(({ node }) => node === host);
 		return outage?.bmc && cloud.time.seconds >= sample.startsAt + outage.after ? outage.bmc : 'on';
 	};
+	// A host that dies and reboots by itself has had a panic.
+	for (const { node, cause, after, seconds } of settings.fencing.kdump ? sample.outages : []) {
+		const at = sample.startsAt + after;
+		if (cause === 'death' && seconds < Infinity)
+			cloud.crashKernels.boot(node, at, settings.hub, at + seconds / 2);
+	}
 	const pages: string[] = [];
 	for (const controller of cloud.controllers) {
 		controller.hasWatches = true;

@@ -67,6 +67,12 @@ hostmonitor_bmc: {}
 # The section `defaults` of fencing.yaml: the fence agent and the options that all hosts share. Take
 # passwords from a vault.
 hostmonitor_bmc_defaults: {}
+# If `true`, a host that runs its crash kernel is reported at once: the setting `fencing.kdump`. The
+# playbook does not configure kdump on the hosts.
+hostmonitor_kdump: false
+# The section `block` of fencing.yaml, with the key from a vault. If it is set, a host whose BMC
+# fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`.
+hostmonitor_block: {}
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has
 # a `hostmonitor_bmc`.
 hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.get('pkg_mgr') == 'apt' else ['fence-agents-all'] }}"

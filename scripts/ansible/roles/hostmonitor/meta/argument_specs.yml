@@ -94,6 +94,11 @@ argument_specs:
         description: "The fencing mode: C(none), C(verify) or C(power-off)."
         type: raw
         default: none
+      hostmonitor_kdump:
+        description: "If C(true), a host that runs its crash kernel is reported at once: the setting C(fencing.kdump). The
+          playbook does not configure kdump on the hosts."
+        type: bool
+        default: false
       hostmonitor_fence_packages:
         description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a
           C(hostmonitor_bmc).
@@ -138,4 +143,8 @@ argument_specs:
       hostmonitor_bmc_defaults:
         description: "The section C(defaults) of fencing.yaml: the fence agent and the options that all hosts share. Take
           passwords from a vault."
+        type: dict
+      hostmonitor_block:
+        description: The section C(block) of fencing.yaml, with the key from a vault. If it is set, a host whose BMC fails is
+          blocked in Ceph on the storage network, and the controllers get C(ceph-common).
         type: dict

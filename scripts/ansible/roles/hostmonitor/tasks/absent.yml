@@ -47,6 +47,15 @@
           {% endfor %}
       run_once: true
 
+    - name: Check that no host is blocked in Ceph
+      ansible.builtin.assert:
+        that: _hostmonitor_last_status.stdout | default('') is not search('(?m)^blocked in Ceph')
+        fail_msg: >-
+          Nothing was removed, because the status above lists a host that is blocked in Ceph. That block would stay
+          unnoticed. First lift it: see docs/fencing.md#lift-a-block.
+        quiet: true
+      run_once: true
+
     - name: Ask before the KV store is deleted
       ansible.builtin.pause:
         prompt: >-

@@ -1,8 +1,8 @@
 # Installs the fence agents, and tries a changed fencing.yaml before it takes effect.
 - name: Check whether the fence agents are installed
   ansible.builtin.command:
-    argv: "{{ (['dpkg', '-s'] if ansible_facts.pkg_mgr == 'apt' else ['rpm', '-q']) + hostmonitor_fence_packages }}"
-  when: _hostmonitor_role == 'controller' and hostmonitor_fence_packages | length > 0
+    argv: "{{ (['dpkg', '-s'] if ansible_facts.pkg_mgr == 'apt' else ['rpm', '-q']) + _hostmonitor_fence_packages }}"
+  when: _hostmonitor_role == 'controller' and _hostmonitor_fence_packages | length > 0
   register: _hostmonitor_fence_query
   changed_when: false
   failed_when: false
@@ -11,7 +11,7 @@
 # dpkg also knows a package that was removed without its configuration.
 - name: Install the fence agents
   ansible.builtin.package:
-    name: "{{ hostmonitor_fence_packages }}"
+    name: "{{ _hostmonitor_fence_packages }}"
     update_cache: true
   when:
     - _hostmonitor_fence_query is not skipped
@@ -24,7 +24,7 @@
       {{ _hostmonitor_preflight_script }}
       ! cmp -s fencing.yaml /etc/hostmonitor/fencing.yaml || exit 0
       hostmonitor validate --online --config hostmonitor.yaml >findings 2>&1 || true
-      grep -e ' .bmc-unreadable.$' -e ' .bmc-foreign.$' findings || true
+      grep -e ' .bmc-unreadable.$' -e ' .bmc-foreign.$' -e ' .ceph-unreadable.$' findings || true
     stdin: "{{ _hostmonitor_input_files }}"
   when: _hostmonitor_before.rc == 0 and hostmonitor_look_first | bool and not ansible_check_mode
   delegate_to: "{{ _hostmonitor_first }}"

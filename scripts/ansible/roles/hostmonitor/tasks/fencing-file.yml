@@ -4,7 +4,13 @@
 # No name is printed for an operator's own file. The exit code is 2 if there is no file.
 - name: Read the host names in the installed fencing.yaml
   ansible.builtin.command: # noqa: command-instead-of-module
-    argv: [sed, -n, "s/^  # inventory name and host name: //p", /etc/hostmonitor/fencing.yaml]
+    argv:
+      [
+        sed,
+        -n,
+        "s/^  # inventory name and host name: //p; s/^  # the playbook's section: //p",
+        /etc/hostmonitor/fencing.yaml,
+      ]
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   register: _hostmonitor_installed_bmcs
@@ -22,7 +28,7 @@
 
 - name: Check that every compute host has a BMC
   ansible.builtin.assert:
-    that: _hostmonitor_without_bmc | length == 0 or _hostmonitor_may_lack_bmc | bool
+    that: _hostmonitor_without_bmc | length == 0 or _hostmonitor_may_lack_bmc | bool or _hostmonitor_has_block | bool
     fail_msg: >-
       hostmonitor_bmc: fencing is enabled, but this variable is not set for {{ _hostmonitor_without_bmc | sort | join(', ') }},
       or uses an undefined variable. A host without a BMC would never be evacuated. Nothing was changed.
@@ -42,16 +48,16 @@
 - name: Check that hostmonitor_config does not replace the playbook's files
   ansible.builtin.assert:
     that:
-      - _hostmonitor_bmc_hosts | length == 0 or hostmonitor_config.fencing.file is not defined
+      - not (_hostmonitor_bmc_hosts or _hostmonitor_has_block | bool) or hostmonitor_config.fencing.file is not defined
       - hostmonitor_matrix | length == 0 or hostmonitor_config.matrix_file is not defined
     fail_msg: >-
-      hostmonitor_config: remove fencing.file if you set hostmonitor_bmc, and matrix_file if you set hostmonitor_matrix.
+      hostmonitor_config: remove fencing.file if you set hostmonitor_bmc or hostmonitor_block, and matrix_file if you set hostmonitor_matrix.
       The playbook's own file would be ignored. Nothing was changed.
     quiet: true
   run_once: true
 
 - name: Render fencing.yaml from hostmonitor_bmc and hostmonitor_bmc_defaults
   ansible.builtin.set_fact:
-    _hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if _hostmonitor_bmc_hosts else '' }}"
+    _hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if _hostmonitor_bmc_hosts or _hostmonitor_has_block | bool else '' }}"
   run_once: true
   no_log: true

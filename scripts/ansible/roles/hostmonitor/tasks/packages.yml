@@ -72,7 +72,7 @@
     owner: consul
     group: consul
     mode: "0600"
-  when: _hostmonitor_role == 'controller' and _hostmonitor_bmc_hosts | length > 0
+  when: _hostmonitor_role == 'controller' and (_hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool)
   diff: false
   no_log: true
 

@@ -22,7 +22,7 @@
 
 - name: Install and try the fence agents
   ansible.builtin.import_tasks: fence-agents.yml
-  when: _hostmonitor_bmc_hosts | length > 0
+  when: _hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool
   any_errors_fatal: true
   tags: install
 

@@ -20,7 +20,7 @@
     _hostmonitor_is_controller: "{{ _hostmonitor_role == 'controller' }}"
     _hostmonitor_packages: >-
       {{ ([] if '/' in hostmonitor_consul else [hostmonitor_consul])
-      + (hostmonitor_fence_packages if _hostmonitor_is_controller | bool and _hostmonitor_bmc_hosts | default([]) else [])
+      + (_hostmonitor_fence_packages if _hostmonitor_is_controller | bool else [])
       + (['curl'] if _hostmonitor_is_controller | bool and hostmonitor_events_curl else [])
       + (['apprise'] if _hostmonitor_is_controller | bool and hostmonitor_events_apprise else []) }}
   changed_when: false

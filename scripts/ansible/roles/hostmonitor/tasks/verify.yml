@@ -41,7 +41,8 @@
   ansible.builtin.debug:
     msg: >-
       {{ _hostmonitor_status.stdout_lines + _hostmonitor_status.stderr_lines
-      + _hostmonitor_final_validation.stdout_lines | default([]) | select('search', '^ *BMCs: | .bmc-[a-z-]+.$') | map('trim') | list
+      + _hostmonitor_final_validation.stdout_lines | default([]) | select('search', '^ *(BMCs|block|kdump): | .(bmc|block|kdump)-[a-z-]+.$')
+      | map('trim') | list
       + (_hostmonitor_all_keys.stderr_lines | default([]) if hostmonitor_rotate else []) + _hostmonitor_warnings }}
   failed_when: _hostmonitor_waited is failed
   run_once: true

@@ -86,6 +86,9 @@ _hostmonitor_is_encrypted: >-
   and lookup('ansible.builtin.pipe', 'head -c 14 ' ~ _hostmonitor_path.keys_file | quote) == '$ANSIBLE_VAULT' }}
 # Printed before the first change, and again at the end.
 _hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | default('', true) | split('\n') | select | list }}"
+_hostmonitor_has_block: "{{ hostmonitor_block | length > 0 }}"
+_hostmonitor_fence_packages: >-
+  {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
 # Sent to the first controller and deleted there afterwards: fencing.yaml, the matrix, OpenStack's
 # CA, the keys from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment,
@@ -167,6 +170,8 @@ _hostmonitor_bare_codes:
     session-refused,
     write-refused,
     bmc-unreadable,
+    ceph-unreadable,
+    block-unsafe,
   ]
 # A removed host stays in its segment until an operator deletes it there. Nova may also have hosts
 # that are not in the play.
