@@ -178,7 +178,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	},
 	ceph: {
 		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
-		tier: 'nightly',
+		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
 		command: inNamespaces(nodeTest('test/ceph/*.test.ts')),
 		covers: [...clusters, 'test/ceph/', 'test/partition/', 'scripts/setup-ceph'],
