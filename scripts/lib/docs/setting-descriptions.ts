@@ -178,7 +178,7 @@ function fencing({ plain, fenced }: Defaults): Section {
 			},
 			'fencing.block': {
 				meaning:
-					'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../fencing.md#block-a-host-in-ceph). Needs `fencing.mode: power-off`.',
+					'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../ceph-block.md). Needs `fencing.mode: power-off`.',
 			},
 			'fencing.kdump': {
 				meaning:

@@ -52,7 +52,7 @@
         that: _hostmonitor_last_status.stdout | default('') is not search('(?m)^blocked in Ceph')
         fail_msg: >-
           Nothing was removed, because the status above lists a host that is blocked in Ceph. That block would stay
-          unnoticed. First lift it: see docs/fencing.md#lift-a-block.
+          unnoticed. First lift it: see docs/ceph-block.md#lift-a-block.
         quiet: true
       run_once: true
 
