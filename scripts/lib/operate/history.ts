@@ -148,12 +148,13 @@ function retentionOf({ history, held }: Stored) {
 }
 
 const retentionDays = historyLimits.retentionMs / dayMs;
+const maxCountText = `${historyLimits.maxCount.incidents} recoveries and ${historyLimits.maxCount.held} held outages`;
 
 function retentionText({ oldest_record_at, complete_after }: ReturnType<typeof retentionOf>) {
 	if (oldest_record_at === null) return 'KV has no record of an outage that has ended.';
 	const oldest = `The oldest record in KV is from ${oldest_record_at}.`;
 	if (complete_after === null) return `${oldest} The controllers have deleted none.`;
-	return `${oldest} Outages that ended by ${complete_after} may be missing: they are kept for ${retentionDays} days, up to ${historyLimits.maxCount} records.`;
+	return `${oldest} Outages that ended by ${complete_after} may be missing: they are kept for ${retentionDays} days, up to ${maxCountText}.`;
 }
 
 const options = {
@@ -211,7 +212,7 @@ export const history: Command = {
 		'Lists the outages in which a host was powered off, reported to Masakari or held by a safety rule,',
 		'the newest first. A host that was back before any of that has no record. It reads only KV.',
 		'',
-		`KV keeps the records of the last ${retentionDays} days, up to ${historyLimits.maxCount} recoveries and as many held outages, and`,
+		`KV keeps the records of the last ${retentionDays} days, up to ${maxCountText}, and`,
 		`the newest ${historyLimits.minCount} of each however old they are. The last line says how far back they go.`,
 		'',
 		'  --since TIME  only outages that lasted until TIME or longer. TIME is a duration before now (12h, 7d),',

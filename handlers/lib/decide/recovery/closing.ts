@@ -26,17 +26,18 @@ import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
 /**
  * The limits of the history. They apply to closed incidents and to held outages separately. Every
- * cycle reads all of KV, so the history cannot grow without a limit.
+ * cycle reads and parses all of KV, so each record costs time in every cycle until it is deleted.
  */
 export const historyLimits = {
 	/** The newest records are kept, however old they are. */
 	minCount: 200,
-	/** Further records are kept for this long, as far as they fit into `maxCount`. */
-	retentionMs: 7 * 86_400_000,
-	maxCount: 2000,
+	/** Further records are kept over a weekend, as far as they fit into `maxCount`. */
+	retentionMs: 3 * 86_400_000,
+	/** One network failure can hold every host of a cloud. Such a record is also much smaller. */
+	maxCount: { incidents: 300, held: 1000 },
 };
 /**
- * A closed incident of this age displaces all older ones. The `masakari` gate needs it to recognise
+ * A closed incident of this age is never deleted. The `masakari` gate needs it to recognise
  * the notifications of the last hour, and those whose status is still `new`.
  */
 const neededByGatesMs = 7_200_000;
@@ -167,11 +168,15 @@ export function withStartedAnswer(closed: ClosedIncident, answer: PostAnswer): C
 }
 
 /**
- * Returns the keys beyond `historyLimits`. If a week has too many records, the hosts with the most
+ * Returns the keys beyond `historyLimits`. If there are too many recent ones, the hosts with the most
  * lose their oldest, so that a flapping rack does not displace the outages of other hosts.
  */
-function keysBeyondLimits(records: Stored['history'] | Stored['held'], now: number): string[] {
-	const { minCount, retentionMs, maxCount } = historyLimits;
+function keysBeyondLimits(
+	records: Stored['history'] | Stored['held'],
+	maxCount: number,
+	now: number,
+): string[] {
+	const { minCount, retentionMs } = historyLimits;
 	const newestFirst = Object.keys(records).sort().reverse();
 	if (newestFirst.length <= minCount) return [];
 	const countByHost = new Map<string, number>();
@@ -185,7 +190,10 @@ function keysBeyondLimits(records: Stored['history'] | Stored['held'], now: numb
 		if (isNeeded || now - closed_at <= retentionMs) kept.push({ key, rank: isNeeded ? 0 : count });
 		else expired.push(key);
 	}
-	const displaced = kept.sort((a, b) => a.rank - b.rank).slice(maxCount);
+	const displaced = kept
+		.sort((a, b) => a.rank - b.rank)
+		.slice(maxCount)
+		.filter(({ rank }) => rank > 0);
 	return [...expired, ...displaced.map(({ key }) => key)].sort();
 }
 
@@ -193,4 +201,7 @@ function keysBeyondLimits(records: Stored['history'] | Stored['held'], now: numb
 export const outdatedHistoryKeys = (
 	{ history, held }: Pick<Stored, 'history' | 'held'>,
 	now: number,
-): string[] => [...keysBeyondLimits(history, now), ...keysBeyondLimits(held, now)];
+): string[] => [
+	...keysBeyondLimits(history, historyLimits.maxCount.incidents, now),
+	...keysBeyondLimits(held, historyLimits.maxCount.held, now),
+];

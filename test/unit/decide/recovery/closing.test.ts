@@ -111,7 +111,7 @@ test('a duplicate STARTED counts as accepted, and only a definite refusal ends t
 		assert.equal(withStartedAnswer(pending, answer).started?.state, state);
 	}
 });
-test('the history keeps 200 records, the last week, and never more than 2,000', () => {
+test('the history keeps 200 incidents, up to 300 for three days, and all that gates need', () => {
 	const historyOf = (count: number, hours: number) => {
 		const closed = closedIncident(
 			notifiedIncidentOf('n1', -600),
@@ -121,17 +121,17 @@ test('the history keeps 200 records, the last week, and never more than 2,000', 
 		const keys = Array.from({ length: count }, (_, i) => [String(i).padStart(5, '0'), closed]);
 		return { history: kvEntries<typeof closed>(Object.fromEntries(keys)), held: {} };
 	};
-	assert.equal(outdatedHistoryKeys(historyOf(300, 169), now).length, 100);
-	assert.equal(outdatedHistoryKeys(historyOf(300, 167), now).length, 0);
-	assert.deepEqual(outdatedHistoryKeys(historyOf(2001, 1), now), ['00000']);
+	assert.equal(outdatedHistoryKeys(historyOf(300, 73), now).length, 100);
+	assert.deepEqual(outdatedHistoryKeys(historyOf(301, 71), now), ['00000']);
+	assert.deepEqual(outdatedHistoryKeys(historyOf(400, 1), now), []);
 });
 
-test("a flapping rack does not displace another host's outages of the same week", () => {
+test("a flapping rack does not displace another host's recent outages", () => {
 	const heldAt = (name: string, closed_at: number) =>
 		({ version: 1, name, reason: 'held', held: {}, fell_at: closed_at, closed_at }) as const;
 	const records = [
-		...[6, 5, 4].map((days) => heldAt('other', now - days * 86_400_000)),
-		...Array.from({ length: 2100 }, (_, i) => heldAt(`n${i % 20}`, now - (2100 - i) * 1000)),
+		...[60, 50, 40].map((hours) => heldAt('other', now - hours * 3_600_000)),
+		...Array.from({ length: 1100 }, (_, i) => heldAt(`n${i % 20}`, now - (1100 - i) * 1000)),
 	];
 	const keys = records.map((_, i) => String(i).padStart(5, '0'));
 	const held = kvEntries(Object.fromEntries(records.map((record, i) => [keys[i] ?? '', record])));
