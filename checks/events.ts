@@ -29,11 +29,11 @@ import {
 	controllerProblemTrigger,
 	decideTriggers,
 	type EventObservation,
-	type EventTrigger,
 } from '../handlers/lib/report/event-triggers.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
 import { journalTexts } from '../handlers/lib/report/journal.ts';
 import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.ts';
+import type { EventTrigger } from '../handlers/lib/report/trigger.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 4000 };

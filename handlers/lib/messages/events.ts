@@ -33,6 +33,8 @@ function subjectText(event: QueuedEvent): string {
 	if (group) return groupSubjectText(event, countText(group.count, 'host'));
 	if (code === 'host-flapping') return `${host} is flapping`;
 	if (code === 'vms-run-twice') return `the VMs of ${host} may be running twice`;
+	if (code === 'host-blocked') return `${host} is running, but Ceph blocks its address`;
+	if (code === 'block-missing') return `Ceph no longer blocks ${host}, so its old VMs could write`;
 	if (code === 'vms-stopped') return `${host} is up again, but its VMs may be stopped`;
 	const subjects: Readonly<Record<string, string>> = {
 		'host-waits': `${host} may have failed, and is not being evacuated`,
@@ -46,9 +48,10 @@ function subjectText(event: QueuedEvent): string {
 }
 
 function groupSubjectText({ kind, code, group }: QueuedEvent, hosts: string): string {
-	if (group?.ends) return `the outage of ${hosts} is over`;
+	if (group?.ends) return `the alert about ${hosts} is over`;
 	if (code === null) return `further events about ${hosts}`;
-	if (code === 'host-flapping') return `${hosts} are flapping`;
+	if (code === 'host-flapping') return `${group?.is_cut ? 'at least ' : ''}${hosts} are flapping`;
+	if (kind === 'recovery-failed') return `the evacuations of ${hosts} have failed or are stuck`;
 	if (kind === 'host-back') return `${hosts} are up again, but their VMs may be stopped`;
 	return `${hosts} ${group?.unreachable ? 'are unreachable' : 'have lost a network'}, and are not being evacuated`;
 }

@@ -22,25 +22,41 @@ export const maxMessageLength = 560;
 export const maxGroupMessageLength = 2000;
 
 /** Lists as many names as fit, and counts the others. */
-export function groupNamesText(names: readonly string[], maxLength = maxNamesLength): string {
+export function groupNamesText(
+	names: readonly string[],
+	maxLength = maxNamesLength,
+	total = names.length,
+): string {
 	let length = 0;
 	const listed = names.slice(0, maxNames).filter((name, i) => {
 		length += name.length + 2;
 		return i === 0 || length <= maxLength;
 	});
-	const more = names.length - listed.length;
+	const more = total - listed.length;
 	return `${listed.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
+/** A list of `groupNamesText` as the messages below have it: from a colon to the full stop. */
+const nameListPattern = /(?<=: )((?:[^\s,]+, )+[^\s,]+)(?: and (\d+) more)?(?=\.(?: |$))/g;
+
+/** Shortens each list of names in a group's message, for a receiver that has little space. */
+export const withShorterNameLists = (text: string, maxLength: number): string =>
+	text.replace(nameListPattern, (_, list: string, more = '0') => {
+		const names = list.split(', ');
+		return groupNamesText(names, maxLength, names.length + Number(more));
+	});
+
 /** `20 hosts in rack r7` */
-function hostsText({ names, racks }: GroupFacts): string {
+function hostsText({ names, racks, incomplete }: GroupFacts): string {
 	const place = racks.length === 1 ? ' in rack ' : ' in the racks ';
-	return `${countText(names.length, 'host')}${racks.length > 0 ? place + nameListText(racks) : ''}`;
+	return `${incomplete ? 'At least ' : ''}${countText(names.length, 'host')}${racks.length > 0 ? place + nameListText(racks) : ''}`;
 }
 
 function stateText({ networks, unreachable }: GroupFacts, { code }: Finding): string {
 	if (code === 'host-flapping') return `are flapping on ${networksText(networks)}`;
 	if (code === 'vms-stopped') return 'are back with stopped VMs';
+	if (code === 'recovery-failed') return 'have a failed evacuation';
+	if (code === 'recovery-stalled') return 'have an evacuation that is stuck';
 	if (unreachable) return 'are unreachable on all networks';
 	if (networks.length === 0) return 'have the same problem';
 	return `are still running, but have lost ${networksText(networks)}`;
@@ -52,7 +68,7 @@ const headText = (group: GroupFacts, example: Finding): string =>
 /** The message of a group whose hosts all have a finding like `example`. */
 export const sameFindingMessage = (group: GroupFacts, example: Finding): Message => ({
 	fix: example.fix,
-	text: `${headText(group, example)} The following applies to each of them. ${shortenMessage(example, maxMessageLength)}`,
+	text: `${headText(group, example)} One of them follows as an example; for the others, use hostmonitor explain. ${shortenMessage(example, maxMessageLength)}`,
 });
 
 const readingTexts = { off: 'power off', on: 'power on', nothing: 'no answer' } as const;
@@ -70,26 +86,40 @@ function readingsText(readings: readonly Power['says'][]): string {
 /** A command names this many hosts. For more it has a placeholder, so that each is checked. */
 const maxHostsInCommand = 5;
 
-/** The message of a group that the storm gate holds. `readings` are those of its hosts' BMCs. */
+/** What one host's BMC reports, and whether Ceph could block that host instead. */
+interface StormReading {
+	readonly power: Power['says'];
+	readonly isBlockable: boolean;
+}
+
+/** The condition of `recover` for a group. `silent` are the hosts whose BMCs do not answer. */
+function recoverConditionText(unreachable: boolean, silent: readonly StormReading[]): string {
+	if (!unreachable)
+		return 'Only if the network cannot be repaired, power the hosts off and, once they are off';
+	if (silent.length === 0)
+		return 'Only if each host in the command is powered off and will stay off';
+	return silent.every(({ isBlockable }) => isBlockable)
+		? 'Only if no host in the command will be back soon, and each is to be powered off or blocked in Ceph'
+		: 'Only if you have seen that each host in the command has no power';
+}
+
+/** The message of a group that the storm gate holds. */
 export function stormMessage(
 	group: GroupFacts,
 	example: Finding,
-	readings: readonly Power['says'][],
+	readings: readonly StormReading[],
 ): Message {
 	const { names, networks, unreachable } = group;
 	const hosts = names.length > maxHostsInCommand ? 'HOST…' : names.map(shellQuote).join(' ');
-	// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
-	const needsProof = unreachable && readings.includes('nothing');
+	const silent = readings.filter(({ power }) => power === 'nothing');
+	// Without the BMC and without a block, the operator's statement has to be the proof.
+	const needsProof = unreachable && silent.some(({ isBlockable }) => !isBlockable);
 	const command = `hostmonitor recover ${hosts}${needsProof ? ' --is-off' : ''} --reason "TEXT"`;
 	const held =
-		`${headText(group, example)} Not evacuated: they failed at about the same time, which looks like a switch${unreachable ? ' or power' : ''} failure.${unreachable ? readingsText(readings) : ''} ` +
+		`${headText(group, example)} Not evacuated: they failed at about the same time, which looks like a switch${unreachable ? ' or power' : ''} failure.${unreachable ? readingsText(readings.map(({ power }) => power)) : ''} ` +
 		'A host that is still down 5 min after the others are back may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.';
 	const repair = `${unreachable ? 'Check their power and repair their switch' : `Repair ${networksText(networks)}`}, but if a host there was evacuated and still runs, power that one off first.`;
-	const condition = !unreachable
-		? 'Only if the network cannot be repaired, power the hosts off and, once they are off'
-		: needsProof
-			? 'Only if you have seen that each host in the command has no power'
-			: 'Only if each host in the command is powered off and will stay off';
+	const condition = recoverConditionText(unreachable, silent);
 	return {
 		// Hosts that are still running get no `fix`, as in the message of a single host.
 		fix: unreachable ? command : null,
@@ -111,10 +141,12 @@ export function groupEndMessage({ back, evacuated, excluded }: GroupEnding): Mes
 	const sentences = parts.flatMap(([label, names]) =>
 		names.length > 0 ? [`${label}: ${groupNamesText(names)}.`] : [],
 	);
-	return {
-		fix: null,
-		text: `The outage of ${countText(total, 'host')} is over. ${sentences.join(' ')}`,
-	};
+	const hosts = countText(total, 'host');
+	const head =
+		excluded.length < total
+			? `The outage of ${hosts} is over.`
+			: `The alert about ${hosts} is over, although none is back.`;
+	return { fix: null, text: `${head} ${sentences.join(' ')}` };
 }
 
 /** Replaces the events of single hosts for which the queue has no space. */

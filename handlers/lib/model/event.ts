@@ -51,5 +51,7 @@ export const queuedEventShape = shape.object({
 	tries: shape.count,
 	next_try: shape.time,
 	error: shape.orNull(shape.text),
+	/** In a `host-waits` for one host: it was down on all networks. */
+	unreachable: shape.optional(shape.boolean),
 	group: shape.optional(eventGroupShape),
 });

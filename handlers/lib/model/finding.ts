@@ -254,6 +254,8 @@ export interface GroupFacts {
 	readonly unreachable: boolean;
 	/** Empty unless their names show racks. */
 	readonly racks: readonly string[];
+	/** Further hosts may belong to it, for whose failures the view had no space. */
+	readonly incomplete?: true;
 }
 
 /** One finding. `why` holds its facts. */

@@ -10,11 +10,8 @@ import { controllersWithoutView } from '../decide/host/vote.ts';
 import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
-import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
-import { levelNames } from '../messages/findings.ts';
-import { failureSummaryText, recoveredMessage } from '../messages/recovery-summary.ts';
-import type { Message } from '../messages/text.ts';
+import { recoveredMessage } from '../messages/recovery-summary.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import {
 	type ClosedIncident,
@@ -23,7 +20,7 @@ import {
 	type Incident,
 } from '../model/incident.ts';
 import type { View } from '../model/kv.ts';
-import { correctedWallTime, type Stored, type World } from '../model/world.ts';
+import { correctedWallTime, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, hasStoppedFlapping } from './flapping.ts';
 import {
@@ -34,44 +31,8 @@ import {
 	unrecoveredGroups,
 } from './host-groups.ts';
 import { decidePipelineFindings } from './pipeline-check.ts';
-
-/**
- * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
- * have, and is not being recovered. `controller-fails`: hostmonitor itself is impaired, on one
- * controller or on all.
- */
-export type EventKind =
-	| 'host-waits'
-	| 'host-recovered'
-	| 'recovery-failed'
-	| 'host-back'
-	| 'controller-fails'
-	| 'test';
-
-/** A condition that causes an event. */
-export interface EventTrigger extends Message {
-	readonly kind: EventKind;
-	/** Distinguishes the trigger from others of its kind. All controllers compute the same values. */
-	readonly about: readonly (string | number)[];
-	readonly level: 'info' | 'warning' | 'critical';
-	readonly code: Code | null;
-	/** The lower-cased host name, if the trigger is about one host. */
-	readonly host: string | null;
-	/** The condition must last this long before an event is sent. */
-	readonly minDurationMs?: number;
-	/** The controller that performed the action, and therefore sends the event. */
-	readonly actor?: string;
-	/** Its host, or each of its hosts, is down on all networks. */
-	readonly isUnreachable?: boolean;
-	/** Set if it is about several hosts. */
-	readonly group?: {
-		readonly hosts: readonly string[];
-		/** Returns the trigger for only some of the hosts, if they need one. */
-		readonly narrowTo?: (hosts: readonly string[]) => EventTrigger[];
-		/** In an all-clear: the id of the event that it ends. */
-		readonly ends?: string;
-	};
-}
+import { failedRecoveryTriggers, recoveryFailureCodes } from './recovery-triggers.ts';
+import { type EventTrigger, maxSingleVmEvents, triggerGroupOf, triggerOf } from './trigger.ts';
 
 /**
  * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
@@ -82,11 +43,6 @@ const [recoveryGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_
 /** An outage that ended longer ago than this causes no event. */
 const maxEventAgeMs = 3_600_000;
 
-function triggerOf(kind: EventKind, about: EventTrigger['about'], found: Finding): EventTrigger {
-	const { level, code, host, text, fix } = found;
-	return { kind, about, level: levelNames[level], code, host, text, fix };
-}
-
 /**
  * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
  */
@@ -96,16 +52,6 @@ function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
 	if (gates.includes('maintenance') || gates.includes('leaving')) return false;
 	return gates.includes('paused') || gates.includes('mode');
 }
-
-/** Returns the `group` of a trigger. `triggersOf` makes the trigger for any part of the group. */
-const triggerGroupOf = (members: Members, triggersOf: (part: Members) => EventTrigger[]) => ({
-	hosts: members.flatMap(({ host }) => host ?? []),
-	narrowTo: (hosts: readonly string[]) => {
-		const wanted = new Set<string | null>(hosts);
-		const [first, ...others] = members.filter(({ host }) => wanted.has(host));
-		return first ? triggersOf([first, ...others]) : [];
-	},
-});
 
 /**
  * Returns how long the finding of hosts that are not recovered must last for an event. Hosts that
@@ -131,34 +77,16 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	const isUnreachable = isAboutUnreachableHost(found, plan);
 	const details = { isUnreachable, minDurationMs: unrecoveredDelayMs(found, members, plan) };
 	if (host === null) {
-		const group = triggerGroupOf(members, (part) => unrecoveredTriggers(part, plan));
+		const group = {
+			...triggerGroupOf(members, (part) => unrecoveredTriggers(part, plan)),
+			isIncomplete: found.group?.incomplete === true,
+		};
 		return [{ ...triggerOf('host-waits', [], found), ...details, group }];
 	}
-	// A flapping host has had its event. It gets a second one if it then stays down.
+	// A flapping host has had its event. It gets a second one if it then dies.
 	const staysDown = isUnreachable && hasStoppedFlapping(host, plan);
 	const about = [host, level, ...(staysDown ? ['down'] : [])];
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
-}
-
-const recoveryFailureCodes: readonly Code[] = [
-	'recovery-failed',
-	'recovery-stalled',
-	'vms-run-twice',
-	'host-blocked',
-];
-
-function failedRecoveryTriggers(found: Finding, stored: Stored): EventTrigger[] {
-	const { host, code } = found;
-	if (host === null || !recoveryFailureCodes.includes(code)) return [];
-	const failedHost = (found.code === 'host-blocked' && found.why.meant_for) || host;
-	const incident =
-		stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
-	if (!incident) return [];
-	const trigger = triggerOf('recovery-failed', [host, incident.opened_at, code], found);
-	// After a power-off that did not last, the summary would contradict the alert.
-	const summary =
-		code === 'vms-run-twice' || code === 'host-blocked' ? '' : `${failureSummaryText(incident)} `;
-	return [{ ...trigger, text: summary + trigger.text, actor: incident.attempt.controller }];
 }
 
 function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
@@ -201,9 +129,6 @@ function hostBackTriggerOfIncident(
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
 	return { ...trigger, host, actor: attempt.controller };
 }
-
-/** Up to this many hosts with stopped VMs have their own events, because only those list the VMs. */
-const maxSingleVmEvents = 2;
 
 /** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
 function stoppedVmTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
@@ -340,7 +265,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				({ level, host }) => level !== 'info' || !hasVmAlert(host, findings),
 			),
 			...stoppedVmTriggers(findings, plan),
-			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
+			...failedRecoveryTriggers(findings, plan),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				hasVmAlert(host, findings) ? [] : recoveredTriggers(host, value),
 			),

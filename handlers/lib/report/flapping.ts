@@ -1,9 +1,10 @@
 /** Reports hosts that fail again and again. `decide/host/flapping.ts` counts their failures. */
 
 import { failuresInSeries } from '../decide/host/flapping.ts';
-import { isLastKnownFailed, lastOutageStart } from '../decide/host/state.ts';
+import { failedAt, isLastKnownFailed, lastOutageStart } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import type { Finding } from '../model/finding.ts';
+import { isUpNowhere } from '../model/health.ts';
 import { timers } from '../model/timers.ts';
 import { type HostFacts, isInForce } from '../model/world.ts';
 import { finding } from './findings.ts';
@@ -15,12 +16,23 @@ const flappingFailures = 5;
 export const hasFailedRepeatedly = (host: string, { view }: Plan): boolean =>
 	failuresInSeries(host, view) > 0;
 
-/** Whether the host was flapping, and has now been down for as long as a cooldown lasts. */
-export function hasStoppedFlapping(host: string, { view, world: { uptime } }: Plan): boolean {
-	const state = view.hosts[host];
-	if (!state || failuresInSeries(host, view) < flappingFailures) return false;
-	const outageSeconds = uptime - (lastOutageStart(state) ?? uptime);
-	return isLastKnownFailed(state) && outageSeconds >= timers.stormCooldown;
+/** A host that flaps on all networks must count as flapping for long enough to get that event. */
+const minDeathMs = 30_000;
+
+/**
+ * Whether the host was flapping, and now stays down: on all networks for as long as any hold takes
+ * to become critical, or on some for as long as a cooldown lasts.
+ */
+export function hasStoppedFlapping(host: string, { hosts, view, world }: Plan): boolean {
+	const { uptime, settings } = world;
+	const [state, vector] = [view.hosts[host], hosts.get(host)?.vector];
+	if (!state || !isLastKnownFailed(state) || failuresInSeries(host, view) < flappingFailures)
+		return false;
+	if (uptime - (lastOutageStart(state) ?? uptime) >= timers.stormCooldown) return true;
+	// `failedAt` starts again when a host loses its last network.
+	const failedForMs = (uptime - (failedAt(state) ?? uptime)) * 1000;
+	const isUnreachable = vector !== undefined && isUpNowhere(vector);
+	return isUnreachable && failedForMs >= Math.max(2 * settings.confirmMs, minDeathMs);
 }
 
 /** Returns the finding for a flapping host, or null. */

@@ -11,13 +11,8 @@
 
 import { groupEndMessage } from '../messages/groups.ts';
 import type { EventGroup, QueuedEvent } from '../model/event.ts';
-import type { EventObservation, EventTrigger, HostProgress } from './event-triggers.ts';
-
-/**
- * How long a failure must last for an event if it follows a group's event: other hosts may be about
- * to join it, or its recovery about to begin.
- */
-export const followUpDelayMs = 60_000;
+import type { EventObservation, HostProgress } from './event-triggers.ts';
+import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
 /** For this long after an event, running hosts that lose the same network join it without another. */
 const joinWindowMs = 600_000;
@@ -36,9 +31,11 @@ export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[]
  * Whether the event has told what the trigger would tell of the same hosts. An event about running
  * hosts has not told that one of them is dead.
  */
-function hasTold({ kind, level, group }: GroupEvent, trigger: EventTrigger): boolean {
+function hasTold({ kind, level, code, group }: GroupEvent, trigger: EventTrigger): boolean {
 	if (kind !== trigger.kind) return false;
-	if (kind !== 'host-waits') return level === trigger.level;
+	// An event without a code replaces all those of its kind for which the queue had no space.
+	if (kind !== 'host-waits')
+		return level === trigger.level && (code === null || code === trigger.code);
 	const isAsSevere = level === 'critical' || level === trigger.level;
 	return isAsSevere && (group.unreachable || !trigger.isUnreachable);
 }
@@ -135,9 +132,9 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 	const isOver = hostsThatAre('failed', 'returning', 'unsettled').length === 0;
 	const next = withEnded(event, (host) => !down.has(host), isOver);
 	const [evacuated, excluded] = [hostsThatAre('evacuated'), hostsThatAre('excluded')];
-	if (!isOver || back.length + evacuated.length === 0) return { event: next, allClear: null };
+	if (!isOver) return { event: next, allClear: null };
 	const allClear: EventTrigger = {
-		kind: back.length > 0 ? 'host-back' : 'host-recovered',
+		kind: back.length === 0 && evacuated.length > 0 ? 'host-recovered' : 'host-back',
 		about: [id],
 		level: 'info',
 		code: null,

@@ -7,6 +7,7 @@
  * - each failed within `timers.stormWindow` of another.
  */
 
+import { mayLackSeries } from '../decide/host/flapping.ts';
 import { failedAt, unknownSince } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
@@ -63,10 +64,12 @@ function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): num
 	return unknownSince(state) ?? failedAt(state);
 }
 
+type FailureTime = (found: Finding) => number | null;
+
 /** Splits findings wherever no host failed for a while. One without a time keeps them together. */
-function splitByTime(findings: readonly Finding[], plan: Plan): Finding[][] {
+function splitByTime(findings: readonly Finding[], secondsOf: FailureTime): Finding[][] {
 	const dated = findings.flatMap((found) => {
-		const at = failureTimeOf(found, plan);
+		const at = secondsOf(found);
 		return at === null ? [] : [{ found, at }];
 	});
 	if (dated.length < findings.length) return [[...findings]];
@@ -90,6 +93,12 @@ const sortedByHost = (findings: readonly Finding[]): Finding[] =>
 		.sort((a, b) => (a.key < b.key ? -1 : 1))
 		.map(({ found }) => found);
 
+/** Partitions findings that have the same cause into the groups of hosts that failed together. */
+export const groupsByTime = (alike: readonly Finding[], secondsOf: FailureTime): Members[] =>
+	(alike.length > 1 ? splitByTime(alike, secondsOf).map(sortedByHost) : [alike]).flatMap(
+		([first, ...others]): Members[] => (first ? [[first, ...others]] : []),
+	);
+
 /** Partitions findings into groups. A finding that is in no group is returned on its own. */
 export function partitionFindings(findings: readonly Finding[], plan: Plan): Members[] {
 	const byCause = new Map<string | Finding, Finding[]>();
@@ -100,14 +109,14 @@ export function partitionFindings(findings: readonly Finding[], plan: Plan): Mem
 		alike.push(found);
 		byCause.set(key, alike);
 	}
-	return [...byCause.values()]
-		.flatMap((alike) => (alike.length > 1 ? splitByTime(alike, plan).map(sortedByHost) : [alike]))
-		.flatMap(([first, ...others]): Members[] => (first ? [[first, ...others]] : []));
+	return [...byCause.values()].flatMap((alike) =>
+		groupsByTime(alike, (found) => failureTimeOf(found, plan)),
+	);
 }
 
 /**
  * Returns the groups and single hosts that have failed and are not being recovered, for alerts. A
- * flapping host counts as that also while it is down, so that its alert does not change each time.
+ * flapping host counts as that also while it is briefly down, so that its alert does not change.
  */
 export function unrecoveredGroups(findings: readonly Finding[], plan: Plan): Members[] {
 	const unrecovered = findings.filter(isAboutUnrecoveredHost).map((found) => {
@@ -153,10 +162,14 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 		networks: lostNetworksOf(members, plan),
 		unreachable: isAboutUnreachableHost(worst, plan),
 		racks: racksOf(members, plan),
+		...(worst.code === 'host-flapping' && mayLackSeries(plan.view) && { incomplete: true }),
 	};
-	const readings = members
-		.flatMap(holdsOf)
-		.flatMap((hold) => (hold.kind === 'fell-together' && hold.power ? [hold.power] : []));
+	const readings = members.flatMap((found) => {
+		const isBlockable = 'blockable' in found.why && found.why.blockable === true;
+		return holdsOf(found).flatMap((hold) =>
+			hold.kind === 'fell-together' && hold.power ? [{ power: hold.power, isBlockable }] : [],
+		);
+	});
 	// In `mode: observe` nothing is evacuated afterwards, which only the host's own message says.
 	const holds = holdsOf(worst);
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');

@@ -5,8 +5,8 @@
 
 import { overflowMessage } from '../messages/groups.ts';
 import type { QueuedEvent } from '../model/event.ts';
-import type { EventTrigger } from './event-triggers.ts';
-import { followUpDelayMs, hostsOfTrigger } from './group-events.ts';
+import { hostsOfTrigger } from './group-events.ts';
+import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
 type EventQueue = readonly QueuedEvent[];
 

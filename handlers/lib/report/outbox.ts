@@ -10,7 +10,7 @@ import { type QueuedEvent, queuedEventShape } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { timersMs } from '../model/timers.ts';
 import * as shape from '../shape.ts';
-import { type EventObservation, type EventTrigger, hostBackTrigger } from './event-triggers.ts';
+import { type EventObservation, hostBackTrigger } from './event-triggers.ts';
 import { finding } from './findings.ts';
 import {
 	coversAny,
@@ -21,6 +21,7 @@ import {
 	withJoinedHosts,
 } from './group-events.ts';
 import { fittingTriggers, severityRank, withListsCut } from './outbox-limits.ts';
+import type { EventTrigger } from './trigger.ts';
 
 /**
  * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. The stored key
@@ -92,6 +93,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		tries: 0,
 		next_try: now,
 		error: null,
+		...(host !== null && trigger.isUnreachable && { unreachable: true }),
 		...(group && {
 			group: {
 				hosts: group.hosts,
@@ -99,6 +101,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 				count: group.hosts.length,
 				unreachable: trigger.isUnreachable === true,
 				grown_at: now,
+				...(group.isIncomplete && { is_cut: true }),
 				...(group.ends !== undefined && { ends: group.ends }),
 			},
 		}),
@@ -152,6 +155,25 @@ function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 	return { ...trigger, about };
 }
 
+/**
+ * Gives a host's alert the key of an open event that has told as much. So a host that is dead and
+ * flapping in turns gets no further event after the one that called it unreachable.
+ */
+function withHostKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
+	const { kind, host, level, isUnreachable } = trigger;
+	if (kind !== 'host-waits') return trigger;
+	const open = queue.find(
+		(event) =>
+			event.kind === kind &&
+			event.host === host &&
+			event.level === level &&
+			event.state !== 'young' &&
+			event.key !== event.id &&
+			(event.unreachable || !isUnreachable),
+	);
+	return open ? { ...trigger, about: [open.key.slice(kind.length + 1)] } : trigger;
+}
+
 /** Updates the open events of groups. Returns the queue, and the all-clears of those that ended. */
 function updateOpenGroups(before: EventQueue, observation: EventObservation, stamp: CycleStamp) {
 	const { triggers } = observation;
@@ -188,7 +210,8 @@ export function decideQueue(
 ): EventQueue {
 	const { queue: before, allClears } = updateOpenGroups(stored, observation, stamp);
 	const queuedKeys = new Set(before.map(({ key }) => key));
-	const keyed = (trigger: EventTrigger) => withGroupKey(trigger, before);
+	const keyed = (trigger: EventTrigger) =>
+		(trigger.group ? withGroupKey : withHostKey)(trigger, before);
 	const triggers = fittingTriggers(
 		uncoveredTriggers(observation.triggers, before),
 		before,

@@ -3,12 +3,8 @@
 import { access, constants } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
-import {
-	countText,
-	nameListText,
-	shorten,
-	shortenMessage,
-} from '../../../handlers/lib/messages/text.ts';
+import { withShorterNameLists } from '../../../handlers/lib/messages/groups.ts';
+import { countText, nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
 import { parseEvent, type ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import { DeliveryError, type Receiver, runTool } from './receiver.ts';
 
@@ -22,17 +18,25 @@ const maxTitleLength = 150;
 /** Chats make mentions and links of these characters, and any user can name a VM. */
 const chatName = (name: string): string => shorten(name.replace(/[@<>[\]]/g, '_'), 30);
 
+/** The lengths to which a group's lists of names are cut, one after the other. 0 keeps one name. */
+const nameListLengths = [800, 600, 400, 300, 200, 150, 100, 50, 0];
+
+const cutNote = '… For the rest, see hostmonitor status.';
+
 /**
- * Drops whole sentences before the last one, which has the command. Half a sentence could lose the
- * condition of its advice.
+ * Shortens a group's lists of names, and if that is not enough, drops whole sentences from the end.
+ * Any sentence before a command may be a warning about it, so a text that is cut has no command.
  */
-function fittingText({ text, fix }: ReceivedEvent, maxLength: number): string {
-	if (text.length <= maxLength) return text;
+function fittingText({ text, group }: ReceivedEvent, maxLength: number): string {
 	const sentences = text.split(/(?<=\.) /);
-	const last = sentences.length > 1 ? sentences.splice(-1) : [];
-	const joined = () => [...sentences, '…', ...last].join(' ');
-	while (sentences.length > 1 && joined().length > maxLength) sentences.pop();
-	return shortenMessage({ text: joined(), fix }, maxLength);
+	const commandAt = sentences.findIndex((sentence) => sentence.includes('run: '));
+	const lead = commandAt < 0 ? sentences : sentences.slice(0, commandAt);
+	const cutTexts = lead.map((_, i) => [...lead.slice(0, lead.length - i), cutNote].join(' '));
+	const listLengths = group === undefined ? [] : nameListLengths;
+	const fitting = [text, ...cutTexts]
+		.flatMap((each) => [each, ...listLengths.map((length) => withShorterNameLists(each, length))])
+		.find((each) => each.length <= maxLength);
+	return fitting ?? shorten(lead[0] ?? cutNote, maxLength);
 }
 
 /** Returns the event within `maxMessageLength`. The VMs' names are left out before text is cut. */

@@ -3,10 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
+import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
 import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
 import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import { queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
+import { failedRecoveryTriggers } from '../../../handlers/lib/report/recovery-triggers.ts';
 import { healthyExcept, notifiedIncidentOf, now, planAfter } from '../../fixtures/memory/world.ts';
 
 const stamp = { self: 'c1', now };
@@ -72,6 +75,34 @@ test('the event of a failed recovery has the summary, the failed VMs and the who
 		eventInput(event, null).env['HOSTMONITOR_MESSAGE'] ?? '',
 		/^n1 failed at .* powered it off\. .*13 of 14 VMs.*db-3 \(No valid host was found\.\).* run: hostmonitor acknowledge n1 \[/,
 	);
+});
+
+for (const [code, subject] of [
+	['host-blocked', 'n1 is running, but Ceph blocks its address'],
+	['block-missing', 'Ceph no longer blocks n1, so its old VMs could write'],
+] as const) {
+	test(`${code} after a successful evacuation is a critical event with its own subject`, () => {
+		const plan = planAfter(40, {
+			...healthyExcept({ n1: 'up/down/down' }),
+			kv: { incidents: { n1: recovered } },
+		});
+		const found = finding(code, 2, { name: 'n1', address: '10.0.0.1' });
+		const [trigger = assert.fail()] = failedRecoveryTriggers([found], plan);
+		const { env } = eventInput(queuedEventOf(trigger, stamp), null);
+		assert.equal(env['HOSTMONITOR_SUBJECT'], `hostmonitor critical: ${subject} [recovery-failed]`);
+	});
+}
+
+test("a group's command has --is-off only if a host without a BMC's answer cannot be blocked", () => {
+	const group = { names: ['n1', 'n2'], networks: [], unreachable: true, racks: [] };
+	const messageOf = (...blockable: boolean[]) =>
+		stormMessage(
+			group,
+			finding('host-dead', 2, { name: 'n1' }),
+			blockable.map((isBlockable) => ({ power: 'nothing', isBlockable })),
+		);
+	assert.match(messageOf(true, true).text, /blocked in Ceph .* recover n1 n2 --reason/);
+	assert.match(messageOf(true, false).text, /has no power .* recover n1 n2 --is-off/);
 });
 
 test('the test event is no smaller than the alarm for a host with 300 VMs', () => {

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import { alertOf, decideAlerts } from '../../../scripts/lib/receivers/alerts.ts';
 import { shortForm } from '../../../scripts/lib/receivers/apprise.ts';
@@ -53,7 +55,7 @@ test('an all-clear of the same cycle is about an earlier outage, and resolves no
 	assert.deepEqual(decideAlerts(alarm, [alertFor('info host-back n1', 5)], now), [alarm]);
 });
 
-test("Apprise's message fits PagerDuty's limit, and keeps the command", () => {
+test("Apprise's message fits PagerDuty's limit, and has no command if a sentence is missing", () => {
 	const fix = 'hostmonitor acknowledge n1';
 	const { title, body } = shortForm(
 		{
@@ -65,8 +67,23 @@ test("Apprise's message fits PagerDuty's limit, and keeps the command", () => {
 		'y'.repeat(500),
 	);
 	assert.ok(title.length + body.length <= 1000);
-	assert.match(body, /Long text\. … If it is off, run: hostmonitor acknowledge n1\n300 VMs\n/);
+	assert.match(body, /Long text\. … For the rest, see hostmonitor status\.\n300 VMs\n/);
 });
+
+for (const count of [20, 40, 300]) {
+	test(`Apprise's message for ${count} hosts with long names loses only names`, () => {
+		const names = Array.from({ length: count }, (_, i) => `compute-r7-${i}.dc1.example.org`);
+		const group = { names, networks: ['storage'], unreachable: true, racks: ['r7'] };
+		const example = finding('host-dead', 2, { name: 'n1' });
+		const message = stormMessage(group, example, [{ power: 'nothing', isBlockable: false }]);
+		const event = { ...eventOf('critical host-waits @r7'), ...message, code: 'held-by-together' };
+		const { title, body } = shortForm(event, 'y'.repeat(100));
+		assert.ok(title.length + body.length <= 1000);
+		const [, list = '', more] = /networks: (.*?) and (\d+) more\. /.exec(body) ?? [];
+		assert.deepEqual(list.split(', '), names.slice(0, count - Number(more)));
+		assert.ok(body.includes(message.text.slice(message.text.indexOf('Not evacuated'))), body);
+	});
+}
 
 test("a VM's name is no mention and no link in a chat", () => {
 	const vms = [{ name: '<!channel> @all [a](b)' }];

@@ -6,8 +6,9 @@ import { queueAndSendEvents, type UpdateQueue } from '../../../handlers/lib/act/
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { eventInput } from '../../../handlers/lib/messages/events.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
-import { decideTriggers, type EventTrigger } from '../../../handlers/lib/report/event-triggers.ts';
+import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { decideQueue } from '../../../handlers/lib/report/outbox.ts';
+import type { EventTrigger } from '../../../handlers/lib/report/trigger.ts';
 import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
 	type HealthByHost,
@@ -74,6 +75,22 @@ const [page, allClear] = ['critical host-waits 10', 'info host-back 10'];
 const evacuated = Object.fromEntries(
 	rack.map((host) => [host, notifiedIncidentOf(host, 0, { masakari_status: 'finished' })]),
 );
+
+const failedFor = (hosts: readonly string[]) => {
+	const failed = hosts.map((host) => [
+		host,
+		notifiedIncidentOf(host, 0, { masakari_status: 'failed' }),
+	]);
+	const running = rack.map((host) => [
+		host,
+		notifiedIncidentOf(host, 0, { masakari_status: 'running' }),
+	]);
+	return { kv: { incidents: Object.fromEntries([...running, ...failed]) } };
+};
+const inMaintenance = {
+	kv: { maintenance: Object.fromEntries(rack.map((host) => [host, overrideOf()])) },
+};
+const paused = { kv: { pauses: { ann: overrideOf() } } };
 
 const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] = [
 	[
@@ -160,11 +177,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 		],
 		[page, 'critical host-waits w001'],
 	],
-	[
-		'a rack dies during a pause',
-		[[200, rackDead, { kv: { pauses: { ann: overrideOf() } } }]],
-		['warning host-waits 10'],
-	],
+	['a rack dies during a pause', [[200, rackDead, paused]], ['warning host-waits 10']],
 	[
 		'a rack is back with stopped VMs',
 		[
@@ -181,6 +194,47 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[20, rackDead, { kv: { incidents: evacuated } }],
 		],
 		[page, ...rack.map((host) => `info host-recovered ${host}`), 'info host-recovered 10'],
+	],
+	[
+		'the evacuations of a rack fail one after the other',
+		[
+			[100, rackDead],
+			...rack.map((_, i): Phase => [10, rackDead, failedFor(rack.slice(0, i + 1))]),
+			[200, rackDead, failedFor(rack)],
+		],
+		[page, 'critical recovery-failed 10'],
+	],
+	[
+		'one evacuation of a rack fails',
+		[
+			[100, rackDead],
+			[200, rackDead, failedFor(['w001'])],
+		],
+		[page, 'critical recovery-failed w001'],
+	],
+	[
+		'a dead rack is put into maintenance',
+		[
+			[100, rackDead],
+			[100, rackDead, inMaintenance],
+			[400, {}],
+		],
+		[page, allClear],
+	],
+	[
+		'a switch crashes ten times',
+		[...repeat(10, [90, rackDead], [30, {}]), [320, {}]],
+		[page, allClear],
+	],
+	[
+		'a switch crashes ten times, each too briefly for a page',
+		[...repeat(10, [40, rackDead], [20, {}]), [320, {}]],
+		[page, allClear],
+	],
+	[
+		'a held host crashes ten times',
+		[...repeat(10, [90, { n1: dead }, paused], [10, {}, paused]), [320, {}, paused]],
+		['warning host-waits n1', 'info host-back n1'],
 	],
 	['a storage port fails four times', repeat(4, [40, { n1: withoutStorage }], [20, {}]), []],
 	[
@@ -209,6 +263,36 @@ for (const [what, phases, expected] of rows) {
 		assert.deepEqual((await eventsOf(phases)).sent.map(summaryOf), expected);
 	});
 }
+
+for (const [who, hosts] of [
+	['rack', rack],
+	['host', ['n1']],
+] as const) {
+	test(`a dead ${who} is paged as soon after flaps as without`, async () => {
+		const death: Phase = [100, withSameHealth(hosts, dead)];
+		const lastPageAfter = async (before: Phase[]) => {
+			const { at, code } = (await eventsOf([...before, death])).sent.at(-1) ?? assert.fail();
+			return { seconds: (at - now) / 1000, code };
+		};
+		const expected = await lastPageAfter([[320, {}]]);
+		assert.ok(expected.seconds <= 380);
+		const flaps = repeat(8, [20, withSameHealth(hosts, withoutStorage)], [20, {}]);
+		assert.deepEqual(await lastPageAfter(flaps), expected);
+	});
+}
+
+test('if not all flapping hosts can be counted, their event says "at least"', async () => {
+	const hosts = hostNames(90, 'compute.'.repeat(20));
+	const phases = repeat(
+		7,
+		[10, withSameHealth(hosts, withoutStorage)],
+		[20, withSameHealth(hosts, 'up/up/up')],
+	);
+	const event = (await eventsOf(phases)).sent.find(({ code }) => code === 'host-flapping');
+	const { env } = eventInput(event ?? assert.fail(), null);
+	assert.match(env['HOSTMONITOR_SUBJECT'] ?? '', /: at least \d+ hosts are flapping/);
+	assert.match(env['HOSTMONITOR_MESSAGE'] ?? '', /^At least \d+ hosts /);
+});
 
 test("a group's event and its all-clear list the hosts and share an id, and nothing stays in KV", async () => {
 	const { sent, queue } = await eventsOf([
@@ -240,6 +324,19 @@ const queueAfter = (triggers: readonly EventTrigger[], before: readonly QueuedEv
 			),
 		before,
 	);
+
+test("a group's failed evacuations do not hide that the VMs of one host run twice", () => {
+	const kind = 'recovery-failed';
+	const failed = triggerOf('', { kind, code: kind, host: null, group: { hosts: rack } });
+	const queue = queueAfter(
+		[failed, triggerOf('w001', { kind, code: 'vms-run-twice' })],
+		queueAfter([failed]),
+	);
+	assert.deepEqual(
+		queue.map(({ code }) => code),
+		[kind, 'vms-run-twice'],
+	);
+});
 
 test('a full queue takes an unreachable host, and one event names the hosts that got none', () => {
 	const running = hostNames(150).map((host) => triggerOf(host));

@@ -22,6 +22,17 @@ export const isFlapsKey = (name: string): boolean => name.startsWith(flapsKey(''
 /** Half of the space that `statesThatFit` leaves in a view. */
 const maxBytes = 16 * 1024;
 
+const bytesOf = (entry: unknown): number => Buffer.byteLength(JSON.stringify(entry));
+
+/** Whether the space for series is so full that those of further hosts may have been left out. */
+export function mayLackSeries({ watches }: View): boolean {
+	const sizes = Object.entries(watches).flatMap((entry) =>
+		isFlapsKey(entry[0]) ? [bytesOf(entry)] : [],
+	);
+	// No entry is twice as long as the longest name.
+	return sizes.reduce((sum, size) => sum + size, 0) > maxBytes - 2 * maxNameLength;
+}
+
 /** Returns the number of failures in the host's current series, or 0 if it has none. */
 export const failuresInSeries = (host: string, { watches }: View): number =>
 	watches[flapsKey(host)]?.saw ?? 0;
@@ -48,7 +59,7 @@ export function flapsToStore(
 		series
 			.sort(([, a], [, b]) => b.saw - a.saw)
 			.filter((entry) => {
-				bytes += Buffer.byteLength(JSON.stringify(entry));
+				bytes += bytesOf(entry);
 				return bytes <= maxBytes;
 			}),
 	);

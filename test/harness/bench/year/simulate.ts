@@ -15,9 +15,9 @@ import { observe } from '../../../../handlers/lib/observe.ts';
 import {
 	controllerProblemTrigger,
 	decideTriggers,
-	type EventTrigger,
 } from '../../../../handlers/lib/report/event-triggers.ts';
 import { finding } from '../../../../handlers/lib/report/findings.ts';
+import type { EventTrigger } from '../../../../handlers/lib/report/trigger.ts';
 import { Cloud, type Controller } from '../../../../scripts/lib/simulator/cloud.ts';
 import { openContext } from '../../../../scripts/lib/simulator/context.ts';
 import { Networks } from '../../../../scripts/lib/simulator/networks.ts';

@@ -1,0 +1,87 @@
+/** The triggers of `recovery-failed` events: an evacuation has failed, or has left VMs in danger. */
+
+import type { Plan } from '../decide/plan.ts';
+import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { failureSummaryText } from '../messages/recovery-summary.ts';
+import type { Code, Finding } from '../model/finding.ts';
+import type { Incident } from '../model/incident.ts';
+import { timersMs } from '../model/timers.ts';
+import type { Stored } from '../model/world.ts';
+import { groupFinding, groupsByTime, type Members } from './host-groups.ts';
+import {
+	type EventTrigger,
+	followUpDelayMs,
+	maxSingleVmEvents,
+	triggerGroupOf,
+	triggerOf,
+} from './trigger.ts';
+
+/** Hosts that failed together share an event for these. */
+const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled'];
+
+/** Each of these needs an action on one host at once, so they are never grouped or delayed. */
+const oldCopyCodes: readonly Code[] = ['vms-run-twice', 'host-blocked', 'block-missing'];
+
+/** The findings that cause a `recovery-failed` event. */
+export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...oldCopyCodes];
+
+function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
+	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
+	if (failedHost === null) return undefined;
+	return stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
+}
+
+const failureTimeMs = ({ fell_at, opened_at }: Incident): number => fell_at ?? opened_at;
+
+/** Whether enough hosts that failed at that time have an incident to form a group. */
+const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
+	Object.values(incidents).filter(
+		({ value }) => Math.abs(failureTimeMs(value) - failureTimeMs(incident)) <= timersMs.stormWindow,
+	).length > maxSingleVmEvents;
+
+function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
+	const { host, code } = found;
+	const incident = incidentOf(found, stored);
+	if (host === null || !incident) return [];
+	const trigger = {
+		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),
+		actor: incident.attempt.controller,
+	};
+	// After a power-off that did not last, the summary would contradict the alert.
+	if (oldCopyCodes.includes(code)) return [trigger];
+	// Hosts are reported one at a time, so the evacuations of a rack also fail one after the other.
+	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
+	return [{ ...trigger, ...delay, text: `${failureSummaryText(incident)} ${trigger.text}` }];
+}
+
+/** Returns the triggers for all findings that have one of `recoveryFailureCodes`. */
+export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
+	const { stored } = plan.world;
+	const triggersOf = (members: Members): EventTrigger[] => {
+		if (members.length <= maxSingleVmEvents)
+			return members.flatMap((found) => singleTriggers(found, stored));
+		const trigger = triggerOf('recovery-failed', [], groupFinding(members, plan));
+		const group = triggerGroupOf(members, triggersOf);
+		return [{ ...trigger, group, minDurationMs: followUpDelayMs }];
+	};
+	const secondsOf = (found: Finding) => {
+		const incident = incidentOf(found, stored);
+		return incident ? failureTimeMs(incident) / 1000 : null;
+	};
+	// The advice for a host that is back is the opposite of that for one that is down.
+	const isBack = ({ why: facts }: Finding) => 'back' in facts && facts.back === true;
+	const groups = evacuationCodes.flatMap((code) =>
+		[false, true].flatMap((back) =>
+			groupsByTime(
+				findings.filter((found) => found.code === code && isBack(found) === back),
+				secondsOf,
+			),
+		),
+	);
+	return [
+		...findings.flatMap((found) =>
+			oldCopyCodes.includes(found.code) ? singleTriggers(found, stored) : [],
+		),
+		...groups.flatMap(triggersOf),
+	];
+}
