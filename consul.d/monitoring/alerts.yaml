@@ -82,11 +82,32 @@ groups:
         annotations:
           summary: "The VMs of {{ $labels.host }} may be running twice"
           description: >-
-            {{ $labels.host }} was taken to be powered off, but still sends heartbeats to Nova. Two copies of a VM
-            corrupt its disk. Cut the power of {{ $labels.host }} by hand now, not through the BMC in fencing.yaml.
-            Unless somebody used recover --is-off, that is the wrong BMC, and another host may have lost power. Check
-            that and the VMs' disks, and correct fencing.yaml on every controller.
+            {{ $labels.host }} was taken to be powered off, but has run since. It may have booted during its evacuation,
+            fencing.yaml may name another host's BMC, or recover --is-off was wrong. Two copies of a VM corrupt its disk.
+            If it is still on, cut its power by hand now, not through the BMC in fencing.yaml. Then check the VMs' disks.
+            For the cause, on a controller run: hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
+
+      - alert: HostmonitorBlockMissing
+        expr: max(hostmonitor_check_findings{check="pipeline", code="block-missing"} and on (instance) hostmonitor:works) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Ceph no longer blocks a host that was evacuated
+          description: >-
+            If the old copies of its VMs still run, they corrupt their disks. Power the host off, or block it again.
+            For the host and the command, on a controller run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#block-missing
+
+      - alert: HostmonitorHostBlocked
+        expr: max(hostmonitor_check_findings{check="pipeline", code="host-blocked"} and on (instance) hostmonitor:works) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A host is running while Ceph blocks its address
+          description: >-
+            No VM there can use its disks, and old copies of evacuated VMs may use the IP addresses of the new ones.
+            Do not remove the block by hand. For the host, on a controller run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-blocked
 
       # Warnings, which can wait until the morning.
       - alert: HostmonitorHostRecovered

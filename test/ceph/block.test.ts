@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
+import { answerCephRequest, openCephCommand } from '../../handlers/lib/io/ceph-command.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { runBundle } from '../fixtures/bundle.ts';
@@ -83,6 +84,20 @@ before(async () => {
 });
 after(async () => {
 	for (const close of closers.toReversed()) await close();
+});
+
+test('the check needs the capability to block, and changes no OSD map', async () => {
+	const { access, readOnlyAccess, readEpoch } = testbed.ceph;
+	const testRights = (user: typeof access) =>
+		answerCephRequest(
+			{ action: 'test-rights', address: testbed.nets.address(2, 1), access: user },
+			openCephCommand(user, AbortSignal.timeout(240_000)),
+			Date.now(),
+		);
+	const epoch = await readEpoch();
+	assert.deepEqual(await testRights(access), []);
+	assert.equal(await readEpoch(), epoch);
+	await assert.rejects(testRights(readOnlyAccess), /osd blocklist rm: .*EACCES/);
 });
 
 test('a host that is cut off with its BMC is blocked, reported, and unblocked once its old VMs are gone', async (t) => {

@@ -1308,6 +1308,12 @@
   replace: "void address"
   test: "no message is taken from an address that two hosts have had"
 
+- name: kdump-from-changed-address
+  breaks: "A message counts from an address that the host may have left."
+  find: "isNotified || addressChanges(host, world).length > 0"
+  replace: "isNotified"
+  test: "no message is taken for a host that Consul lists at a new address"
+
 - name: kdump-without-hourly-limit
   breaks: "A VM that crashes hosts is moved from one to the next without a limit."
   find: "if (markedProofOf(incident) !== null) return false;"
@@ -1318,9 +1324,63 @@
 
 - name: block-despite-bmc
   breaks: "A host is blocked although its BMC answers."
-  find: "return needsOperatorProof(facts, incident, now) && !blockOfIncident"
-  replace: "return !blockOfIncident"
+  find: "read_at === unansweredMark && isRecent"
+  replace: "isRecent"
   test: "a host whose BMC answers is not blocked, even if it stays on"
+
+- name: block-after-failed-power-off
+  breaks: "A failed power-off passes for a dead BMC."
+  find: "result.ok || hasAnswered"
+  replace: "result.ok"
+  test: "a host whose BMC answers is powered off after a failed power-off"
+
+- name: block-of-busy-bmc
+  breaks: "A BMC that another login uses passes for a dead one."
+  find: "isUnanswered = reading.kind === 'error' && !reading.isUnread"
+  replace: "isUnanswered = reading.kind === 'error'"
+  test: "a BMC that is only busy is no reason for a block"
+
+- name: block-after-old-failure
+  breaks: "A reading that failed before a hold allows a block."
+  find: "unansweredMark && isRecent &&"
+  replace: "unansweredMark &&"
+  test: "after a long hold the BMC is tried again before a block"
+
+- name: block-attempt-opens-gate
+  breaks: "A failed attempt to block opens the storm gate."
+  find: "blockOfIncident(facts, stored)?.confirmed_at !== undefined"
+  replace: "blockOfIncident(facts, stored) !== undefined"
+  test: "a block that Ceph has not confirmed opens no gate"
+
+- name: block-despite-late-hold
+  breaks: "A host is blocked although a gate has closed since the commit."
+  find: " || holds.get(host)?.length !== 0"
+  replace: ""
+  test: "a host is not blocked if its maintenance begins while Ceph is being read"
+
+- name: block-on-old-observation
+  breaks: "A host is blocked on an observation that has expired."
+  find: "if (!isFresh) return reasons.blockWithdrawn;"
+  replace: ""
+  test: "a host is not blocked if the last observation was too slow"
+
+- name: block-of-changed-address
+  breaks: "A host is blocked at an address that it may have left."
+  find: "addressChanges(host, world).length > 0 || sharedAddresses"
+  replace: "sharedAddresses"
+  test: "a host is not blocked while Consul lists it at a new address"
+
+- name: block-lifted-by-check
+  breaks: "The test of the capability lifts a block."
+  find: "action === 'unblock' ? entry :"
+  replace: "true ? entry :"
+  test: "the test of the rights lifts no block"
+
+- name: block-missing-unnoticed
+  breaks: "The pipeline does not report a block that Ceph has lost."
+  find: "if (listed === value.listed) continue;"
+  replace: "continue;"
+  test: "a block that Ceph has lost is critical in the pipeline"
 
 - name: block-of-running-host
   breaks: "A host is blocked although a network does not have it down."

@@ -10,6 +10,7 @@ import { annotationKey } from '../decide/recovery/annotations.ts';
 import {
 	addressToBlock,
 	incidentsUnderBlock,
+	isBeingLifted,
 	liftingObjection,
 	newBlock,
 } from '../decide/recovery/block.ts';
@@ -31,6 +32,10 @@ import { deleteAnnotation, updateClosedIncident, updateKey } from '../store.ts';
 import { leaseRenewal, recordInRound, whileLeased } from './fencing-round.ts';
 
 const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
+
+/** Whether the configuration still has what it takes to lift a block. */
+export const isBlockEnabled = ({ ceph, settings }: Context): boolean =>
+	ceph !== undefined && settings.fencing.block !== undefined;
 
 const updateBlock = (
 	{ uninterruptibleKv }: Context,
@@ -60,9 +65,12 @@ async function setBlock(job: FencingJob, context: Context): Promise<string | nul
 	const askedAt = clock.now();
 	const blocked = await ceph('block', address);
 	const isListed = blocked.ok && blocked.addresses.includes(address);
+	// A request that has timed out may still have worked, and one that Ceph has refused has not.
+	const found = blocked.ok ? blocked : await ceph('blocks');
 	// The annotation is written again if it was deleted meanwhile: no block may exist without it.
 	await updateBlock(context, host, (last) => {
-		const block = last ?? newBlock(null, address, incident);
+		const listed = found.ok && { listed: found.addresses.includes(address) };
+		const block = { ...(last ?? newBlock(null, address, incident)), ...listed };
 		return isListed && last && !last.lifting_at ? { ...block, confirmed_at: askedAt } : block;
 	});
 	if (!blocked.ok) return reasons.cephUnreadable(blocked.error);
@@ -103,8 +111,29 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	const entry = stored.annotations.blocked[host];
 	if (entry === undefined) return null;
 	const wait = (error: string) => ({ kind: 'wait', why: reasons.notUnblocked(error) }) as const;
-	const { confirmed_at: _, ...block } = entry.value;
+	const { confirmed_at, ...block } = entry.value;
 	const [key, record] = incidentsUnderBlock(host, block, stored).at(-1) ?? [];
+	// This mark raises the alert for the VMs that stayed on the host, and have lost their disks.
+	const markStayedVms = async () => {
+		if (!key || record?.state === 'notified') return;
+		await updateClosedIncident(kv, key, (closed) =>
+			withMarkedProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
+		);
+	};
+	const found = await ceph('blocks');
+	if (!found.ok)
+		return isBlockEnabled(context)
+			? wait(found.error)
+			: ({ kind: 'refuse', why: reasons.blockDisabled } as const);
+	// Ceph may have refused the block, or an operator may have removed it.
+	if (!found.addresses.includes(block.address)) {
+		// The record keeps a new block from being set while a removal may still arrive.
+		if (isBeingLifted(block, clock.now())) return wait('an earlier attempt may still be running');
+		if (confirmed_at !== undefined) await markStayedVms();
+		const isDeleted = await deleteAnnotation(kv, 'blocked', host, entry.index);
+		return isDeleted ? null : wait('its record in KV has just changed');
+	}
+
 	// Under a name that Nova does not have, its list of evacuations would be empty.
 	const service = await nova?.readService(record?.name ?? host);
 	const evacuations = await nova?.readEvacuations(record?.name ?? host);
@@ -112,8 +141,7 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	if (evacuations && !evacuations.ok) return wait(evacuations.error);
 	const oldCopies = service?.value && evacuations ? countOldCopies(evacuations.value) : null;
 	const objection = liftingObjection(host, block, stored, oldCopies);
-	// An operator may have removed the block by hand.
-	if (objection) return (await forgetRemovedBlock(host, stored, context)) ? null : objection;
+	if (objection !== null) return objection;
 
 	const lifting_at = clock.now();
 	const isOurs = (current: Block | null) => current?.lifting_at === lifting_at;
@@ -122,11 +150,7 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	);
 	if (claimed === null) return null;
 	if (!isOurs(claimed)) return wait('the host has failed again');
-	// This mark raises the alert for the VMs that stayed on the host, and have lost their disks.
-	if (key && record?.state !== 'notified')
-		await updateClosedIncident(kv, key, (closed) =>
-			withMarkedProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
-		);
+	await markStayedVms();
 	if (clock.now() - lifting_at > timersMs.observationLifetime) return wait('KV was too slow');
 	const blocked = await ceph('unblock', block.address);
 	if (!blocked.ok) return wait(blocked.error);

@@ -2,30 +2,37 @@
 
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
 import { annotationKey } from '../decide/recovery/annotations.ts';
-import { noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
+import { hostIpIn, noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
 import type { Ceph } from '../io/ceph.ts';
 import type { Kv } from '../io/kv.ts';
 import { shorten } from '../messages/text.ts';
+import type { Snapshot } from '../model/kv.ts';
 import type { Settings } from '../model/settings.ts';
 import { isSameJson } from '../model/world.ts';
 import { type CephReading, decideCephCheck } from '../report/block-findings.ts';
-import { parseCephClients } from '../schema/kv/stored-annotations.ts';
+import { parseBlock, parseCephClients } from '../schema/kv/stored-annotations.ts';
 import { readStored, updateKey } from '../store.ts';
 
-async function readCeph(ceph: Ceph): Promise<CephReading> {
-	const [clients, blocks] = await Promise.all([ceph('clients'), ceph('blocks')]);
+/** The rights are tested with a host's address, because a capability can be limited to a subnet. */
+async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<CephReading> {
+	const [host = ''] = Object.keys(snapshot?.up ?? {});
+	const address = hostIpIn(snapshot, host) ?? '0.0.0.0';
+	const [clients, blocks] = await Promise.all([ceph('clients'), ceph('test-rights', address)]);
 	if (!clients.ok) return clients;
 	return blocks.ok ? { ok: true, clients: clients.addresses, blocks: blocks.addresses } : blocks;
 }
 
-/** Returns the findings and a summary. With `recordAs`, a controller stores how Ceph sees the hosts. */
+/**
+ * Returns the findings and a summary. With `recordAs`, a controller stores how Ceph sees the hosts,
+ * and which of our blocks it has.
+ */
 export async function checkCeph(
 	network: string,
 	{ ceph, kv, settings }: { readonly ceph: Ceph; readonly kv: Kv; readonly settings: Settings },
 	recordAs?: string,
 ) {
 	const before = await readStored({ kv });
-	const reading = await readCeph(ceph);
+	const reading = await readCeph(ceph, currentSnapshots(settings, {}, before)[network]);
 	// KV is read again, so that a host which has failed meanwhile keeps its entry.
 	const stored = await readStored({ kv });
 	const snapshot = currentSnapshots(settings, {}, stored)[network] ?? emptySnapshot;
@@ -43,5 +50,14 @@ export async function checkCeph(
 	const steady = Object.entries(stored.annotations.blocked).filter(
 		([host, { index }]) => before.annotations.blocked[host]?.index === index,
 	);
+	if (recordAs !== undefined && reading.ok) {
+		for (const [host, { value }] of steady) {
+			const listed = reading.blocks.includes(value.address);
+			if (listed === value.listed) continue;
+			await updateKey(kv, annotationKey('blocked', host), parseBlock, (last) =>
+				isSameJson(last, value) ? { ...value, listed } : last,
+			);
+		}
+	}
 	return decideCephCheck(reading, snapshot, Object.fromEntries(steady));
 }

@@ -15,6 +15,7 @@ import {
 	withBmcReading,
 	withPowerOffResult,
 	withRenewedLease,
+	withUnansweredBmc,
 } from '../decide/recovery/fencing.ts';
 import { isUpNowhere } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
@@ -110,13 +111,20 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	const { host, vector } = job;
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
 	const isAllowed = powerOffPermission(context, job, (current) => isStillFailed(job, current));
-	const call = fence.powerOff(host, isAllowed);
+	// The permission is asked only after a device has answered a reading.
+	let hasAnswered = false;
+	const call = fence.powerOff(host, () => {
+		hasAnswered = true;
+		return isAllowed();
+	});
 	const result = await whileLeased(context, leaseRenewal(context, job, 'off'), call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
-	await recordInRound(context, job, continues, (incident, progress) =>
-		withPowerOffResult(incident, result, progress),
-	);
+	await recordInRound(context, job, continues, (incident, progress) => {
+		const updated = withPowerOffResult(incident, result, progress);
+		if (result.ok || hasAnswered) return updated;
+		return withUnansweredBmc(updated, progress, context.settings.fencing);
+	});
 	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
 	return continues;
 }

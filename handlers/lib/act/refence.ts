@@ -14,7 +14,7 @@ import {
 	powerOffObjection,
 	withoutSignsOfReturn,
 	withRefenceBegun,
-	withRefenceError,
+	withRefenceObjection,
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
@@ -137,7 +137,7 @@ export async function startRefenceRound(
 	if (step?.next !== next || step.incident.opened_at !== planned.incident.opened_at)
 		return notStartedResult(null);
 	if (objection !== null) {
-		const refused = withRefenceError(step.earlyReturn, objection, clock.now());
+		const refused = withRefenceObjection(step.earlyReturn, objection, clock.now());
 		await putAnnotation(context, world.stored, 'early-return', host, refused);
 		return notStartedResult(null);
 	}

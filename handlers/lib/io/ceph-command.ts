@@ -108,8 +108,10 @@ export async function answerCephRequest(
 	if (action === 'clients') return readClients(ceph, access);
 	if (action === 'blocks') return readBlocks(ceph, now);
 	const entry = entryOf(address);
-	if (action === 'unblock') {
-		await ceph('osd', 'blocklist', 'rm', entry);
+	if (action === 'unblock' || action === 'test-rights') {
+		// No client has port 1. To remove an entry that Ceph lacks needs the capability, and changes nothing.
+		const removed = action === 'unblock' ? entry : entry.replace(/:0\/0$/, ':1/1');
+		await ceph('osd', 'blocklist', 'rm', removed);
 		return readBlocks(ceph, now);
 	}
 	const add = async () => {

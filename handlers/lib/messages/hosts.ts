@@ -307,10 +307,13 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'host-blocked': {
 		fix: (facts) => (facts.meant_for ? fixes.unblock(facts) : fixes.return(facts)),
-		text: ({ name, address, meant_for }, fix) =>
-			meant_for
+		text: ({ name, address, meant_for, unreported }, fix) => {
+			if (unreported)
+				return `${name} is running, and Ceph blocks its address ${address}. Its VMs were not evacuated, and cannot use their disks. The block is lifted once it is back on all networks: then hard-reboot its VMs. If the block stays, run: ${fix}`;
+			return meant_for
 				? `${name} has the address ${address}, which Ceph blocks because of ${meant_for}. No VM on ${name} can use its disks. Give ${name} another address or, only if ${meant_for} will never run its old VMs again, run: ${fix}`
-				: `${name} is running, and Ceph blocks its address ${address}. Its old VMs cannot write, but may still use the IP addresses of their new copies. Reboot it. When it is back on all networks, run: ${fix}`,
+				: `${name} is running, and Ceph blocks its address ${address}. Its old VMs cannot write, but may still use the IP addresses of their new copies. Reboot it. When it is back on all networks, run: ${fix}`;
+		},
 	},
 	'ceph-unreadable': {
 		text: ({ error }) =>
@@ -323,8 +326,9 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 				: 'Ceph has no client of a VM, so no host would be blocked. If VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
 	},
 	'block-missing': {
-		text: ({ name, address }) =>
-			`Ceph no longer blocks ${address}, the address of ${name}. If its old VMs still run, they corrupt the disks of their new copies. Power ${name} off, or block it again. If the block was removed on purpose, use hostmonitor return or hostmonitor forget.`,
+		fix: fixes.blockAgain,
+		text: ({ name, address }, fix) =>
+			`Ceph no longer blocks ${address}, the address of ${name}. If its old VMs still run, they corrupt the disks of their new copies. If the block was removed on purpose, use hostmonitor return or hostmonitor forget. Otherwise power ${name} off, or run: ${fix}`,
 	},
 	'kdump-port-unusable': {
 		text: ({ port, error }) =>

@@ -137,6 +137,9 @@ export const shellQuotePath = (key: string): string => key.split('/').map(shellQ
 
 type Named = { readonly name: string };
 
+const blocklistEntry = (address: string): string =>
+	`${shellQuote(address.includes(':') ? `[${address}]` : address)}:0/0`;
+
 /**
  * Commands that several messages suggest. Capitals are placeholders for the operator to fill in.
  */
@@ -152,7 +155,10 @@ export const fixes = {
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
 	unblock: ({ address }: { readonly address: string }) =>
-		`ceph osd blocklist rm ${shellQuote(address.includes(':') ? `[${address}]` : address)}:0/0`,
+		`ceph osd blocklist rm ${blocklistEntry(address)}`,
+	// Without a duration a block lasts an hour, and Ceph keeps the end of an entry that it has.
+	blockAgain: ({ address }: { readonly address: string }) =>
+		`ceph osd blocklist rm ${blocklistEntry(address)} && ceph osd blocklist add ${blocklistEntry(address)} 315360000`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
 	addToSegment: ({ name }: Named) =>
 		`openstack segment host create ${shellQuote(name)} COMPUTE SSH SEGMENT`,

@@ -57,8 +57,10 @@ const earlyReturnShape = shape.kvValue({
 	on_at: shape.optional(shape.time),
 	/** No round may begin before this time. */
 	next_try: shape.time,
-	/** Why the last attempt failed, or was not made. */
+	/** Why the last attempt failed. */
 	error: shape.optional(shape.text),
+	/** Why Masakari's or Nova's answer forbade the power-off; absent once one is committed. */
+	objection: shape.optional(shape.text),
 	/** Its BMC reported off while the host was running, so it is not used again. */
 	doubt: shape.optional(shape.boolean),
 	acknowledged: shape.optional(commandRecordShape),
@@ -85,8 +87,10 @@ const blockShape = shape.kvValue({
 	/** The `opened_at` of the first and of the latest incident that needed it. Times are wall ms. */
 	since: shape.time,
 	opened_at: shape.time,
-	/** When Ceph last listed it. Absent until then, and while it is being lifted. */
+	/** When a round of fencing last found it in Ceph. Absent until then, and while it is being lifted. */
 	confirmed_at: shape.optional(shape.time),
+	/** Whether Ceph had it at the last fencing check, or after a failed attempt. It is no proof. */
+	listed: shape.optional(shape.boolean),
 	/** When a controller last began to lift it. */
 	lifting_at: shape.optional(shape.time),
 });

@@ -109,8 +109,11 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 		since?: number;
 		blocked?: true;
 	}>;
-	/** `meant_for`: the block is that of another host, whose address this one has now. */
-	'host-blocked': AboutHost<{ address: string; meant_for?: string }>;
+	/**
+	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
+	 * Masakari was not notified, so no VM has moved.
+	 */
+	'host-blocked': AboutHost<{ address: string; meant_for?: string; unreported?: true }>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
 	 * would count as failed, and that has lasted too long.

@@ -106,6 +106,9 @@ const fencingShape = shape.object({
  */
 export const proofMarks = { 'crash-kernel': 1001, block: 1002 } as const;
 
+/** In the same way, with `fencing.block`: the last round ended because the BMC answered no reading. */
+export const unansweredMark = 1003;
+
 export type MarkedProof = keyof typeof proofMarks;
 
 /** Returns the source of the incident's proof, or null if that is its power or it has none. */

@@ -1,6 +1,7 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
 import type { Plan } from '../decide/plan.ts';
+import { isMissing, wasNeverReported } from '../decide/recovery/block.ts';
 import { hostIpIn, unknownClients } from '../decide/recovery/block-address.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import type { Annotations } from '../model/annotations.ts';
@@ -11,11 +12,18 @@ import { finding } from './findings.ts';
 
 /**
  * Reports blocked hosts that are running, and other hosts that are up at a blocked address. A host
- * that is back before its notification is left out, because its block is lifted shortly.
+ * that is back before its notification is left out, because its block is lifted shortly. Also reports
+ * the blocks of evacuated hosts that Ceph has lost.
  */
 export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Plan): Finding[] {
-	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]) => {
+	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]): Finding[] => {
 		const { address } = value;
+		const isUnreported = wasNeverReported(name, value, stored);
+		if (value.listed === false)
+			return isMissing(value) && !isUnreported
+				? [finding('block-missing', 2, { name, address })]
+				: [];
+		const facts = { name, address, ...(isUnreported && { unreported: true as const }) };
 		const all = Object.values(snapshots);
 		const { vector, verdict, incident } = hosts.get(name) ?? {};
 		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);
@@ -27,7 +35,7 @@ export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Pla
 			),
 		);
 		return [
-			...(isRunning && !isLiftedSoon ? [finding('host-blocked', 2, { name, address })] : []),
+			...(isRunning && !isLiftedSoon ? [finding('host-blocked', 2, facts)] : []),
 			...heirs.map((heir) => finding('host-blocked', 2, { name: heir, address, meant_for: name })),
 		];
 	});
@@ -50,8 +58,8 @@ export function decideCephCheck(
 	const up = Object.keys(snapshot.up);
 	const seen = up.filter((host) => clients.includes(hostIpIn(snapshot, host) ?? ''));
 	const addresses = unknownClients(clients, snapshot);
-	const missing = Object.entries(blocked).filter(
-		([, { value }]) => value.confirmed_at !== undefined && !blocks.includes(value.address),
+	const missing = Object.entries(blocked).filter(([, { value }]) =>
+		isMissing({ ...value, listed: blocks.includes(value.address) }),
 	);
 	return {
 		findings: [

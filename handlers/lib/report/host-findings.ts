@@ -112,10 +112,11 @@ export function recoveryFinding(
 export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 	return unacknowledgedEarlyReturns(world).map(({ host, incident, earlyReturn }) => {
 		const facts = hosts.get(host) ?? evaluateHost(host, world);
-		const { offs, error = null, next_try } = earlyReturn;
+		const { offs, error = null, objection = null, next_try } = earlyReturn;
 		// The last allowed power-off may still be under way.
 		const isUnderWay = offs > 0 && error === null && world.now < next_try;
-		const obstacle = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
+		const refusal = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
+		const obstacle = refusal ?? objection;
 		const returned: EarlyReturnFacts = isRunningAgain(facts, incident, world.now)
 			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
 			: { state: 'down', offs, reason: null };

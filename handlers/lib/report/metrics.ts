@@ -8,7 +8,7 @@ import { unacknowledgedEarlyReturns } from '../decide/recovery/early-return.ts';
 import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
-import { finalStatuses, type Incident } from '../model/incident.ts';
+import { finalStatuses, type Incident, markedProofOf } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isInForce, type World } from '../model/world.ts';
@@ -45,7 +45,8 @@ function stateLabelOf(incident: Incident, now: number): string {
 	const { state, masakari_status = 'new', acknowledged } = incident;
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
-	if (stillSendsHeartbeats(incident)) return 'alive';
+	// The old VMs of a blocked host cannot write. It has the finding `host-blocked` instead.
+	if (stillSendsHeartbeats(incident) && markedProofOf(incident) !== 'block') return 'alive';
 	return masakari_status === 'ignored'
 		? masakari_status
 		: (recoveryProblem(incident, now) ?? masakari_status);

@@ -27,8 +27,8 @@ export const cephAccessSchema = { ...accessShape, additionalProperties: false };
 export type CephRequest = shape.TypeOf<typeof requestShape>;
 
 const requestShape = shape.object({
-	action: shape.oneOf('clients', 'blocks', 'block', 'unblock'),
-	/** The IP address to block or unblock. */
+	action: shape.oneOf('clients', 'blocks', 'test-rights', 'block', 'unblock'),
+	/** The IP address to block, to unblock, or to test the rights with. */
 	address: shape.optional(shape.string),
 	access: accessShape,
 });

@@ -120,7 +120,8 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 	},
 	'blocked/HOST/': {
 		summary: 'The address of a host that may be blocked in Ceph.',
-		details: 'It is written before the block. `confirmed_at` is when Ceph last listed it.',
+		details:
+			'It is written before the block. `confirmed_at` is when it was last a proof, and `listed` whether Ceph had it at the last check.',
 		writer: 'Any controller, with `fencing.block`. It is deleted when the block has been lifted.',
 		deletion: 'Only after you have removed the block in Ceph. Otherwise nothing shows or lifts it.',
 		example: 'blocked/compute-1/',

@@ -1,6 +1,6 @@
 /** The commands that clean up after a failed host: `forget` and `acknowledge`. */
 
-import { forgetRemovedBlock } from '../../../handlers/lib/act/block.ts';
+import { forgetRemovedBlock, isBlockEnabled } from '../../../handlers/lib/act/block.ts';
 import { addressChanges, networksListing } from '../../../handlers/lib/decide/host/address.ts';
 import {
 	currentSnapshots,
@@ -19,6 +19,7 @@ import {
 	recoveryProblem,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { fixes, networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
@@ -174,6 +175,8 @@ async function forgetOldAddress(
 async function requireNoBlock(host: string, stored: Stored, operator: OperatorContext) {
 	const block = stored.annotations.blocked[host]?.value;
 	if (!block || (await forgetRemovedBlock(host, stored, operator))) return;
+	if (!isBlockEnabled(operator))
+		throw new InputError(`${host} cannot be forgotten: ${reasons.blockDisabled}`);
 	throw new InputError(
 		`${host} cannot be forgotten until Ceph confirms that it no longer blocks ${block.address}. Only if ${host} will never run its old VMs again, first run: ${fixes.unblock(block)}`,
 	);

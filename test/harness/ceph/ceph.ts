@@ -43,18 +43,23 @@ export async function startCeph(dir: string, address: string) {
 	const command = join(dir, 'ceph');
 	writeFileSync(command, `#!/bin/sh\nexec ${withCeph} ceph "$@"\n`, { mode: 0o755 });
 	const keyring = join(dir, 'keyring');
+	const accessOf = async (username: string) => ({
+		mon_host: [3300, 3301, 3302].map((port) => `[v2:${address}:${port}]`).join(),
+		username,
+		key: await run('ceph-authtool', keyring, '--print-key', '--name', `client.${username}`),
+		command,
+	});
+	const readOsdMap = async () => JSON.parse(await run('ceph', 'osd', 'dump', '--format=json'));
 
 	return {
 		/** The section `block` of fencing.yaml. */
-		access: {
-			mon_host: [3300, 3301, 3302].map((port) => `[v2:${address}:${port}]`).join(),
-			username: 'hostmonitor',
-			key: await run('ceph-authtool', keyring, '--print-key', '--name', 'client.hostmonitor'),
-			command,
-		},
+		access: await accessOf('hostmonitor'),
+		/** The same for a user that lacks only the capability `osd blocklist`. */
+		readOnlyAccess: await accessOf('reader'),
+		readEpoch: async (): Promise<number> => (await readOsdMap()).epoch,
 		/** Returns the addresses that are blocked as a whole. */
 		blocked: async () => {
-			const { blocklist } = JSON.parse(await run('ceph', 'osd', 'dump', '--format=json'));
+			const { blocklist } = await readOsdMap();
 			return Object.keys(blocklist).flatMap((entry) => /^(.*):0\/0$/.exec(entry)?.[1] ?? []);
 		},
 		/** Creates a disk without `exclusive-lock`, so that Ceph by itself stops no second writer. */

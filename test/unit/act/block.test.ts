@@ -4,19 +4,23 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
 import { returnToService } from '../../../handlers/lib/act/return-host.ts';
-import type { Plan } from '../../../handlers/lib/decide/plan.ts';
+import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
+import { addressToBlock } from '../../../handlers/lib/decide/recovery/block.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { markedProofOf } from '../../../handlers/lib/model/incident.ts';
+import { observe } from '../../../handlers/lib/observe.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CephSandbox, createCephSandbox } from '../../fixtures/memory/ceph.ts';
 import { fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
+import { withNewAddress } from '../../fixtures/memory/new-address.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { masakariOf, now } from '../../fixtures/memory/world.ts';
+import { masakariOf, now, overrideOf } from '../../fixtures/memory/world.ts';
 
 const blockOf = (sandbox: CephSandbox) => storedIn(sandbox).annotations.blocked['n1']?.value;
-const criticalCodes = (plan: Plan) =>
-	decidePipelineFindings(plan).flatMap(({ code, level }) => (level === 2 ? [code] : []));
+const criticalCodes = (current: Plan) =>
+	decidePipelineFindings(current).flatMap(({ code, level }) => (level === 2 ? [code] : []));
 const runCheck = (sandbox: CephSandbox) =>
 	checkCeph('storage', { ...sandbox.open(), ceph: sandbox.ceph }, 'c1');
 
@@ -37,6 +41,14 @@ async function blockedSandbox(): Promise<CephSandbox> {
 	const sandbox = createCephSandbox();
 	sandbox.nova.vms = { n1: [{ id: 'vm-1', name: 'vm-1', status: 'ACTIVE', fault: null }] };
 	await runUntil(sandbox, () => sandbox.cluster.blocked.size > 0);
+	return sandbox;
+}
+
+/** Ceph has refused to block n1, and refuses every change. */
+async function refusedSandbox(): Promise<CephSandbox> {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.onRequest = (action) => (action.endsWith('block') ? 'EACCES' : undefined);
+	await runUntil(sandbox, () => blockOf(sandbox));
 	return sandbox;
 }
 
@@ -74,6 +86,42 @@ test('a host whose BMC answers is not blocked, even if it stays on', async () =>
 	await assertNeverBlocked(sandbox);
 });
 
+test('a host whose BMC answers is powered off after a failed power-off, and not blocked', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.bmcs['n1'] = { power: 'on', isStuck: true };
+	await assertNeverBlocked(sandbox);
+	assert.deepEqual(criticalCodes(await sandbox.runCephCycles(1)), ['not-reported-yet']);
+	sandbox.bmcs['n1'] = { power: 'on' };
+	await runUntil(sandbox, () => sandbox.posts.length > 0);
+	assert.deepEqual([sandbox.bmcs['n1'].power, sandbox.cluster.blocked.size], ['off', 0]);
+});
+
+test('a host whose BMC stops answering after a failed power-off is blocked', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.bmcs['n1'] = { power: 'on', isStuck: true };
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	sandbox.bmcs['n1'] = { power: 'on', error: 'no answer' };
+	await runUntil(sandbox, () => sandbox.cluster.blocked.size > 0);
+});
+
+test('a BMC that is only busy is no reason for a block', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.bmcs['n1'] = { power: 'on' };
+	sandbox.open().fence.readPower = async () => ({ kind: 'error', error: 'busy', isUnread: true });
+	await assertNeverBlocked(sandbox);
+});
+
+test('after a long hold the BMC is tried again before a block', async () => {
+	const sandbox = createCephSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	putInKv(sandbox, 'maintenance/n1', overrideOf());
+	await sandbox.runCephCycles(10);
+	sandbox.bmcs['n1'] = { power: 'on' };
+	sandbox.kv.deleteCas('maintenance/n1', storedIn(sandbox).maintenance['n1']?.index ?? 0);
+	await runUntil(sandbox, () => sandbox.posts.length > 0);
+	assert.equal(sandbox.cluster.blocked.size, 0);
+});
+
 test('a host that is not down on every network is not blocked', async () => {
 	await assertNeverBlocked(createCephSandbox('up/up/down'));
 	const sandbox = createCephSandbox();
@@ -100,6 +148,26 @@ test('a power-off that has failed opens no gate for a block', async () => {
 	const sandbox = createCephSandbox();
 	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
 	sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down' };
+	await assertNeverBlocked(sandbox);
+});
+
+test('a block that Ceph has not confirmed opens no gate', async () => {
+	const sandbox = await refusedSandbox();
+	sandbox.cluster.onRequest = () => undefined;
+	sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down' };
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host is not blocked if its maintenance begins while Ceph is being read', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.onRequest = () => void putInKv(sandbox, 'maintenance/n1', overrideOf());
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host is not blocked if the last observation was too slow', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.onRequest = () =>
+		void sandbox.after('readNetworks', () => sandbox.advanceSeconds(9));
 	await assertNeverBlocked(sandbox);
 });
 
@@ -141,6 +209,51 @@ test('a host is not blocked at an address that another host has had', async () =
 	await assertNeverBlocked(sandbox);
 });
 
+test('a host is not blocked while Consul lists it at a new address', async () => {
+	const sandbox = createCephSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	const { hosts, world } = plan(await observe(sandbox.open()));
+	const facts = hosts.get('n1') ?? assert.fail();
+	assert.equal(addressToBlock(facts, world), 'n1');
+	assert.equal(addressToBlock(facts, withNewAddress(world, 'n1', 'storage')), null);
+});
+
+test('a block that Ceph has refused raises no alert, and is forgotten when the host is back', async () => {
+	const sandbox = await refusedSandbox();
+	sandbox.hosts = { ...sandbox.hosts, n1: 'up/up/down' };
+	assert.ok(!criticalCodes(await sandbox.runCephCycles(2)).includes('host-blocked'));
+	sandbox.hosts = fourHealthyHosts;
+	await runUntil(sandbox, () => !blockOf(sandbox));
+	assert.deepEqual(criticalCodes(await sandbox.runCephCycles(1)), []);
+});
+
+test('the check finds a block that has arrived after its request timed out', async () => {
+	const sandbox = await refusedSandbox();
+	sandbox.cluster.blocked.add('n1');
+	sandbox.hosts = { ...sandbox.hosts, n1: 'up/up/down' };
+	await runCheck(sandbox);
+	assert.ok(criticalCodes(await sandbox.runCephCycles(1)).includes('host-blocked'));
+});
+
+test('the check fails if Ceph does not allow blocks', async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	sandbox.cluster.onRequest = (action) => (action === 'test-rights' ? 'EACCES' : undefined);
+	assert.equal((await runCheck(sandbox)).findings[0]?.code, 'ceph-unreadable');
+});
+
+test('a block that Ceph has lost is critical in the pipeline, until it is set again', async () => {
+	const sandbox = await blockedSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.masakari_status === 'finished');
+	const isCritical = async () => {
+		await runCheck(sandbox);
+		return criticalCodes(await sandbox.runCephCycles(1)).includes('block-missing');
+	};
+	sandbox.cluster.blocked.clear();
+	assert.equal(await isCritical(), true);
+	sandbox.cluster.blocked.add('n1');
+	assert.equal(await isCritical(), false);
+});
+
 test('a block that Ceph does not confirm is no proof, and the BMC is tried again', async () => {
 	const sandbox = createCephSandbox();
 	sandbox.cluster.onRequest = (action) => (action === 'block' ? 'timed out' : undefined);
@@ -161,7 +274,9 @@ test('a block that was confirmed over a minute ago is set again before the notif
 test('a blocked host that is partly up again is critical, and is not reported', async () => {
 	const sandbox = await blockedSandbox();
 	sandbox.hosts = { ...sandbox.hosts, n1: 'up/up/down' };
-	assert.ok(criticalCodes(await sandbox.runCephCycles(8)).includes('host-blocked'));
+	const findings = decidePipelineFindings(await sandbox.runCephCycles(8));
+	const { level, why } = findings.find(({ code }) => code === 'host-blocked') ?? assert.fail();
+	assert.deepEqual([level, why], [2, { name: 'n1', address: 'n1', unreported: true }]);
 	assert.deepEqual([sandbox.posts, sandbox.cluster.blocked.size], [[], 1]);
 	assert.ok(!sandbox.requests().includes('Nova: n1 down'));
 });
@@ -187,6 +302,13 @@ test('return keeps the block while an old copy is left, or Nova cannot tell', as
 	assert.equal((await tryReturn(sandbox)).kind, 'wait');
 	assert.equal((await tryReturn(sandbox, { nova: null })).kind, 'refuse');
 	assert.equal(sandbox.cluster.blocked.size, 1);
+});
+
+test('return refuses a blocked host once fencing is disabled', async () => {
+	const sandbox = await evacuatedSandbox();
+	sandbox.nova.evacuations = [];
+	const expected = { kind: 'refuse', why: reasons.blockDisabled };
+	assert.deepEqual(await tryReturn(sandbox, { ceph: undefined }), expected);
 });
 
 test('return keeps the block while Masakari may still move a VM', async () => {

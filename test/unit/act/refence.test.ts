@@ -198,6 +198,22 @@ for (const [name, apply] of Object.entries(obstacles)) {
 	});
 }
 
+test("a host that Nova's answer keeps on is shown as left on, until that answer changes", async () => {
+	const evacuating = await duringEvacuation();
+	evacuating.boot();
+	changeService(evacuating, { isForcedDown: false });
+	await evacuating.run(4);
+	// This outlasts a reading of the BMC.
+	for (let i = 0; i < 10; i++) {
+		assert.deepEqual(await evacuating.critical(), ['vms-run-twice left-on']);
+		await evacuating.run(1);
+	}
+	changeService(evacuating, { isForcedDown: true });
+	await evacuating.run(3);
+	const { objection } = storedIn(evacuating.sandbox).annotations['early-return']['n1']?.value ?? {};
+	assert.deepEqual([evacuating.offs(), objection], [1, undefined]);
+});
+
 for (const status of ['finished', 'failed'] as const) {
 	test(`a fenced host that boots once its evacuation has ${status} keeps its power, and is no early return`, async () => {
 		const { sandbox, given, run, boot, offs } = await duringEvacuation();

@@ -63,6 +63,7 @@ test('dead hosts, their delays and the pages count with the weight of their samp
 	assert.deepEqual(figures, {
 		dead: 8,
 		waitedForOperator: 2,
+		waitedAlone: 2,
 		waitedWithoutPage: 2,
 		rebootedUnreported: 1,
 		seconds: { median: 20, worst: 300 },

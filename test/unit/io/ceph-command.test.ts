@@ -47,6 +47,12 @@ test('a short block is replaced, and only an IP address is blocked', async () =>
 	assert.deepEqual(blocklist, { '[fd00::5]:0/0': inTenYears });
 });
 
+test('the test of the rights lifts no block', async () => {
+	const request = { action: 'test-rights', address: '10.2.0.5', access } as const;
+	const ceph = cephWith({ '10.2.0.5:0/0': inTenYears });
+	assert.deepEqual(await answerCephRequest(request, ceph, now), ['10.2.0.5']);
+});
+
 test("the clients are those of the VMs' users on every monitor, and each monitor must answer", async () => {
 	const session = (entity_name: string, addr: string) => {
 		return { entity_name, addrs: { addrvec: [{ addr }] }, socket_addr: { addr } };

@@ -9,10 +9,13 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
+import { withMarkedProof } from '../../../handlers/lib/decide/recovery/proof.ts';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
 	decideMasakariFindings,
 	notifierFaults,
@@ -47,7 +50,9 @@ const alerts = join(folder, 'alerts.yaml');
 const controllers = ['c1', 'c2', 'c3'];
 
 /** The world that one controller observes, or `silent` if its checks have stopped running. */
-type ControllerInput = (WorldSpec & { readonly offsetMs?: number }) | 'silent';
+type ControllerInput =
+	| (WorldSpec & { readonly offsetMs?: number; readonly findings?: readonly Finding[] })
+	| 'silent';
 
 const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<ControllerInput, 'silent'>) =>
 	masakari ?? { ...masakariOf(Object.keys(healthyHosts)), offsetMs };
@@ -82,7 +87,10 @@ function metricsTextOf(
 	const masakari = masakariIn(spec);
 	const protection = decideProtection(plan, faultsIn(spec));
 	const result = { exit: 0, startedAt: 0, endedAt: 500 };
-	const checks = ['pipeline', 'masakari'].flatMap((name) => checkRunMetrics(name, result));
+	const checks = [
+		...checkRunMetrics('pipeline', { ...result, findings: spec.findings ?? [] }),
+		...checkRunMetrics('masakari', result),
+	];
 	return metricsText([
 		...decideMetrics(plan, '0.2.0'),
 		...masakariMetrics(masakari, protection),
@@ -112,6 +120,16 @@ const incident = (
 	...down,
 	kv: { incidents: { n1: notifiedIncidentOf('n1', -60, { masakari_status, ...more }) } },
 });
+const blockOfN1 = { name: 'n1', address: 'n1' };
+const sendsHeartbeats = incident('finished', { nova: { since: 0, down_at: 0, reports: 2 } });
+const start = { controller: 'c1', now };
+const runsWhileBlocked = {
+	...down,
+	kv: {
+		incidents: { n1: withMarkedProof(sendsHeartbeats.kv.incidents.n1, 'block', start, 'off') },
+	},
+	findings: [finding('host-blocked', 2, blockOfN1)],
+};
 const refused: WorldSpec = { masakari: { ok: false, error: '401' } };
 const unseen = healthyExcept({ n1: 'up/up/absent' });
 const left = healthyExcept({ n1: 'left/left/left' });
@@ -149,11 +167,13 @@ const cases: readonly (readonly [
 		incident('new', { notified_at: now - 600_000 }),
 	],
 	['a recovery failed', 20, ['RecoveryFailed'], incident('failed')],
+	['a fenced host still sends heartbeats', 20, ['VmsRunTwice'], sendsHeartbeats],
+	['a blocked host still sends heartbeats', 20, ['HostBlocked', 'HostRecovered'], runsWhileBlocked],
 	[
-		'a fenced host still sends heartbeats',
+		'Ceph has lost a block',
 		20,
-		['VmsRunTwice'],
-		incident('finished', { nova: { since: 0, down_at: 0, reports: 2 } }),
+		['BlockMissing'],
+		{ findings: [finding('block-missing', 2, blockOfN1)] },
 	],
 	['a host left a minute ago', 30, [], left],
 	['a host left and did not return', 130, ['HostNotRecovered'], { ...left, at: 7200 }],

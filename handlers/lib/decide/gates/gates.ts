@@ -176,7 +176,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,
-	// A power-off that the BMC did not answer must not open the gates for a block.
+	// A power-off that has failed must not open the gates for a block, until Ceph has confirmed one.
 	{
 		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) && !awaitsBlock(facts, context),
 	} = {},

@@ -1,14 +1,20 @@
 /**
  * Decides when a host is blocked in Ceph, and when that block is lifted. A block ends no VM: it only
  * keeps the old ones from writing. So it is the last resort, for a host that is down on all networks
- * and whose BMC has failed. `block-address.ts` decides whether the address is the right one.
+ * and whose BMC answers no reading. `block-address.ts` decides whether the address is the right one.
  *
  * The annotation `blocked` exists whenever Ceph may have the block. All times are wall ms.
  */
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Block } from '../../model/annotations.ts';
-import { closedIncidentsOf, finalStatuses, type Incident } from '../../model/incident.ts';
+import {
+	closedIncidentsOf,
+	finalStatuses,
+	type Incident,
+	markedProofOf,
+	unansweredMark,
+} from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
@@ -20,7 +26,7 @@ import { needsOperatorProof } from './fencing.ts';
 const isDownEverywhere = ({ vector }: HostFacts): boolean =>
 	Object.values(vector).every((health) => health === 'down');
 
-const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
+export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
 	lifting_at !== undefined && Math.abs(now - lifting_at) < timersMs.blockLifting;
 
 /** Returns the block that was begun for the host's open incident, if there is one. */
@@ -32,11 +38,12 @@ function blockOfIncident(
 	return block?.opened_at === incident?.opened_at ? block : undefined;
 }
 
-/** Whether the host's BMC has failed, so that a block may be next, and none has been begun. */
+/** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
 export function awaitsBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const { incident } = facts;
 	if (settings.fencing.block === undefined || incident === undefined) return false;
-	return needsOperatorProof(facts, incident, now) && !blockOfIncident(facts, stored);
+	const isConfirmed = blockOfIncident(facts, stored)?.confirmed_at !== undefined;
+	return needsOperatorProof(facts, incident, now) && !isConfirmed;
 }
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
@@ -64,19 +71,21 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 }
 
 /**
- * Whether the next round of fencing is one in Ceph. While both fail, the BMC and Ceph take turns.
- * Without a failure, the round confirms a block that is no longer fresh.
+ * Whether a block is next because the BMC has just answered no reading. It need not wait for the
+ * back-off, which spares only the BMC. Each round removes the mark, so while both fail, the BMC and
+ * Ceph take turns. A BMC that answers, and only fails to power the host off, is tried again.
  */
-export function isBlockNext(facts: HostFacts, world: World): boolean {
-	const failures = facts.incident?.fencing?.failures ?? 0;
-	return (failures === 0 || failures % 2 === 1) && addressToBlock(facts, world) !== null;
+export function isBlockDue(facts: HostFacts, world: World): boolean {
+	const { read_at, next_try = 0 } = facts.incident?.fencing ?? {};
+	// After a hold, the BMC may work again.
+	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
+	return read_at === unansweredMark && isRecent && addressToBlock(facts, world) !== null;
 }
 
-/** Whether the first block is next. It need not wait for the back-off, which spares only the BMC. */
-export function isFirstBlockNext(facts: HostFacts, world: World): boolean {
-	// A round in Ceph removes `error` when it begins.
-	const { failures, error } = facts.incident?.fencing ?? {};
-	return failures === 1 && error !== undefined && isBlockNext(facts, world);
+/** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
+export function isBlockNext(facts: HostFacts, world: World): boolean {
+	const wasProof = markedProofOf(facts.incident ?? {}) === 'block';
+	return wasProof ? addressToBlock(facts, world) !== null : isBlockDue(facts, world);
 }
 
 /** Whether the host's block is a proof: Ceph has just listed it, and the host is still down. */
@@ -91,7 +100,12 @@ export const newBlock = (last: Block | null, address: string, { opened_at }: Inc
 	address,
 	since: last?.since ?? opened_at,
 	opened_at,
+	...(last?.confirmed_at !== undefined && { confirmed_at: last.confirmed_at }),
 });
+
+/** Whether Ceph has had the block, and lost it without our lifting it. */
+export const isMissing = ({ confirmed_at, listed }: Block): boolean =>
+	confirmed_at !== undefined && listed === false;
 
 // Lifting
 
@@ -100,8 +114,10 @@ export const incidentsUnderBlock = (host: string, { since }: Block, { history }:
 	closedIncidentsOf(host, history).filter(([, { opened_at }]) => opened_at >= since);
 
 /** Whether Masakari was certainly not notified while the host was blocked. */
-function wasNeverReported(host: string, block: Block, stored: Stored): boolean {
-	const records = incidentsUnderBlock(host, block, stored).map(([, record]) => record);
+export function wasNeverReported(host: string, block: Block, stored: Stored): boolean {
+	const open = stored.incidents[host]?.value;
+	const closed = incidentsUnderBlock(host, block, stored).map(([, record]) => record);
+	const records = open ? [...closed, open] : closed;
 	const hasFirst = records.some(({ opened_at }) => opened_at === block.since);
 	return hasFirst && records.every(({ state }) => state !== 'notified');
 }

@@ -127,8 +127,9 @@ export function withRefenceBegun(
 ): EarlyReturn {
 	// A reading of `on` allows only one power-off.
 	const { on_at: _, ...rest } = earlyReturn;
-	const powerOff = next === 'off' && { offs: rest.offs + 1, off_at: now };
-	return { ...rest, ...powerOff, round: rest.round + 1, next_try: now + leaseMs };
+	const { objection: __, ...allowed } = rest;
+	const begun = next === 'off' ? { ...allowed, offs: rest.offs + 1, off_at: now } : rest;
+	return { ...begun, round: rest.round + 1, next_try: now + leaseMs };
 }
 
 /**
@@ -142,12 +143,15 @@ export function withoutSignsOfReturn(incident: Incident): Incident {
 	return { ...rest, nova };
 }
 
-/** Returns the early return with the reason why this attempt failed, and a pause before the next. */
-export const withRefenceError = (
+/** Returns the early return with the result of `powerOffObjection`, and a pause before the next. */
+export const withRefenceObjection = (
 	earlyReturn: EarlyReturn,
-	error: string,
+	objection: string,
 	now: number,
-): EarlyReturn => ({
+): EarlyReturn => ({ ...earlyReturn, objection, next_try: now + timersMs.firstRetry });
+
+/** Returns the early return with the reason why this attempt failed, and a pause before the next. */
+const withRefenceError = (earlyReturn: EarlyReturn, error: string, now: number): EarlyReturn => ({
 	...earlyReturn,
 	error: shorten(error, 300),
 	next_try: now + timersMs.firstRetry,

@@ -9,7 +9,12 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import { type Fencing, type Incident, markedProofOf } from '../../model/incident.ts';
+import {
+	type Fencing,
+	type Incident,
+	markedProofOf,
+	unansweredMark,
+} from '../../model/incident.ts';
 import type { FencingSettings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
@@ -46,11 +51,13 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
 
-/** Returns the fencing state without a proof that has expired, if that was not about the power. */
-function withoutMarkedProof(incident: Incident | undefined): typeof initialFencing {
+/** Returns the fencing state without a mark in `read_at`, and without the proof that it stood for. */
+function withoutMark(incident: Incident | undefined): typeof initialFencing {
 	if (!incident?.fencing) return initialFencing;
-	const { read_at: _, proven_at: __, ...rest } = incident.fencing;
-	return markedProofOf(incident) ? rest : incident.fencing;
+	const { read_at, ...unmarked } = incident.fencing;
+	if (read_at === unansweredMark) return unmarked;
+	const { proven_at: _, ...unproven } = unmarked;
+	return markedProofOf(incident) ? unproven : incident.fencing;
 }
 
 const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
@@ -127,14 +134,13 @@ export function withNewRound(
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
-	const { doubt: _, ...lastFencing } = withoutMarkedProof(previous);
+	const { doubt: _, ...lastFencing } = withoutMark(previous);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
-	const { error: _error, ...withoutError } = lastFencing;
 	const carriedOver = {
 		off: { ...withoutReading, offs: lastFencing.offs + 1, off_at: now },
 		read: lastFencing,
-		block: withoutError,
+		block: lastFencing,
 	};
 	const fencing: Fencing = {
 		...carriedOver[next],
@@ -177,7 +183,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...lastFencing } = withoutMarkedProof(incident);
+	const { error: _, ...lastFencing } = withoutMark(incident);
 	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
@@ -268,6 +274,21 @@ export function withPowerOffResult(
 }
 
 /**
+ * Returns the incident after a round in which the BMC answered no reading. Only that allows a block
+ * in Ceph, and only if it has answered no other reading of late.
+ */
+export function withUnansweredBmc(
+	incident: Incident,
+	{ round, now }: RoundProgress,
+	{ block }: Pick<FencingSettings, 'block'>,
+): Incident {
+	const { fencing, state } = incident;
+	if (block === undefined || fencing?.round !== round || state === 'notified') return incident;
+	if (hasRecentReading(fencing, now)) return incident;
+	return { ...incident, fencing: { ...fencing, read_at: unansweredMark } };
+}
+
+/**
  * Returns the incident after a last reading has found the host on. The next round decides what that
  * means, because this reading had little time: it may be that of a fallback outlet, which is on
  * also while the BMC keeps the host off.
@@ -304,7 +325,7 @@ export function withBmcReading(
 	progress: RoundProgress,
 	settings: EnabledFencing,
 ): Incident {
-	return updateRound(incident, progress, (fencing) => {
+	const updated = updateRound(incident, progress, (fencing) => {
 		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
 		const { now } = progress;
 		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, read_at: now };
@@ -317,4 +338,6 @@ export function withBmcReading(
 		if (readings < settings.readings) return { ...afterReading, readings };
 		return { ...afterReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
+	const isUnanswered = reading.kind === 'error' && !reading.isUnread;
+	return isUnanswered ? withUnansweredBmc(updated, progress, settings) : updated;
 }

@@ -80,13 +80,13 @@ function printFigures(name: string, results: ResultsByWiring): void {
 		const total = parts.reduce((sum, part) => sum + part);
 		return `${total.toFixed(1)} (${parts.map((part) => part.toFixed(1)).join(' + ')})`;
 	});
-	const { dead, waitedForOperator, rebootedUnreported, seconds } = bond;
+	const { dead, waitedForOperator, waitedAlone, rebootedUnreported, seconds } = bond;
 	const rebooted =
 		rebootedUnreported > 0 ? `; ${rebootedUnreported.toFixed(1)} rebooted first` : '';
 	printCells([
 		name,
 		...needlessCells,
-		`${waitedForOperator.toFixed(1)} of ${dead.toFixed(0)}${rebooted}`,
+		`${waitedForOperator.toFixed(1)} of ${dead.toFixed(0)} (${waitedAlone.toFixed(1)} alone)${rebooted}`,
 		seconds ? `${seconds.median.toFixed(0)} / ${seconds.worst.toFixed(0)}` : '-',
 		`${bond.pages.toFixed(0)} / ${cables.pages.toFixed(0)}`,
 		bond.waitedWithoutPage.toFixed(1),
@@ -115,7 +115,7 @@ async function runRow(row: Row, seed: number, printsKinds: boolean): Promise<voi
 function printDefinitionsAndSources(): void {
 	const definitions = [
 		`Needless: a living host was reported or powered off, although its link was back within ${shortOutageSeconds} s or the fault was a switch's. In brackets: blips + link faults + switch faults.`,
-		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min.`,
+		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min. Alone: no other host had an outage.`,
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
 		"upstream-60x1: a model of masakari-monitors' rule that polls every 60 s, and needs 1 sample.",

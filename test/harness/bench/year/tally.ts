@@ -25,6 +25,8 @@ export interface Tally {
 	readonly dead: number;
 	/** Dead hosts that were not reported in time, and did not reboot by themselves. */
 	readonly waitedForOperator: number;
+	/** Those of them that were the only host with an outage. */
+	readonly waitedAlone: number;
 	/** Those of them that no page named. */
 	readonly waitedWithoutPage: number;
 	/** Dead hosts that rebooted without having been reported. */
@@ -58,6 +60,7 @@ export function tally(results: readonly Result[]): Tally {
 	const sums = {
 		dead: 0,
 		waitedForOperator: 0,
+		waitedAlone: 0,
 		waitedWithoutPage: 0,
 		rebootedUnreported: 0,
 		pages: 0,
@@ -76,6 +79,7 @@ export function tally(results: readonly Result[]): Tally {
 				else if (outage.seconds < Infinity) sums.rebootedUnreported += weight;
 				else {
 					sums.waitedForOperator += weight;
+					if (outages.length === 1) sums.waitedAlone += weight;
 					if (!outcome.pagedHosts.has(host)) sums.waitedWithoutPage += weight;
 				}
 			} else if (notifiedAt < Infinity || outcome.poweredOff.has(host)) {

@@ -8,6 +8,7 @@ import { withMarkedProof } from '../../../../handlers/lib/decide/recovery/proof.
 import { recoveryStepIn } from '../../../../handlers/lib/decide/steps.ts';
 import type { CrashKernelMessage } from '../../../../handlers/lib/model/annotations.ts';
 import type { World } from '../../../../handlers/lib/model/world.ts';
+import { withNewAddress } from '../../../fixtures/memory/new-address.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -96,6 +97,10 @@ const suspectsOf = (world: World) => [...crashSuspects(world)].map(([ip, { host 
 test('messages are taken only from the address of a host that is down on all networks', () => {
 	const hosts = healthyExcept({ n1: 'down/down/down', n2: 'down/up/down' });
 	assert.deepEqual(suspectsOf(worldOf({ ...panicked, ...hosts })), [['n1', 'n1']]);
+});
+
+test('no message is taken for a host that Consul lists at a new address', () => {
+	assert.deepEqual(suspectsOf(withNewAddress(worldOf(panicked), 'n1', 'tenant')), []);
 });
 
 test('no message is taken from an address that two hosts have had', () => {
