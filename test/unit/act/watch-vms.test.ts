@@ -95,6 +95,26 @@ for (const [name, down, delay, secondStatus, expected] of cases) {
 	});
 }
 
+const outagesInMaintenance = [
+	['crashes', ['down/down/down'], [2]],
+	['is rebooted', ['left/left/left'], []],
+	['loses a network, and is then rebooted', ['up/up/down', 'left/left/down'], []],
+] as const;
+for (const [what, healths, expected] of outagesInMaintenance) {
+	test(`stopped VMs are ${expected.length > 0 ? '' : 'not '}reported if a host in maintenance ${what}`, async () => {
+		const sandbox = await afterOutage({}, 0);
+		await runOperatorCommand(sandbox, 'maintenance', 'n1', '--reason', 'work');
+		for (const n1 of healths) {
+			sandbox.hosts = { ...fourHealthyHosts, n1 };
+			await sandbox.runCycles(2);
+		}
+		sandbox.hosts = fourHealthyHosts;
+		setVms(sandbox, 'SHUTOFF', 'SHUTOFF', 'SHUTOFF');
+		await runFor(sandbox, 60);
+		assert.deepEqual(await stoppedCounts(sandbox), expected);
+	});
+}
+
 test('a clean reboot soon after an outage raises no alert', async () => {
 	const sandbox = await afterOutage(storm, 1);
 	await runFor(sandbox, 300);

@@ -62,6 +62,16 @@ function isEvacuated(host: string, { stored, now }: World): boolean {
 	return record?.state === 'notified' && now - record.closed_at < timersMs.stormCooldown;
 }
 
+/**
+ * Whether a host in maintenance has gone down without a shutdown, in which its agents would have
+ * left. The agent of a Consul server never leaves, so its crash looks like its reboot.
+ */
+function hasCrashedInMaintenance(facts: HostFacts, { snapshots }: World): boolean {
+	const { host, maintenance, left, vector } = facts;
+	const isServer = Object.values(snapshots).some(({ servers }) => servers.includes(host));
+	return maintenance !== null && left.length === 0 && isUpNowhere(vector) && !isServer;
+}
+
 function taskKindOf(
 	facts: HostFacts,
 	state: HostState | undefined,
@@ -73,7 +83,7 @@ function taskKindOf(
 		if (!state || incident?.state === 'notified') return null;
 		if (watch && watch.checked_at === undefined) return null;
 		const isPlanned = state.planned || (verdict === 'undecided' && isPlannedOutage(facts));
-		if (!isPlanned) return 'begin';
+		if (!isPlanned || hasCrashedInMaintenance(facts, world)) return 'begin';
 		return watch && watch.running.length > watch.stopped.length ? 'shutdown' : null;
 	}
 	if (verdict !== 'none') return null;
