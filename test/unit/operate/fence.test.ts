@@ -20,6 +20,8 @@ interface Scene extends FencingSandbox {
 	/** The host that the entry of n1 in fencing.yaml controls. */
 	bmcOwner: string;
 	bootSeconds: number;
+	/** How long the device takes before it switches the power on. */
+	powerOnSeconds: number;
 	/** Replaces parts of the command's context. */
 	changes: Partial<Context>;
 	readonly aborter: AbortController;
@@ -29,7 +31,7 @@ interface Scene extends FencingSandbox {
 function createScene(settings: Partial<Settings> = {}): Scene {
 	const sandbox = createFencingSandbox('up/up/up', settings);
 	sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, isEnabled: false };
-	const additions = { bmcOwner: 'n1', bootSeconds: 100, changes: {} };
+	const additions = { bmcOwner: 'n1', bootSeconds: 100, powerOnSeconds: 0, changes: {} };
 	return Object.assign(sandbox, additions, { aborter: new AbortController() });
 }
 
@@ -43,6 +45,7 @@ function runTest(scene: Scene, ...options: string[]) {
 	let bootedAt = Infinity;
 	const sleep = async (ms: number) => {
 		await clock.sleep(ms);
+		for (const action of scene.timers) action();
 		if (clock.uptime() >= bootedAt) setHealth(scene, scene.bmcOwner, 'up/up/up');
 		await runCycle(scene.open(), { isCheck: true });
 	};
@@ -50,7 +53,8 @@ function runTest(scene: Scene, ...options: string[]) {
 		...fence,
 		readPower: () => fence.readPower(scene.bmcOwner),
 		powerOff: () => fence.powerOff(scene.bmcOwner),
-		powerOn: () => {
+		powerOn: async () => {
+			for (let left = scene.powerOnSeconds; left > 0; left -= 20) await sleep(20_000);
 			bootedAt = clock.uptime() + scene.bootSeconds;
 			return fence.powerOn(scene.bmcOwner);
 		},
@@ -212,6 +216,16 @@ test('the fencing test fails if another host goes down as well', async () => {
 	scene.after('fence', () => scene.after('fence', () => setHealth(scene, 'n2', 'down/down/down')));
 	const { text, exit } = await runTest(scene, '--yes');
 	assert.deepEqual([exit, holdsIn(scene)], [1, ['n2']], text);
+	assert.match(
+		text,
+		/Not back yet: n2\. That may be a real failure.*--clear n2 && hostmonitor recover n2 /,
+	);
+});
+
+test('the pause of the fencing test lasts as long as a slow device needs', async () => {
+	const scene = Object.assign(createScene(), { bmcOwner: 'n2', powerOnSeconds: 500 });
+	await runTest(scene, '--yes');
+	assert.deepEqual([changesIn(scene), holdsIn(scene)], [['off n2', 'on n2'], ['n2']]);
 });
 
 test('the fencing test fails if the power-off does, and still switches the host on', async () => {
@@ -240,7 +254,7 @@ test('a host that does not boot after the fencing test is never recovered', asyn
 	const { text, exit } = await runTest(scene, '--yes');
 	assert.match(text, /n1 is not back 15 minutes after/);
 	assert.deepEqual([exit, holdsIn(scene)], [1, ['n1']]);
-	scene.advanceSeconds(900);
+	scene.advanceSeconds(1800);
 	await scene.runCycles(20);
 	assert.deepEqual(changesIn(scene), ['off n1', 'on n1']);
 });

@@ -24,9 +24,9 @@ import { maintenanceMs, openTestHolds, pauseName, type TestHolds } from './holds
 import {
 	awaitReturn,
 	bootSeconds,
+	othersStillDown,
 	type PowerCycleResult,
 	type PowerTest,
-	powerCycleLimitMs,
 	powerOffAndOn,
 } from './power-cycle.ts';
 import { decideRefusals, type HostInNova } from './refusals.ts';
@@ -71,7 +71,7 @@ function problemLines(host: string, result: PowerCycleResult): string[] {
 			!wentDown &&
 			`The BMC reported off, but ${host} kept running. Its entry in fencing.yaml controls another machine, or only one of its power supplies. A recovery would start its VMs twice: correct the entry now.`,
 		othersDown.length > 0 &&
-			`Went down during the test: ${others}. The entry of ${host} probably controls that power. To prevent an evacuation, the test has set a maintenance of ${durationText(maintenanceMs)}. Check the VMs there, correct fencing.yaml, and then run: ${clearCommand(othersDown)}`,
+			`Went down during the test: ${others}. The entry of ${host} may control that power. To prevent an evacuation, the test has set a maintenance of ${durationText(maintenanceMs)}. Check fencing.yaml and the VMs there, and then run: ${clearCommand(othersDown)}`,
 		onError !== null &&
 			`The power-on failed: ${onError}. Switch the machine on yourself, at the BMC that fencing.yaml has for ${host}.`,
 	].filter((line) => line !== false);
@@ -79,18 +79,33 @@ function problemLines(host: string, result: PowerCycleResult): string[] {
 	return isSwitchedOn ? [...problems, 'The power was switched on again.'] : problems;
 }
 
+/** Returns what to do about other hosts that the power-on has not brought back. */
+function realFailureLines(stillDown: readonly string[]): string[] {
+	if (stillDown.length === 0) return [];
+	const recover = `hostmonitor recover ${stillDown.map(shellQuote).join(' ')} --reason 'failed during a fencing test'`;
+	return [
+		`Not back yet: ${nameListText(stillDown)}. That may be a real failure, unrelated to the test, and no VM is evacuated until you act. If the console shows no boot, and fencing.yaml is right, run: ${clearCommand(stillDown)} && ${recover}`,
+	];
+}
+
 /** Runs the test under its holds. Returns the lines of its problems and of what remains. */
-async function runUnderHolds(test: PowerTest, holds: TestHolds) {
+async function runUnderHolds(test: PowerTest, holds: TestHolds, { printToStderr }: Call) {
 	const { host } = test;
 	await holds.startMaintenance(host);
-	const result = await powerOffAndOn(test);
+	const result = await holds.renewDuring(host, powerOffAndOn(test));
 	for (const other of result.othersDown) await holds.startMaintenance(other);
 	await holds.resume();
-	const problems = problemLines(host, result);
+	// VMs may be down, so this cannot wait for the boot of the tested host.
+	for (const line of realFailureLines(await othersStillDown(test, result))) printToStderr(line);
 	const isLeftOff = result.wentDown && result.onError !== null;
-	if (isLeftOff || !(await awaitReturn(test, result))) {
+	const isBack = !isLeftOff && (await holds.renewDuring(host, awaitReturn(test, result)));
+	const problems = [
+		...problemLines(host, result),
+		...realFailureLines(await othersStillDown(test, result)),
+	];
+	if (!isBack) {
 		const late = `${host} is not back ${bootSeconds / 60} minutes after the power-on. Check its console.`;
-		const held = `It stays in maintenance. If it is down when that expires, the check becomes critical. Once it is back, run: ${clearCommand([host])}`;
+		const held = `${host} stays in maintenance. If it is down when that expires, the check becomes critical. Once it is back, run: ${clearCommand([host])}`;
 		return { problems: [...problems, ...(result.onError === null ? [late] : [])], notes: [held] };
 	}
 	const isEnded = await holds.endMaintenance(host);
@@ -108,7 +123,7 @@ async function runTest(
 		call.printToStderr(`${host}: ${step}: ${seconds.toFixed(1)} s`);
 	};
 	const holds = openTestHolds(operator, call);
-	await holds.pause(powerCycleLimitMs(settings));
+	await holds.pause();
 	// This is printed in advance, because a command that is killed can print nothing.
 	call.printToStderr(
 		`If this command is interrupted, switch the power on at the BMC that fencing.yaml has for ${host}, and run: hostmonitor resume ${pauseName}\n` +
@@ -118,6 +133,7 @@ async function runTest(
 	const { problems, notes } = await runUnderHolds(
 		{ ...subject, signal: call.signal, onStep },
 		holds,
+		call,
 	);
 	const hasPassed = problems.length === 0;
 	const headline = `The fencing test of ${host} has ${hasPassed ? 'passed' : 'failed'}.`;
@@ -161,7 +177,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const refusal = `${warning}\nNothing was changed. To run the test, add --yes`;
 	if (values['dry-run']) {
 		// The pause stays in memory, but is refused if the token may not write.
-		await openTestHolds(operator, call).pause(powerCycleLimitMs(settings));
+		await openTestHolds(operator, call).pause();
 		return { text: values.yes ? warning : refusal };
 	}
 	if (!values.yes) throw new InputError(refusal);

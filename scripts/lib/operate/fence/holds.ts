@@ -1,7 +1,7 @@
 /**
- * The holds that keep `hostmonitor fence --test` from causing a recovery or an alert. Both expire,
- * because the command may be killed. A host that is down when its maintenance expires stays held,
- * and becomes critical (I4).
+ * The holds that keep `hostmonitor fence --test` from causing a recovery or an alert. The command
+ * renews both, and they expire if it is killed. A host that is down when its maintenance expires
+ * stays held, and becomes critical (I4).
  *
  * - The tested host is in maintenance until it is back.
  * - All recoveries are paused until it is known which host lost its power. If two entries of
@@ -19,7 +19,10 @@ import { type OperatorContext, updateKvValue } from '../../cli/operator.ts';
 /** There is one name for all tests, so that two cannot take a Consul server each. */
 export const pauseName = 'fence-test';
 
-/** Enough for the power-off and for the wait for the boot. */
+/** Several renewals may fail before the pause expires. */
+const [pauseMs, renewalMs] = [5 * 60_000, 30_000];
+
+/** The time that an operator has to look at a host before the check becomes critical. */
 export const maintenanceMs = 30 * 60_000;
 
 /** The reason of the test's holds, by which it recognizes those of an interrupted test, too. */
@@ -35,13 +38,17 @@ export const isOperatorsMaintenance = (
 /** Sets and ends the holds of one test. */
 export interface TestHolds {
 	/** Throws an InputError if another test has its pause. */
-	pause(durationMs: number): Promise<void>;
+	pause(): Promise<void>;
 	resume(): Promise<void>;
 	/** Puts a host into maintenance, unless an operator has done that. */
 	startMaintenance(host: string): Promise<void>;
 	/** Ends the test's maintenance of a host. Returns false if an operator's remains. */
 	endMaintenance(host: string): Promise<boolean>;
+	/** Renews the pause and the host's maintenance until `step` has ended, unless they were ended. */
+	renewDuring<T>(host: string, step: Promise<T>): Promise<T>;
 }
+
+const maintenanceKey = (host: string) => `maintenance/${escapeForKey(host)}`;
 
 export function openTestHolds(operator: OperatorContext, { env }: Call): TestHolds {
 	const { clock } = operator;
@@ -53,12 +60,25 @@ export function openTestHolds(operator: OperatorContext, { env }: Call): TestHol
 			return Object.keys(pauses).length > 0 ? { version: 1, pauses } : null;
 		});
 	const updateMaintenance = (host: string, own: HostOverride | null) =>
-		updateKvValue(operator, `maintenance/${escapeForKey(host)}`, parseHostOverride, (current) =>
+		updateKvValue(operator, maintenanceKey(host), parseHostOverride, (current) =>
 			isOperatorsMaintenance(current, clock.now()) ? current : own,
 		);
+	let pausedAt: number | undefined;
+	const renew = (host: string) =>
+		Promise.allSettled([
+			updatePause((current) =>
+				current && current.at === pausedAt
+					? { ...current, until: clock.now() + pauseMs }
+					: (current ?? null),
+			),
+			updateKvValue(operator, maintenanceKey(host), parseHostOverride, (current) =>
+				current?.why === reason ? { ...current, until: clock.now() + maintenanceMs } : current,
+			),
+		]);
 	return {
-		pause: async (durationMs) => {
-			const own = createOverride(operator, env, reason, durationMs);
+		pause: async () => {
+			const own = createOverride(operator, env, reason, pauseMs);
+			pausedAt = own.at;
 			await updatePause((current) => {
 				if (!current || !isInForce(current, own.at)) return own;
 				throw new InputError(`another test has just begun, by ${current.who}`);
@@ -70,5 +90,14 @@ export function openTestHolds(operator: OperatorContext, { env }: Call): TestHol
 			await updateMaintenance(host, { version: 1, ...own });
 		},
 		endMaintenance: async (host) => (await updateMaintenance(host, null)) === null,
+		renewDuring: async (host, step) => {
+			let renewal: Promise<unknown> = Promise.resolve();
+			const stop = clock.every(renewalMs, () => {
+				renewal = renewal.then(() => renew(host));
+			});
+			const result = await step.finally(stop);
+			await renewal;
+			return result;
+		},
 	};
 }

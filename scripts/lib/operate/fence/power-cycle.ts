@@ -22,10 +22,6 @@ const pollIntervalMs = 2000;
 /** A BMC can refuse commands for some seconds after its host has lost power. */
 const [powerOnAttempts, powerOnIntervalMs] = [3, pollIntervalMs];
 
-/** Returns how long `powerOffAndOn` may take, with three minutes for switching the power. */
-export const powerCycleLimitMs = ({ readings, timeoutMs }: EnabledFencing): number =>
-	readings * timeoutMs + (detectionSeconds + 180) * 1000;
-
 /** One test of one host. */
 export interface PowerTest {
 	readonly host: string;
@@ -182,4 +178,18 @@ export async function awaitReturn(
 	);
 	if (isBack && wentDown) onStep('boot, until up in Consul', operator.clock.uptime() - poweredOnAt);
 	return isBack;
+}
+
+/** Returns the other hosts that went down and still are. If the hub cannot be read, all may be. */
+export async function othersStillDown(
+	test: PowerTest,
+	{ othersDown }: PowerCycleResult,
+): Promise<readonly string[]> {
+	let stillDown = othersDown;
+	if (othersDown.length === 0) return stillDown;
+	await observeUntil(test, 0, (world) => {
+		stillDown = othersDown.filter((host) => isDownEverywhere(host, world));
+		return true;
+	});
+	return stillDown;
 }
