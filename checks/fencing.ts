@@ -11,39 +11,33 @@
 
 import { checkBmcsOf } from '../handlers/lib/act/check-bmcs.ts';
 import { checkCeph } from '../handlers/lib/act/check-ceph.ts';
-import { bmcReadsThatFit } from '../handlers/lib/act/read-power.ts';
 import { openContext } from '../handlers/lib/context.ts';
 import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { textWithCode } from '../handlers/lib/messages/findings.ts';
+import { isSameJson } from '../handlers/lib/model/world.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
-	checkTimeoutMs,
 	countBmcs,
 	decideBmcFindings,
 	findBmcFaults,
 	isAnyBmcContradicted,
 	mergeBmcFaults,
+	nextBmcProgress,
 	pollingOrder,
+	unreadBmcFindings,
 } from '../handlers/lib/report/fencing-check.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
-import { readStored, updateBmcFaults } from '../handlers/lib/store.ts';
+import { putAnnotation, readStored, updateBmcFaults } from '../handlers/lib/store.ts';
 
 const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
-/** The part of `fenceDeadlineSeconds` that is certain to be left when the readings begin. */
-const readBudgetMs = 55_000;
 /**
  * A BMC can report a change before the networks detect it. If they disagree, the networks are read
  * again after this time.
  */
 const recheckDelayMs = 30_000;
-/**
- * The longest time between two runs: the interval plus the deadline, because Consul counts the
- * interval from the end of a run.
- */
-const maxRunPeriodMs = (300 + 110) * 1000;
 
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
@@ -57,8 +51,8 @@ async function check(run: Run): Promise<CheckResult> {
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
 	const hostsWithBmc = new Set(rekeyByHost(loadFencing(config.fencingFile), consulHosts).keys());
 	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
-	const perPeriod = bmcReadsThatFit(readBudgetMs, checkTimeoutMs(settings.fencing));
-	const order = pollingOrder(hostsToRead, clock.now(), { perPeriod, periodMs: maxRunPeriodMs });
+	const lastProgress = stored.annotations['bmcs-read'][context.self]?.value;
+	const order = pollingOrder(hostsToRead, lastProgress);
 	const fencing = { file: config.fencingFile, settings: settings.fencing, known: consulHosts };
 	const { block } = settings.fencing;
 	const [{ readings, obstacles, warnings }, cephCheck] = await Promise.all([
@@ -70,6 +64,9 @@ async function check(run: Run): Promise<CheckResult> {
 	await updateBmcFaults(context, (previous) =>
 		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors, obstacles)),
 	);
+	const progress = nextBmcProgress(lastProgress, order, readings);
+	if (!isSameJson(progress, lastProgress))
+		await putAnnotation(context, stored, 'bmcs-read', context.self, progress);
 	// With a block, a host needs no BMC. Its stored fault lets `status` ask whether it can be blocked.
 	const expected = new Map([...readings].filter(([host]) => !block || hostsWithBmc.has(host)));
 	const count = countBmcs(expected);
@@ -77,6 +74,7 @@ async function check(run: Run): Promise<CheckResult> {
 		...(cephCheck?.findings ?? []),
 		...decideBmcFindings(expected, vectors, hostsWithBmc, obstacles),
 		...warnings,
+		...unreadBmcFindings(progress),
 	];
 	const summaries = [passingTexts.fencing(count), ...(cephCheck ? [cephCheck.summary] : [])];
 	const { exit, text } = checkOutput(findings, summaries.join(', '));

@@ -229,6 +229,18 @@
   replace: "stormPowerOffProof: 0,"
   test: "one of two failed hosts, whose BMC reports off for 300 s, is held"
 
+- name: storm-proof-never-expires
+  breaks: "A host in a storm is reported on readings that are minutes old."
+  find: "since: Math.max(since, read - timers.stormPowerOffProof + 1), read"
+  replace: "since, read"
+  test: "five minutes of off are a proof only while the last reading is at most a minute old"
+
+- name: storm-gap-on-fast-device
+  breaks: "A series of readings survives a long gap that its device does not need."
+  find: "Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds)"
+  replace: "Infinity"
+  test: "a series restarts after a gap of 70 s"
+
 - name: powered-off-twice
   breaks: "A host that was switched on again is powered off a second time."
   find: "previous.power === 'off' ? reasons.bmcOnAgain :"
@@ -1169,6 +1181,12 @@
   find: "await holds.startMaintenance(host);"
   replace: ""
   test: "the fencing test powers a host off and on"
+
+- name: fence-test-pause-expires
+  breaks: "The pause of `fence --test` expires while a slow device is still switching."
+  find: "await holds.renewDuring(host, powerOffAndOn(test))"
+  replace: "await powerOffAndOn(test)"
+  test: "the pause of the fencing test lasts as long as a slow device needs"
 
 - name: fence-test-recovers-wrong-host
   breaks: "The host that a wrong BMC has powered off is recovered."

@@ -263,25 +263,49 @@ const roomPowerOutage =
 		};
 	};
 
+/** All hosts have their outlets on one PDU, which allows one login at a time. */
+function shareOnePdu({ power, hosts }: Cloud, outlets: number, loginSeconds: number): void {
+	power.outletsPerHost = outlets;
+	for (const host of hosts) {
+		power.singleLoginDevices.set(host, 'pdu');
+		power.slowBmcSeconds.set(host, loginSeconds);
+	}
+}
+
 const powerOutages: readonly Scenario[] = [
-	...[1, 2].map(
-		(loginSeconds): Scenario => ({
-			name: `8 hosts lose power, on a PDU that allows one login of ${loginSeconds} s: all are reported within 7 min`,
-			until: 100 + 7 * 60,
+	...(
+		[
+			[1, 1, 7],
+			[1, 2, 7],
+			[2, 1, 7],
+			[2, 2, 10],
+			[2, 3, 15],
+			[1, 6, 15],
+		] as const
+	).map(
+		([outlets, loginSeconds, minutes]): Scenario => ({
+			name: `8 hosts ${outlets > 1 ? 'with two outlets ' : ''}lose power, on a PDU that allows one login of ${loginSeconds} s: all are reported within ${minutes} min`,
+			until: 100 + minutes * 60,
 			expected: reportedOnceProvenOff(hostNames(8)),
 			forcedDown: hostNames(8),
 			script: (cloud) => {
-				const { power, time } = cloud;
 				failWithBmcs(hostNames(8), () => 'off')(cloud);
-				for (const host of cloud.hosts) {
-					power.singleLoginDevices.set(host, 'pdu');
-					power.slowBmcSeconds.set(host, loginSeconds);
-				}
-				time.at(519, () => assert.equal(power.refusedLogins, 0));
+				shareOnePdu(cloud, outlets, loginSeconds);
+				cloud.time.at(99 + minutes * 60, () => assert.equal(cloud.power.refusedLogins, 0));
 			},
-			options: { ...fencingOptions, hosts: 32 },
+			options: { ...fencingOptions, hosts: minutes === 7 ? 32 : 12 },
 		}),
 	),
+	{
+		name: '8 hosts on a PDU that allows one login of 6 s are switched on after 290 s: none is reported',
+		until: 800,
+		expected: [],
+		script: (cloud) => {
+			failWithBmcs(hostNames(8), () => (cloud.time.seconds < 390 ? 'off' : 'on'))(cloud);
+			shareOnePdu(cloud, 1, 6);
+		},
+		options: fencingOptions,
+	},
 	{
 		name: '4 of 16 hosts lose power, and another crashes 30 min later: all are reported',
 		until: 2200,

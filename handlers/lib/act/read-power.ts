@@ -25,10 +25,6 @@ import { sleepUntilNextReading } from './fencing-round.ts';
 /** More than the agents that run at once, because the hosts on one PDU wait for each other. */
 const maxHostsInProgress = 8 * maxParallelFenceAgents;
 
-/** Returns how many BMCs can be read within `ms`, even if every one of them times out. */
-export const bmcReadsThatFit = (ms: number, timeoutMs: number): number =>
-	maxParallelFenceAgents * Math.max(1, Math.floor(ms / timeoutMs));
-
 /**
  * Reads the BMCs of these hosts as a routine, in the given order. A host gets null if the time is
  * up before its turn comes. `runs` has the agents that answered for each host, in their order.
@@ -55,12 +51,13 @@ export async function readBmcs(
 	return { readings, runs };
 }
 
-/** Returns those of the hosts that have a device in common with another of them. */
-async function hostsThatShareDevices(hosts: readonly string[], { fence }: Context) {
+/** Returns for each host how many of these hosts use its busiest device, itself included. */
+async function countHostsOnDevices(hosts: readonly string[], { fence }: Context) {
 	const devices = await Promise.all(hosts.map((host) => fence.devicesOf(host)));
 	const users = new Map<string, number>();
 	for (const device of devices.flat()) users.set(device, (users.get(device) ?? 0) + 1);
-	return new Set(hosts.filter((_, i) => devices[i]?.some((device) => users.get(device) !== 1)));
+	const countAt = (i: number) => Math.max(1, ...(devices[i] ?? []).map((id) => users.get(id) ?? 1));
+	return new Map(hosts.map((host, i) => [host, countAt(i)]));
 }
 
 /**
@@ -72,8 +69,10 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 	const polled = bmcsToReadInStorm(view, world);
 	if (polled.length === 0) return;
 	// Hosts that are reported count too. Otherwise all controllers would begin anew with the last one.
-	const sharing = await hostsThatShareDevices(Object.keys(view.hosts), context);
-	const hosts = polled.filter((host) => !skipsStormReading(host, sharing.has(host), view, world));
+	const counts = await countHostsOnDevices(Object.keys(view.hosts), context);
+	const hosts = polled.filter(
+		(host) => !skipsStormReading(host, counts.get(host) !== 1, view, world),
+	);
 	if (hosts.length === 0) return;
 	const from = clock.uptime();
 	const { readings, runs } = await readBmcs(context, hosts);
@@ -85,7 +84,13 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 	});
 	await updateView(context, (current) =>
 		[...readings].reduce(
-			(updated, entry) => withStormPowerReadings(updated, new Map([entry]), timesOf(entry[0])),
+			(updated, [host, reading]) =>
+				withStormPowerReadings(
+					updated,
+					new Map([[host, reading]]),
+					timesOf(host),
+					counts.get(host),
+				),
 			current,
 		),
 	);

@@ -16,6 +16,8 @@ export interface Wait {
 	 * `timers.deviceWait` it uses the device without its lock.
 	 */
 	readonly until: number;
+	/** Within one process, a lower rank goes first. Without one, callers go in their order. */
+	readonly rank?: number | undefined;
 }
 
 /** Takes a device's lock. Returns the function that releases it, or null if the time is up. */
@@ -31,20 +33,31 @@ export type DeviceQueue = <T>(
 /** At most this many fence agents of one process run at once. Each is a Python process. */
 export const maxParallelFenceAgents = 16;
 
-/** Returns a function that runs at most `size` actions at once, in the order of the calls. */
+/** Returns a function that runs at most `size` actions at once, by rank and then by arrival. */
 function limitTo(size: number) {
-	const waiting: (() => void)[] = [];
+	const waiting: { readonly rank: number; readonly start: () => void }[] = [];
 	let free = size;
-	return async <T>(action: () => Promise<T>): Promise<T> => {
+	return async <T>(action: () => Promise<T>, rank = 0): Promise<T> => {
+		const place = waiting.findLastIndex((other) => other.rank <= rank) + 1;
 		if (free > 0) free--;
-		else await new Promise<void>((resolve) => waiting.push(resolve));
+		else await new Promise<void>((start) => waiting.splice(place, 0, { rank, start }));
 		try {
 			return await action();
 		} finally {
 			const next = waiting.shift();
-			if (next) next();
+			if (next) next.start();
 			else free++;
 		}
+	};
+}
+
+/** Returns a function that runs one action at a time for each device. */
+export function openTurns() {
+	const queues = new Map<string, ReturnType<typeof limitTo>>();
+	return <T>(device: string, action: () => Promise<T>, rank?: number): Promise<T> => {
+		const inQueue = queues.get(device) ?? limitTo(1);
+		queues.set(device, inQueue);
+		return inQueue(action, rank);
 	};
 }
 
@@ -52,7 +65,7 @@ const noLocks: DeviceLocks = async () => async () => {};
 
 export function openDeviceQueue(clock: Pick<Clock, 'uptime'>, locks = noLocks): DeviceQueue {
 	const inProcess = limitTo(maxParallelFenceAgents);
-	const queues = new Map<string, ReturnType<typeof limitTo>>();
+	const inTurn = openTurns();
 	// A stuck holder delays only the first of the several logins that a fencing round needs.
 	const stuckDevices = new Set<string>();
 	const useLocked = async <T>(device: string, wait: Wait, use: () => Promise<T>) => {
@@ -69,9 +82,6 @@ export function openDeviceQueue(clock: Pick<Clock, 'uptime'>, locks = noLocks): 
 			await release?.();
 		}
 	};
-	return (device, wait, use) => {
-		const inQueue = queues.get(device) ?? limitTo(1);
-		queues.set(device, inQueue);
-		return inQueue(() => inProcess(() => useLocked(device, wait, use)));
-	};
+	return (device, wait, use) =>
+		inTurn(device, () => inProcess(() => useLocked(device, wait, use), wait.rank), wait.rank);
 }

@@ -9,7 +9,7 @@ import { timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';
 import type { HostFencing } from '../schema/files/fencing-file.ts';
 import type { Clock } from './clock.ts';
-import { type DeviceLocks, type DeviceQueue, openDeviceQueue } from './device-queue.ts';
+import { type DeviceLocks, type DeviceQueue, openDeviceQueue, openTurns } from './device-queue.ts';
 
 interface ReadOptions {
 	/** The reading waits while a recovery needs the device. */
@@ -59,6 +59,10 @@ interface Setup {
 interface Call extends Setup, ReadOptions {
 	readonly queue: DeviceQueue;
 	readonly endsAt: number;
+	/** The turns of whole lists of outlets, by their first device. */
+	readonly inTurn: ReturnType<typeof openTurns>;
+	/** The number of a routine reading. A host that was begun goes before later ones. */
+	readonly rank?: number;
 }
 
 const notRead: PowerReading = { kind: 'error', error: reasons.deviceBusy, isUnread: true };
@@ -79,8 +83,8 @@ function minRunMs({ readsBoth, isRoutine, timeoutMs }: Call): number {
 }
 
 async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
-	const { clock, queue, endsAt, isRoutine = false } = call;
-	const wait = { isRoutine, until: endsAt - minRunMs(call) / 1000 };
+	const { clock, queue, endsAt, rank, isRoutine = false } = call;
+	const wait = { isRoutine, rank, until: endsAt - minRunMs(call) / 1000 };
 	const answer = await queue(await outlet.device(), wait, async () => {
 		const began = clock.uptime();
 		const limitMs = Math.min(call.timeoutMs, Math.max(minRunMs(call), (endsAt - began) * 1000));
@@ -95,7 +99,7 @@ async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
  * Reads a list of outlets. One that is on is enough for the host to run. The check takes it for a
  * fault if another is off: that one may not be the host's, and a third may feed it.
  */
-async function readOutlets(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
+async function readEachOutlet(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
 	const refusal = refusalOf(outlets);
 	if (refusal) return { kind: 'error', error: refusal };
 	const readings: PowerReading[] = [];
@@ -112,6 +116,16 @@ async function readOutlets(outlets: readonly Outlet[], call: Call): Promise<Powe
 	return readings.every(({ kind }) => kind === 'off')
 		? { kind: 'off' }
 		: { kind: 'error', error: outletText(firstOff, outlets, reasons.outletOff) };
+}
+
+/**
+ * A routine reads all outlets of one host before it begins with the next host on that device.
+ * Otherwise its time could be up when it has read one outlet of each.
+ */
+async function readOutlets(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
+	const read = () => readEachOutlet(outlets, call);
+	const [first] = outlets;
+	return call.isRoutine && first ? call.inTurn(await first.device(), read, call.rank) : read();
 }
 
 /**
@@ -185,16 +199,20 @@ export function powerControl(
 	const unlimited: Call = {
 		...setup,
 		queue: openDeviceQueue(clock, setup.locks),
+		inTurn: openTurns(),
 		endsAt: Infinity,
 	};
 	// A BMC that has lost its power would otherwise use up a timeout in each reading of a proof.
 	const usesFallback = new Set<string>();
+	const cutByFallback = new Set<string>();
+	let routineReadings = 0;
 	return {
 		readPower: async (host, limitMs = Infinity, options = {}) => {
 			const outlets = outletsOf(host);
 			if (typeof outlets === 'string') return { kind: 'error', error: outlets };
 			const startedAt = clock.uptime();
-			const call = { ...unlimited, ...options, endsAt: startedAt + limitMs / 1000 };
+			const rank = options.isRoutine ? ++routineReadings : 0;
+			const call = { ...unlimited, ...options, rank, endsAt: startedAt + limitMs / 1000 };
 			if (setup.readsBoth) return readBoth(outlets, call);
 			if (outlets.fallback.length === 0) return readOutlets(outlets.primary, call);
 			const first = await readOutlets(outlets.primary, {
@@ -220,6 +238,7 @@ export function powerControl(
 			const second = await powerOffOutlets(fallback, unlimited, fullMs, isStillAllowed);
 			if (!second.ok) return { ok: false, error: `off: ${first.error}; ${second.error}` };
 			usesFallback.add(host);
+			cutByFallback.add(host);
 			return second;
 		},
 		devicesOf: async (host) => {
@@ -234,7 +253,9 @@ export function powerControl(
 			const switchOn = (outlet: Outlet) => outlet.switch('on', timersMs.powerOffTimeout);
 			const fallback = await switchOutlets(outlets.fallback, unlimited, switchOn);
 			const primary = await switchOutlets(outlets.primary, unlimited, switchOn);
-			const result = !primary.ok && outlets.fallback.length > 0 ? fallback : primary;
+			// An outlet that was on all along does not start a host that its BMC has switched off.
+			const result = cutByFallback.has(host) ? fallback : primary;
+			if (result.ok) cutByFallback.delete(host);
 			usesFallback.delete(host);
 			return result.ok ? result : { ok: false, error: `on: ${result.error}` };
 		},

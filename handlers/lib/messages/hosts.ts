@@ -334,6 +334,10 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		text: ({ port, error }) =>
 			`This controller cannot listen for crash kernels on UDP port ${port} (${error}). If no controller can, a host that writes a dump is treated like any failed host. Find the program that has the port.`,
 	},
+	'bmcs-unread': {
+		text: ({ names }) =>
+			`The check has not yet had time to read all BMCs and outlets of ${nameListText(names)}, so a power-off may fail there. Later runs continue. If this stays, make the logins faster.`,
+	},
 	'bmcs-left': {
 		text: ({ left, total }) =>
 			`This run had no time to query ${left} of ${countText(total, 'BMC')}. Later runs continue from there. No action is needed.`,

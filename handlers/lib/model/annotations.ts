@@ -110,6 +110,16 @@ const cephClientsShape = shape.kvValue({
 	errors: shape.recordOf(shape.text),
 });
 
+/** KV `bmcs-read/<controller>/`: how far the runs of that controller's fencing check have come. */
+export type BmcProgress = shape.TypeOf<typeof bmcProgressShape>;
+
+const bmcProgressShape = shape.kvValue({
+	/** By host, whether any run has had the time to read all its outlets. */
+	read: shape.recordOf(shape.boolean),
+	/** The hosts for which the last run had no time. The next begins with them, in this order. */
+	left: shape.listOf(shape.name),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -121,6 +131,7 @@ export const annotationShapes = {
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
 	blocked: blockShape,
+	'bmcs-read': bmcProgressShape,
 	'ceph-clients': cephClientsShape,
 	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,

@@ -133,6 +133,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
 	/** `left` of `total` BMCs were not read in this run of the check. */
 	'bmcs-left': { left: number; total: number };
+	/** No run of the check has had the time to read all outlets of these hosts. */
+	'bmcs-unread': { names: readonly string[] };
 	'ceph-unreadable': { error: string };
 	/** `addresses` are those of no host, from which VMs use Ceph. Empty if Ceph has no VM's client. */
 	'block-unsafe': { addresses: readonly string[] };

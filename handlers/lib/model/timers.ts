@@ -160,6 +160,11 @@ export const timers = {
 	 * have lost power itself, and its host may have been on meanwhile.
 	 */
 	powerReadingLifetime: 60,
+	/**
+	 * The longest gap in a series of readings, on a device that is too slow to read all its hosts
+	 * within `powerReadingLifetime`. It is below `stormPowerOffProof`, so a proof has three readings.
+	 */
+	maxPowerReadingGap: 180,
 	/** Readings begin this far apart, because a BMC can report off once during a reset. */
 	powerReadingInterval: 1,
 	/**

@@ -5,6 +5,7 @@
 import { hostMatcher } from '../decide/network/host-match.ts';
 import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts';
 import { reasons } from '../messages/reasons.ts';
+import type { BmcProgress } from '../model/annotations.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
 import { type BmcFaults, foreignBmcFault } from '../model/kv.ts';
@@ -15,19 +16,31 @@ import { finding } from './findings.ts';
 /** The power reading of each host; null if time ran out, so that it is left to a later run. */
 type BmcReadings = ReadonlyMap<string, PowerReading | null>;
 
+/** Returns the hosts in the order of this run: first those for which the last one had no time. */
+export function pollingOrder(hosts: ReadonlySet<string>, last: BmcProgress | undefined): string[] {
+	const left = last?.left.filter((host) => hosts.has(host)) ?? [];
+	return [...new Set([...left, ...[...hosts].sort()])];
+}
+
 /**
- * Returns the hosts in the order in which this run polls their BMCs. The starting point follows the
- * clock, and advances by `perPeriod` hosts in each period. So no host is missed and nothing has to
- * be stored, provided that runs are at most a period apart and each polls that many hosts.
+ * Returns the progress after a run that polled in this order. If even the first host was left, it
+ * goes last: it may need more than a whole run, and would then keep all others from its device.
  */
-export function pollingOrder(
-	hosts: Iterable<string>,
-	now: number,
-	{ perPeriod, periodMs }: { readonly perPeriod: number; readonly periodMs: number },
-): string[] {
-	const sorted = [...hosts].sort();
-	const start = Math.floor((now / periodMs) * perPeriod) % Math.max(1, sorted.length);
-	return [...sorted.slice(start), ...sorted.slice(0, start)];
+export function nextBmcProgress(
+	last: BmcProgress | undefined,
+	order: readonly string[],
+	readings: BmcReadings,
+): BmcProgress {
+	const isRead = (host: string) => Boolean(readings.get(host));
+	const read = order.toSorted().map((host) => [host, isRead(host) || last?.read[host] === true]);
+	const left = [...order.slice(1), ...order.slice(0, 1)].filter((host) => !isRead(host));
+	return { version: 1, read: Object.fromEntries(read), left };
+}
+
+/** Warns of the hosts whose outlets this controller has never read completely. */
+export function unreadBmcFindings({ read }: BmcProgress): Finding[] {
+	const names = Object.keys(read).filter((host) => !read[host]);
+	return names.length > 0 ? [finding('bmcs-unread', 1, { names })] : [];
 }
 
 /** Counts all BMCs, and those `left` unpolled for lack of time, which is not a fault. */

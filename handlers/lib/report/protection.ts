@@ -65,9 +65,23 @@ function cloudWideReason(
 function bmcFault(host: string, world: World): string | null {
 	const { settings, stored } = world;
 	if (settings.fencing.mode === 'none') return null;
-	const reports = liveViews(world).flatMap(([name]) => stored.bmcs[name]?.value ?? []);
+	const reports = liveViews(world).flatMap(([name]) => {
+		const report = stored.bmcs[name]?.value;
+		return report && (report.faults[host] || hasReadBmc(name, host, world) !== false) ? report : [];
+	});
 	const found = reports.flatMap(({ faults }) => faults[host] ?? []);
 	return found.length === reports.length ? (found[0] ?? null) : null;
+}
+
+/** Whether a controller has ever read all outlets of the host; undefined if it has not said. */
+const hasReadBmc = (controller: string, host: string, { stored }: World): boolean | undefined =>
+	stored.annotations['bmcs-read'][controller]?.value.read[host];
+
+/** Whether the checks have tried to read the host's outlets, and none has had the time. */
+function isBmcUnread(host: string, world: World): boolean {
+	if (world.settings.fencing.mode === 'none') return false;
+	const results = liveViews(world).map(([name]) => hasReadBmc(name, host, world));
+	return results.includes(false) && !results.includes(true);
 }
 
 /**
@@ -108,6 +122,8 @@ function runningHostReason(
 		return { reason: gate, ...finding(`held-by-${gate}`, 1, { name, holds, dead: false }) };
 	}
 	const fault = bmcFault(host, context);
+	if (fault === null && isBmcUnread(host, context))
+		return { reason: 'bmc', ...finding('bmcs-unread', 1, { names: [name] }) };
 	if (fault === null) return null;
 	if (context.settings.fencing.block === undefined || fault === foreignBmcFault)
 		return { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };

@@ -133,6 +133,15 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			confirmed_at: exampleTime,
 		},
 	},
+	'bmcs-read/NAME/': {
+		summary: 'How far a controller has come with reading the BMCs.',
+		details:
+			'`read` says by host whether all its outlets were ever read. The next run begins with the hosts in `left`.',
+		writer: 'The check `hostmonitor-fencing` of that controller.',
+		deletion: 'Yes. The check then begins with the first host.',
+		example: 'bmcs-read/controller-2/',
+		value: { version: 1, read: { 'compute-1': true, 'compute-2': false }, left: ['compute-2'] },
+	},
 	'ceph-clients/NETWORK/': {
 		summary: 'Whether Ceph saw each host at its own address, when that host was last up.',
 		details:

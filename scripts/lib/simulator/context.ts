@@ -301,7 +301,7 @@ export function openContext(
 	const locks = openDeviceLocks({ kv, uninterruptibleKv: kv, clock, self: name });
 	const timeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
 	const outletsOf = (host: string) => ({
-		primary: [power.openBmc(process, name, host)],
+		primary: Array.from({ length: power.outletsPerHost }, () => power.openBmc(process, name, host)),
 		fallback: [],
 	});
 	const ceph = settings.fencing.block && environment.ceph?.open(process, settings.fencing.block);

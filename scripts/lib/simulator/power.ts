@@ -31,6 +31,8 @@ export class VirtualPower {
 	readonly slowPowerOffSeconds = new Map<string, number>();
 	/** By host, a device that it shares with others. It refuses a login while it has another. */
 	readonly singleLoginDevices = new Map<string, string>();
+	/** Each outlet takes a login of its own. All outlets of a host have the same state. */
+	outletsPerHost = 1;
 	/** How many logins such devices have refused. */
 	refusedLogins = 0;
 	/** By host, the other host whose BMC its fence agent reaches by mistake. */

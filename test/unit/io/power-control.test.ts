@@ -98,6 +98,13 @@ test("a power-on switches every outlet, the fallback's first", async () => {
 	assert.deepEqual(calls, ['on f0 120', 'on f1 120', 'on p0 120']);
 });
 
+test('a power-on that fails at the BMC succeeds only if the fallback has cut the power', async () => {
+	const { fence } = fenceOf(['stuck'], ['on']);
+	assert.deepEqual(await fence.powerOn('n1'), { ok: false, error: 'on: stuck' });
+	await fence.powerOff('n1');
+	assert.deepEqual(await fence.powerOn('n1'), { ok: true });
+});
+
 test('a device that stays locked is not read by a routine, but delays a fencing round only once', async () => {
 	const waits: number[] = [];
 	const locks: DeviceLocks = async (_, { until }) => {

@@ -4,9 +4,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import { setImmediate } from 'node:timers/promises';
+import { readBmcs } from '../../../handlers/lib/act/read-power.ts';
 import type { PowerReading } from '../../../handlers/lib/decide/recovery/fencing.ts';
+import { systemClock } from '../../../handlers/lib/io/clock.ts';
+import { type Outlet, powerControl } from '../../../handlers/lib/io/power-control.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import type { BmcProgress } from '../../../handlers/lib/model/annotations.ts';
+import type { BmcFaults } from '../../../handlers/lib/model/kv.ts';
 import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import {
 	countBmcs,
@@ -15,14 +20,18 @@ import {
 	isAnyBmcContradicted,
 	judgeReadingTimes,
 	mergeBmcFaults,
+	nextBmcProgress,
 	pollingOrder,
+	unreadBmcFindings,
 } from '../../../handlers/lib/report/fencing-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
 	planAfter,
 	powerOffFencing,
+	withViews,
 } from '../../fixtures/memory/world.ts';
 
 const up = { management: 'up', storage: 'up' } as const;
@@ -144,27 +153,66 @@ test('a BMC of another host keeps that fault while the host is failed, until it 
 	);
 });
 
-test('every host is polled within the expected number of runs, at any start time (property)', () => {
-	const times = fc.integer({ min: 1_700_000_000_000, max: 1_900_000_000_000 });
-	const input = fc.record({
-		hosts: fc.integer({ min: 0, max: 60 }),
-		perPeriod: fc.integer({ min: 1, max: 20 }),
-		startMs: times,
-		intervalsMs: fc.infiniteStream(fc.integer({ min: 300_000, max: 410_000 })),
+/** Runs the check's readings for 24 hosts with these outlets on one PDU, whose logins take 3 s. */
+async function pollSlowPdu(outletsOf: (host: string) => readonly PowerReading[], runs: number) {
+	let uptime = 0;
+	const clock = { ...systemClock, uptime: () => uptime };
+	const outletOf = (reading: PowerReading): Outlet => ({
+		device: async () => 'pdu',
+		switch: async () => ({ ok: true }),
+		read: async () => {
+			await setImmediate();
+			uptime += 3;
+			return reading;
+		},
 	});
-	fc.assert(
-		fc.property(input, ({ hosts, perPeriod, startMs, intervalsMs }) => {
-			const all = names(hosts);
-			const readings = new Set<string>();
-			const end = startMs + (hosts / perPeriod + 1) * 410_000;
-			for (let now = startMs; now <= end; now += intervalsMs.next().value) {
-				const order = pollingOrder(all.toReversed(), now, { perPeriod, periodMs: 410_000 });
-				assert.deepEqual(order.toSorted(), all.toSorted(), 'each host is in the order once');
-				for (const host of order.slice(0, perPeriod)) readings.add(host);
-			}
-			assert.equal(readings.size, hosts);
-		}),
+	const setup = { clock, timeoutMs: 10_000, readsBoth: true };
+	const fence = powerControl(
+		(host) => ({ primary: outletsOf(host).map(outletOf), fallback: [] }),
+		setup,
 	);
+	let [progress, faults]: [BmcProgress | undefined, BmcFaults | null] = [undefined, null];
+	for (let run = 0; run < runs; run++) {
+		const order = pollingOrder(new Set(names(24)), progress);
+		const { readings } = await readBmcs({ clock, fence, fenceEndDeadline: uptime + 70 }, order);
+		progress = nextBmcProgress(progress, order, readings);
+		faults = mergeBmcFaults(faults, readings, findBmcFaults(readings, new Map()));
+	}
+	const unread = unreadBmcFindings(progress ?? assert.fail()).flatMap((found) =>
+		found.code === 'bmcs-unread' ? found.why.names : [],
+	);
+	return { faults: Object.keys(faults?.faults ?? {}).length, unread };
+}
+
+test('on a slow PDU each run reads whole hosts, goes on where the last ended, and warns of the rest', async () => {
+	const counts = [];
+	for (const runs of [1, 2, 3, 4]) {
+		const { faults, unread } = await pollSlowPdu(() => [{ kind: 'on' }, error], runs);
+		counts.push(`${faults} faults, ${unread.length} unread`);
+	}
+	assert.deepEqual(counts, [
+		'10 faults, 14 unread',
+		'20 faults, 4 unread',
+		'24 faults, 0 unread',
+		'24 faults, 0 unread',
+	]);
+});
+
+test('a host that no run can finish stays in the warning, and does not keep the others unread', async () => {
+	const outletsOf = (host: string) => Array(host === 'n0' ? 30 : 1).fill({ kind: 'on' });
+	assert.deepEqual(await pollSlowPdu(outletsOf, 3), { faults: 0, unread: ['n0'] });
+});
+
+test('a host is protected only once a controller has read all its outlets', () => {
+	const reasonIf = (read: boolean) => {
+		const plan = planAfter(10, { ...healthyExcept({}), settings: { fencing: powerOffFencing } });
+		const world = withViews(plan.world, { c1: plan.view });
+		const value = { version: 1, read: { n1: read }, left: [] } as const;
+		const annotations = { ...world.stored.annotations, 'bmcs-read': { c1: { value, index: 1 } } };
+		const stored = { ...world.stored, annotations };
+		return decideProtection({ ...plan, world: { ...world, stored } }, []).get('n1')?.code;
+	};
+	assert.deepEqual([reasonIf(false), reasonIf(true)], ['bmcs-unread', undefined]);
 });
 
 test('the output for a thousand broken BMCs fits into what Consul keeps of a check', () => {

@@ -125,6 +125,19 @@ export function unexpiredPowerReading(last: HostState | undefined, uptime: numbe
 	return power && uptime - power.read <= timers.powerReadingLifetime ? power : null;
 }
 
+/**
+ * Returns the reading that the host's next state keeps. In a storm an expired one stays, because a
+ * slow device may still continue its series. It is no proof until then: the series is cut short.
+ */
+export function keptPowerReading(last: HostState | undefined, uptime: number): Power | null {
+	const unexpired = unexpiredPowerReading(last, uptime);
+	if (unexpired || !last?.power) return unexpired;
+	const { says, since, read } = last.power;
+	const isInStorm = 'together' in last.held || hasLongBeenOff(last.power);
+	if (!isInStorm || says === 'nothing' || uptime - read > timers.maxPowerReadingGap) return null;
+	return { says, since: Math.max(since, read - timers.stormPowerOffProof + 1), read };
+}
+
 /** Whether every reading of the BMC has been `off` for `timers.stormPowerOffProof`. */
 export const hasLongBeenOff = (power: Power | null): boolean =>
 	power?.says === 'off' && power.read - power.since >= timers.stormPowerOffProof;

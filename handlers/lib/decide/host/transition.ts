@@ -39,7 +39,7 @@ import {
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	isSeenAlive,
-	unexpiredPowerReading,
+	keptPowerReading,
 } from './state.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
@@ -50,7 +50,7 @@ import { vectorWithUpFromPeers } from './vote.ts';
 export function nextState(facts: HostFacts, world: World): HostState | null {
 	const state: HostState = {
 		...stateForVerdict(facts, world),
-		power: unexpiredPowerReading(facts.last, world.uptime),
+		power: keptPowerReading(facts.last, world.uptime),
 		lives_on: lostNetworksSince(facts, world),
 	};
 	return mustBeStored(state, facts, world) ? state : null;

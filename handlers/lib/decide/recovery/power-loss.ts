@@ -26,7 +26,6 @@ import {
 	lastOutageStart,
 	liveViews,
 	phaseOf,
-	unexpiredPowerReading,
 } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { hasVanished } from '../network/snapshot.ts';
@@ -87,7 +86,7 @@ const secondsOff = (power: Power | null | undefined): number =>
 
 /**
  * Whether this controller leaves out a reading of a host in a storm, to keep its device free. The
- * device takes one login at a time, and a series breaks after `timers.powerReadingLifetime`.
+ * device takes one login at a time, and a series breaks if its readings are too far apart.
  *
  * If `isDeviceShared` with other failed hosts, only the controller with the longest series goes on.
  * The others read once in its second minute, and then abstain, unless they have read `on`. A BMC
@@ -116,15 +115,27 @@ export function skipsStormReading(
 	return !completesProof && world.uptime - own.read < timers.sharedDeviceReadingInterval;
 }
 
-/** Returns the view with these readings, which were taken between `from` and `to`. */
+/** A device has to serve other controllers too, and a check reads only for part of its time. */
+const passesPerGap = 4;
+
+/**
+ * Returns the view with these readings, which were taken between `from` and `to`. A series goes on
+ * after a longer gap only as far as the `hostsOnDevice` need that long to be read in turn.
+ */
 export function withStormPowerReadings(
 	view: View,
 	readings: ReadonlyMap<string, PowerReading | null>,
 	{ from, to }: { readonly from: number; readonly to: number },
+	hostsOnDevice = 1,
 ): View {
+	const passSeconds = hostsOnDevice > 1 ? hostsOnDevice * (to - from) : 0;
+	const maxGap = Math.min(
+		timers.maxPowerReadingGap,
+		Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds),
+	);
 	const hosts = Object.entries(view.hosts).map(([host, state]): [string, HostState] => {
 		const reading = readings.get(host);
-		const last = unexpiredPowerReading(state, from);
+		const last = state.power && from - state.power.read <= maxGap ? state.power : null;
 		// One missed answer does not replace a recent reading.
 		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
 		if (!reading || isMissedAnswer) return [host, state];

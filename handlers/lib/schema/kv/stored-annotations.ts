@@ -19,6 +19,7 @@ export const parseDeclaredOff = versionedParser('said-off-note', annotationShape
 const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
 export const parseBlock = versionedParser('blocked-note', annotationShapes.blocked);
+export const parseBmcProgress = versionedParser('bmcs-read-note', annotationShapes['bmcs-read']);
 export const parseCephClients = versionedParser(
 	'ceph-clients-note',
 	annotationShapes['ceph-clients'],
@@ -54,6 +55,7 @@ export function parseAnnotations(
 		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
 		before: parseAll(byHost('before'), parseBaseline),
 		blocked: parseAll(byHost('blocked'), parseBlock),
+		'bmcs-read': parseAll(byHost('bmcs-read'), parseBmcProgress),
 		'ceph-clients': parseAll(byHost('ceph-clients'), parseCephClients),
 		'crash-kernel': parseAll(byHost('crash-kernel'), parseCrashKernel),
 		'early-return': parseAll(byHost('early-return'), parseEarlyReturn),

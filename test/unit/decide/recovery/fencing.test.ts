@@ -17,7 +17,10 @@ import {
 	withNewRound,
 	withPowerOffResult,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
-import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
+import {
+	bmcsToReadInStorm,
+	withStormPowerReadings,
+} from '../../../../handlers/lib/decide/recovery/power-loss.ts';
 import { causeText } from '../../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
@@ -42,6 +45,7 @@ import {
 	overrideOf,
 	planAfter,
 	planAfterTimeline,
+	planFromView,
 	plannedClosings,
 	plannedNotifications,
 	powerOffFencing,
@@ -93,6 +97,34 @@ test('a short BMC outage is ignored, but after a minute the proof restarts: the 
 	assert.deepEqual(plannedNotifications(noAnswerFor(30, 330)), ['n1']);
 	assert.deepEqual(plannedNotifications(noAnswerFor(70, 330)), []);
 	assert.deepEqual(plannedNotifications(noAnswerFor(70, 500)), ['n1']);
+});
+
+/** Returns the plan after n1 was read as off for `seconds`, and then not read for `gap` seconds. */
+function planAfterGap(seconds: number, gap: number): Plan {
+	const view = viewAfter(planAfter(seconds, withPowerOf('off')), withPowerOf('off'));
+	return planFromView(twoFailedHosts, gap, view);
+}
+
+for (const [hostsOnDevice, readingSeconds, gap, goesOn] of [
+	[1, 20, 70, false],
+	[8, 1, 70, false],
+	[8, 4, 120, true],
+	[8, 4, 140, false],
+	[8, 12, 170, true],
+	[8, 12, 190, false],
+] as const) {
+	test(`with ${hostsOnDevice} on a device and readings of ${readingSeconds} s, a series ${goesOn ? 'survives' : 'restarts after'} a gap of ${gap} s`, () => {
+		const { view, world } = planAfterGap(100, gap);
+		const times = { from: world.uptime, to: world.uptime + readingSeconds };
+		const off = new Map([['n1', { kind: 'off' } as const]]);
+		const { power } = withStormPowerReadings(view, off, times, hostsOnDevice).hosts['n1'] ?? {};
+		assert.equal(power && power.since < times.from, goesOn);
+	});
+}
+
+test('five minutes of off are a proof only while the last reading is at most a minute old', () => {
+	assert.deepEqual(plannedNotifications(planAfterGap(320, 50)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterGap(320, 70)), []);
 });
 
 const [viewOff, viewOn, viewNoAnswer] = (['off', 'on', 'nothing'] as const).map((power) => {
