@@ -10,7 +10,7 @@ import type { TestResult } from './mutant-reporter.ts';
 
 const notCopied = ['.git', '.cache', 'dist', 'node_modules'];
 /** Longer than any test takes on a busy machine. It ends a mutant that loops. */
-const timeoutMs = 600_000;
+const timeoutMs = 1_800_000;
 
 /** The model runs the same schedules every time, and does not shrink one that fails. */
 const modelEnv = { SEED: '3', SCHEDULES: '300', WORKERS: '1', SHRINK: 'no' };

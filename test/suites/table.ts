@@ -174,7 +174,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		setup: ['consul', 'build', 'namespaces', 'fencing'],
 		command: inNamespaces(nodeTest('test/fencing/*.test.ts', 3)),
 		covers: [...clusters, 'test/fencing/', 'test/partition/', 'scripts/setup-fencing'],
-		cores: 0.5,
+		cores: 1,
 	},
 	ceph: {
 		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
@@ -182,7 +182,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
 		command: inNamespaces(nodeTest('test/ceph/*.test.ts')),
 		covers: [...clusters, 'test/ceph/', 'test/partition/', 'scripts/setup-ceph'],
-		cores: 0.75,
+		// Each call of `ceph` starts Python, and runs into its timeout beside other clusters.
+		cores: 2,
 	},
 	'manual-install': {
 		proves: 'The guide for a manual installation works on Debian hosts, key rotation included',
