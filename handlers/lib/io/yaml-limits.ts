@@ -25,24 +25,50 @@ function findExcessLines(text: string, maxLines: number): Excess | null {
 	return { offset, message: `has more than ${maxLines} lines` };
 }
 
+/** The collections that are open at a token, the outermost first. */
+interface Nesting {
+	/** Indented ones, by column. A list may have its parent key's column, so it counts half a column more. */
+	readonly block: number[];
+	/** Those in brackets. A `pair` is the map without braces in `[key: value]`. */
+	readonly flow: ('list' | 'map' | 'pair')[];
+}
+
+/** Opens and closes collections for a token. `column` is where its key or list item begins. */
+function updateNesting({ block, flow }: Nesting, type: string, column: number): void {
+	const isFlowEnd = type === 'flow-seq-end' || type === 'flow-map-end';
+	if ((isFlowEnd || type === 'comma') && flow.at(-1) === 'pair') flow.pop();
+	if (isFlowEnd) flow.pop();
+	else if (type === 'flow-seq-start') flow.push('list');
+	else if (type === 'flow-map-start') flow.push('map');
+	else if (type === 'flow-error-end') flow.length = 0;
+	else if (type === 'map-value-ind' && flow.at(-1) === 'list') flow.push('pair');
+	else if (type.endsWith('-ind') && flow.length === 0) {
+		const indent = type === 'seq-item-ind' ? column + 0.5 : column;
+		while ((block.at(-1) ?? -1) >= indent) block.pop();
+		block.push(indent);
+	}
+}
+
 /**
  * Counts the tokens of the parser's own lexer, so that nothing in a comment or a password counts.
- * An entry has at most two scalars, and one token of any other kind. A depth that consists of
- * indentation alone is cheap to parse, and is left to the parser.
+ * An entry has at most two scalars, and one token of any other kind. A scalar is a level, as in the
+ * parsed tree. Levels that aliases add are left to the parser.
  */
 function findExcessTokens(text: string, maxEntries: number): Excess | null {
 	const counts = new Map<string, number>();
-	let [offset, flowDepth, blockDepthInLine, isScalarText] = [0, 0, 0, false];
+	const nesting: Nesting = { block: [], flow: [] };
+	let [offset, lineOffset, isScalarText] = [0, 0, false];
+	let entryColumn: number | undefined;
 	for (const token of new Lexer().lex(text)) {
 		const type: string = isScalarText ? 'text' : (CST.tokenType(token) ?? 'invalid');
 		isScalarText = type === 'scalar';
-		if (type === 'newline') blockDepthInLine = 0;
-		else if (type === 'flow-seq-start' || type === 'flow-map-start') flowDepth++;
-		else if (type === 'flow-seq-end' || type === 'flow-map-end')
-			flowDepth = Math.max(0, flowDepth - 1);
-		else if (type === 'flow-error-end') flowDepth = 0;
-		else if (flowDepth === 0 && type.endsWith('-ind')) blockDepthInLine++;
-		if (flowDepth + blockDepthInLine > maxNestingDepth) return { offset, message: tooDeepMessage };
+		// Not only after the token `newline`: the text of a block scalar includes its last line break.
+		if (text[offset - 1] === '\n') [lineOffset, entryColumn] = [offset, undefined];
+		if (type !== 'space') entryColumn ??= offset - lineOffset;
+		updateNesting(nesting, type, entryColumn ?? 0);
+		if (type.endsWith('-ind')) entryColumn = undefined;
+		const depth = nesting.block.length + nesting.flow.length + (type.endsWith('scalar') ? 1 : 0);
+		if (depth > maxNestingDepth) return { offset, message: tooDeepMessage };
 		if (type !== 'space' && type !== 'newline' && type !== 'comment' && type !== 'text') {
 			const count = (counts.get(type) ?? 0) + (type.endsWith('scalar') ? 0.5 : 1);
 			if (count > maxEntries) return { offset, message: `has more than ${maxEntries} entries` };

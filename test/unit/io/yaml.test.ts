@@ -8,6 +8,7 @@ import { parse, stringify } from 'yaml';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { findExcess } from '../../../handlers/lib/io/yaml-limits.ts';
 import {
 	configErrorsOf,
 	directory,
@@ -155,6 +156,28 @@ test('a huge file is parsed, and a deeply nested one gives a short error (I8)', 
 		);
 	}
 });
+
+const indented = (levels: number, line: string, step = 1) =>
+	Array.from({ length: levels }, (_, i) => line.replace(/^(?=.)/gm, ' '.repeat(i * step))).join('');
+
+/** Each gives a text with this many collections around a scalar. */
+const nestings: Record<string, (levels: number) => string> = {
+	'indented keys': (levels) => `${indented(levels, 'k:\n')}${' '.repeat(levels)}x`,
+	'keys between block scalars and comments': (levels) =>
+		`${indented(levels, 'a: |\n  - b: [\ne: >\n      # c\n&x "k":\n', 8)}${' '.repeat(levels * 8)}x`,
+	'lists at the column of their key': (levels) =>
+		`k:\n${indented((levels - 1) >> 1, '- k:\n', 2)}${' '.repeat(levels * 2)}${levels % 2 ? 'x' : '[x]'}`,
+	'pairs in brackets': (levels) =>
+		`k: ${'[a: 1, k: '.repeat((levels - 1) >> 1)}${levels % 2 ? 'x' : '[x]'}${']'.repeat((levels - 1) >> 1)}`,
+};
+for (const [name, nest] of Object.entries(nestings)) {
+	test(`${name} are refused before parsing exactly if the parser would refuse their depth`, () => {
+		const twice = (levels: number) =>
+			`${nest(levels)}\n${nest(levels).replace(/^(&x ")?([aek])/gm, '$1$2$2')}\n#${'-'.repeat(10_000)}\n`;
+		assert.doesNotThrow(() => parseYaml('/x', twice(63)));
+		assert.equal(findExcess(twice(64), 1000)?.message, 'has more than 64 levels');
+	});
+}
 
 test('brackets and commas in values and comments count towards no limit', () => {
 	const text = Array.from(
