@@ -41,7 +41,7 @@ const findSpecialSpaces = (text: string) =>
  * Finds signs that a file was cut off. A complete file ends with a line break, or with a bracket if
  * a program wrote it as JSON. A crash can leave zero bytes instead of the end.
  */
-function findTruncation(text: string): Diagnostic[] {
+export function findTruncation(text: string): Diagnostic[] {
 	const isJson = /^\s*[[{]/.test(text) && /[\]}]/.test(text.at(-1) ?? '');
 	if (text.endsWith('\n') || isJson || !/[\n\0]/.test(text)) return [];
 	const lines = text.split('\n');

@@ -6,7 +6,11 @@
 import { dirname, resolve } from 'node:path';
 import { faultyHostEntries } from '../../../handlers/lib/decide/network/host-entries.ts';
 import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
-import { contentProblemOf, findTypographicQuotes } from '../../../handlers/lib/io/text-damage.ts';
+import {
+	contentProblemOf,
+	findTruncation,
+	findTypographicQuotes,
+} from '../../../handlers/lib/io/text-damage.ts';
 import { parseYaml, readOperatorText } from '../../../handlers/lib/io/yaml.ts';
 import { entryFaultText } from '../../../handlers/lib/messages/controllers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -29,24 +33,35 @@ export function rejectFaultyHostEntries({ file, settings }: Config): void {
 	throw configError(file, diagnostics);
 }
 
-function emptyMatrixWarnings(file: string): string[] {
+function matrixFileOf(file: string): string | undefined {
 	const name = valueAt(parseConfig(file).value, '/matrix_file');
-	if (typeof name !== 'string') return [];
-	const path = resolve(dirname(file), name);
-	const problem = contentProblemOf(readOperatorText(path));
-	return problem ? [`${path}: ${problem}, so the default matrix applies`] : [];
+	return typeof name === 'string' ? resolve(dirname(file), name) : undefined;
 }
 
-/** Warns of typographic quotes, of a fencing file without hosts, and of an empty matrix file. */
+/** Warns of typographic quotes, and of a file that may be truncated although it can be parsed. */
+function damageWarnings(path: string): string[] {
+	const text = readOperatorText(path);
+	const truncation = findTruncation(text).map((sign) => ({
+		...sign,
+		message: `${sign.message}. If nothing is missing, end it with a line break`,
+	}));
+	const signs = [...findTypographicQuotes(text), ...truncation];
+	return signs.length > 0 ? configError(path, signs).message.split('\n') : [];
+}
+
+/** Warns of damaged files, of a fencing file without hosts, and of an empty matrix file. */
 export function misreadInputWarnings({ file, fencingFile }: Config): string[] {
-	const warnings = [file, ...(fencingFile ? [fencingFile] : [])].flatMap((path) => {
-		const quotes = findTypographicQuotes(readOperatorText(path));
-		return quotes.length > 0 ? configError(path, quotes).message.split('\n') : [];
-	});
+	const matrixFile = matrixFileOf(file);
+	const warnings = [file, fencingFile, matrixFile].flatMap((path) =>
+		path ? damageWarnings(path) : [],
+	);
 	if (fencingFile && loadFencing(fencingFile).size === 0) {
 		warnings.push(
 			`${fencingFile}: is empty, or has no hosts. No host can be fenced, so every failed host is held. Add the hosts: see docs/fencing.md`,
 		);
 	}
-	return [...warnings, ...emptyMatrixWarnings(file)];
+	const matrixProblem = matrixFile && contentProblemOf(readOperatorText(matrixFile));
+	if (matrixProblem)
+		warnings.push(`${matrixFile}: ${matrixProblem}, so the default matrix applies`);
+	return warnings;
 }

@@ -266,6 +266,22 @@ test('validate warns of an empty matrix file', async () => {
 	assert.match(output, /empty\.yaml: is empty, so the default matrix applies/);
 });
 
+test('validate warns of a file that ends in the middle of a line, unless it is complete JSON', async () => {
+	const cut = await validateText(`${withoutKeystone}hosts:\n  exclude:\n    - n1`);
+	assert.match(cut, /is valid.*validated\.yaml:8:9: .* may be truncated/s);
+	const agents = await validateWithFencing('hosts:\n  n1:\n    agent: fence_ip');
+	assert.match(agents, /agents\.yaml:3:20: .* may be truncated/);
+	const validateMatrix = (text: string) => {
+		writeFileSync(inDirectory('cut.yaml'), text);
+		return validateText(`${withoutKeystone}matrix_file: cut.yaml\n`);
+	};
+	assert.match(await validateMatrix('---\n# The ro'), /cut\.yaml:2:9: .* may be truncated/);
+	for (const indent of [0, 2]) {
+		const json = JSON.stringify({ hosts: { n1: { agent: 'a' } } }, null, indent);
+		assert.doesNotMatch(await validateWithFencing(json), /truncated/);
+	}
+});
+
 test('an encrypted clouds.yaml is called so', async () => {
 	writeTempFile('clouds.yaml', '$ANSIBLE_VAULT;1.1;AES256\n6162\n');
 	const call = validateText(minimalConfig);
