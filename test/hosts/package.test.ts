@@ -153,6 +153,22 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			assert.equal(await sh('cat /etc/hostmonitor/hostmonitor.yaml'), configuration.trimEnd());
 		});
 
+		test('the package warns if it cannot tell whether a host is blocked in Ceph, and stays if one is', async (t) => {
+			const config = '/etc/hostmonitor/hostmonitor.yaml';
+			const onBlock = (verb: string) =>
+				`consul kv ${verb} -http-addr unix:///run/consul/management.sock hostmonitor/blocked/h2/`;
+			t.after(() => sh(`cat /srv/valid.yaml >${config}; ${onBlock('delete')}`));
+			// Without a fencing mode, this makes the configuration invalid.
+			await sh(`cp ${config} /srv/valid.yaml; echo 'fencing: { block: storage }' >>${config}`);
+			const preremove = '/var/lib/dpkg/info/hostmonitor.prerm remove';
+			assert.match(await sh(`${preremove} 2>&1`), /warning: cannot tell whether a host is blocked/);
+			const block = { version: 1, address: '10.77.0.3', since: 1, opened_at: 1 };
+			await sh(`${onBlock('put')} '${JSON.stringify(block)}'`);
+			await assert.rejects(sh(`HOSTMONITOR_CONFIG=/srv/valid.yaml ${preremove}`), {
+				stderr: /^blocked in Ceph: h2 \(10\.77\.0\.3\)\nhostmonitor: not removed/,
+			});
+		});
+
 		test('removing the package lists the agent files that still refer to it', async () => {
 			const output = await sh('apt-get remove -y hostmonitor 2>&1');
 			assert.match(
