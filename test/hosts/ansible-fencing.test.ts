@@ -22,7 +22,8 @@ let stopServers = () => {};
 /** The lines that `bmcs-and-masakari.ts` prints. */
 const serverLog: string[] = [];
 
-const listPackages = 'dpkg --get-selections';
+/** A removed package that has left its configuration files is listed as `deinstall`. */
+const listPackages = 'dpkg --get-selections | grep -vw deinstall';
 let initialPackages: string;
 
 const pathOf = (name: string) => join(workDir, name);

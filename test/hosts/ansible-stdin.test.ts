@@ -6,49 +6,15 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
-import { after, before, test } from 'node:test';
-import { execa } from 'execa';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { runTasks, workDir, writeFakeProgram } from './local-tasks.ts';
 
-const root = resolve(import.meta.dirname, '../..');
-const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-stdin-'));
 const largeInput = '# more than a pipe holds\n'.repeat(8000);
 
-before(() => execa(join(root, 'scripts/setup-ansible')));
-after(() => rmSync(workDir, { recursive: true, force: true }));
-
 /** Runs one task file of the role, asserts that it fails, and returns Ansible's output. */
-async function runFailingTasks(tasks: string, vars: object, hosts = ['h1']): Promise<string> {
-	const role = { name: join(root, 'scripts/ansible/roles/hostmonitor'), tasks_from: tasks };
-	const play = { hosts: 'all', gather_facts: false, tasks: [{ import_role: role }] };
-	const localVars = { ansible_python_interpreter: '{{ ansible_playbook_python }}' };
-	const roleVars = {
-		_hostmonitor_first: 'h1',
-		_hostmonitor_work: workDir,
-		_hostmonitor_settings: {},
-	};
-	writeFileSync(join(workDir, 'play.yml'), JSON.stringify([play]));
-	writeFileSync(join(workDir, 'vars.json'), JSON.stringify({ ...localVars, ...roleVars, ...vars }));
-	const args = ['-c', 'local', '-i', `${hosts},`, '-e', '@vars.json', 'play.yml'];
-	const { exitCode, all } = await execa('ansible-playbook', args, {
-		cwd: workDir,
-		env: {
-			ANSIBLE_HOME: workDir,
-			ANSIBLE_TASK_TIMEOUT: '120',
-			LC_ALL: 'C.UTF-8',
-			PATH: [workDir, join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
-		},
-		all: true,
-		reject: false,
-	});
-	assert.equal(exitCode, 2, all);
-	return all;
-}
-
-const writeFakeProgram = (name: string, text: string) =>
-	writeFileSync(join(workDir, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+const runFailingTasks = (file: string, vars: object, hosts = ['h1']) =>
+	runTasks(2, file, { _hostmonitor_settings: {}, ...vars }, { hosts });
 
 test('if the keys cannot be saved, the output names the cause', async () => {
 	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), _hostmonitor_to_keep: largeInput };

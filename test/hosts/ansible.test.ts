@@ -231,6 +231,10 @@ const invalidVariables = [
 	],
 	['hostmonitor_state=removed', /hostmonitor_state must be one of: present, absent/],
 	[
+		'hostmonitor_state={{ "absent" if inventory_hostname == "h4" else "present" }}',
+		/hostmonitor_state: it is absent only for h4, .*operations\.md#remove-a-host/,
+	],
+	[
 		'hostmonitor_storage_interface=br-stor',
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
 	],
@@ -255,6 +259,13 @@ for (const [variable, expectedError] of invalidVariables) {
 		assert.deepEqual(changedHosts(all), []);
 	});
 }
+
+test('a rotation without a host stops the playbook before it changes anything', async () => {
+	const { exitCode, all } = await runPlaybook('--limit', 'all:!h4', '-e', 'hostmonitor_rotate=ca');
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /--limit excludes h4, .* hostmonitor_rotate_force=true/);
+	assert.deepEqual(changedHosts(all), []);
+});
 
 /**
  * Asserts that the playbook fails before it changes anything, because these hosts were not
@@ -443,11 +454,29 @@ test('without a confirmation, the removal only lists what it would remove', asyn
 	assert.deepEqual(changedHosts(all), []);
 });
 
+/** Installs a package whose purge deletes an operator's file, as if the playbook had installed it. */
+const installRecordedPackage = (name: string) => `set -e
+	mkdir -p /srv/${name}/DEBIAN && cd /srv/${name}
+	printf 'Package: ${name}\\nVersion: 1\\nArchitecture: all\\nMaintainer: x\\nDescription: x\\n' >DEBIAN/control
+	printf '#!/bin/sh\\n[ "$1" != purge ] || rm /etc/${name}.conf\\n' >DEBIAN/postrm
+	chmod 755 DEBIAN DEBIAN/postrm
+	dpkg-deb -b . ../${name}.deb && dpkg -i ../${name}.deb
+	touch /etc/${name}.conf
+	echo 'package ${name}' >>/var/lib/hostmonitor-ansible`;
+
 test('after the removal the hosts are as before, the credential is gone, and no host was reported', async () => {
+	for (const name of ['ceph-common', 'ipmitool'])
+		await hosts.sh('h3', installRecordedPackage(name));
 	await runPlaybookOk(...removal, '-e', 'hostmonitor_delete_kv=true');
 	for (const [host, initialState] of initialStates) {
 		assert.deepEqual((await hosts.sh(host, listSystemState)).split('\n'), initialState.split('\n'));
 		assert.equal(await hosts.sh(host, "systemctl list-units --plain --no-legend 'consul*'"), '');
 	}
 	assert.deepEqual(openStackLog.slice(2), ['STOPPED h4', 'STOPPED h5', 'credential deleted']);
+});
+
+test("the removal keeps ceph-common, and purges no other project's package", async () => {
+	const states = await hosts.sh('h3', 'dpkg --get-selections ceph-common ipmitool');
+	assert.match(states, /^ceph-common\s+install\nipmitool\s+deinstall$/);
+	await hosts.sh('h3', 'ls /etc/ceph-common.conf /etc/ipmitool.conf');
 });

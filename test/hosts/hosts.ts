@@ -34,8 +34,13 @@ const ignoredPaths =
 	'/proc /sys /run /tmp /srv /root/.rpmdb /root/.ansible /var/log /var/cache/apt /var/cache/debconf /var/cache/ldconfig ' +
 	'/var/lib/apt /var/lib/dpkg /var/lib/rpm /var/lib/systemd';
 
-/** A shell command that lists all other files on a host, and its users and groups. */
+/**
+ * A shell command that lists all other files on a host, and its users and groups. For /etc it also
+ * lists modes, owners, link targets and checksums, except those of the backups that `useradd` keeps.
+ */
 export const listSystemState = `find / -xdev \\( -path ${ignoredPaths.replaceAll(' ', ' -o -path ')} \\) -prune -o -print | sort
+	find /etc -printf '%p %M %U:%G %l\\n' | sort
+	find /etc -type f ! -regex '/etc/\\(passwd\\|group\\|g?shadow\\|sub[ug]id\\)-' -exec sha256sum {} + | sort -k 2
 	cat /etc/passwd /etc/group`;
 
 /** Boots the hosts. They are stopped by `close`, or at the latest when this process exits. */

@@ -5,6 +5,9 @@
 hostmonitor_state: present
 # Set it to `true` to let `absent` delete Consul's KV store without asking.
 hostmonitor_delete_kv: false
+# Set it to `true` to confirm that no host is blocked in Ceph, if `hostmonitor status` cannot tell. Only
+# a run that removes hostmonitor or disables the block needs that.
+hostmonitor_blocks_lifted: false
 # The controllers' names in the inventory. To choose others for the playbook, set it with `-e`.
 hostmonitor_controllers: >-
   {{ groups.get('control') or groups.get('shared_infra_hosts') or groups.get('shared-infra_hosts') or [] }}
@@ -28,6 +31,9 @@ hostmonitor_repository: ""
 hostmonitor_keys: "{{ inventory_dir }}/hostmonitor.keys"
 # Set it with `-e` for one run, to take the next step of rotating `keys`, `certificates` or `ca`.
 hostmonitor_rotate: ""
+# Set it with `-e` to rotate `keys` or `ca` although `--limit` excludes hosts. It adds `--yes` to
+# `hostmonitor rotate`, which then checks for no host that it has the previous step.
+hostmonitor_rotate_force: false
 
 # The interface of the management network. It can be set per host. The default is that of
 # kolla-ansible or openstack-ansible.

@@ -14,6 +14,11 @@ argument_specs:
         description: Set it to C(true) to let C(absent) delete Consul's KV store without asking.
         type: bool
         default: false
+      hostmonitor_blocks_lifted:
+        description: Set it to C(true) to confirm that no host is blocked in Ceph, if C(hostmonitor status) cannot tell. Only a
+          run that removes hostmonitor or disables the block needs that.
+        type: bool
+        default: false
       hostmonitor_controllers:
         description: The controllers' names in the inventory. To choose others for the playbook, set it with C(-e).
         type: list
@@ -49,6 +54,11 @@ argument_specs:
           - keys
           - certificates
           - ca
+      hostmonitor_rotate_force:
+        description: Set it with C(-e) to rotate C(keys) or C(ca) although C(--limit) excludes hosts. It adds C(--yes) to
+          C(hostmonitor rotate), which then checks for no host that it has the previous step.
+        type: bool
+        default: false
       hostmonitor_management_interface:
         description: The interface of the management network. It can be set per host. The default is that of kolla-ansible or
           openstack-ansible.

@@ -48,13 +48,7 @@
       run_once: true
 
     - name: Check that no host is blocked in Ceph
-      ansible.builtin.assert:
-        that: _hostmonitor_last_status.stdout | default('') is not search('(?m)^blocked in Ceph')
-        fail_msg: >-
-          Nothing was removed, because the status above lists a host that is blocked in Ceph. That block would stay
-          unnoticed. First lift it: see docs/ceph-block.md#lift-a-block.
-        quiet: true
-      run_once: true
+      ansible.builtin.import_tasks: blocks.yml
 
     - name: Ask before the KV store is deleted
       ansible.builtin.pause:
@@ -123,9 +117,11 @@
       ansible.builtin.debug:
         msg: "{{ _hostmonitor_lines.splitlines() }}"
       vars:
-        _hostmonitor_left_out: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) }}"
         _hostmonitor_lines: |
           hostmonitor is removed. Masakari's failover segments are unchanged.
+          {% if _hostmonitor_has_block | bool %}
+          The package ceph-common stays on the controllers, because removing it can delete /etc/ceph.
+          {% endif %}
           {% if _hostmonitor_revoked.rc | default(0) != 0 %}
           The application credential was not deleted: {{ _hostmonitor_revoked.stderr | trim }}
           Run the playbook again, or delete it with: openstack application credential delete NAME

@@ -16,6 +16,36 @@
   ansible.builtin.validate_argument_spec:
     argument_spec: "{{ _hostmonitor_specs.main.options }}"
 
+# `hostvars` has neither the role's defaults nor a play's variables.
+- name: Note each host's hostmonitor_state
+  ansible.builtin.set_fact:
+    _hostmonitor_own_state: "{{ hostmonitor_state }}"
+
+- name: Check that all hosts have the same hostmonitor_state
+  ansible.builtin.assert:
+    that: _hostmonitor_absent | length in [0, ansible_play_hosts | length]
+    fail_msg: >-
+      hostmonitor_state: it is absent only for {{ _hostmonitor_absent | join(', ') }}, but must be the same for all hosts.
+      Nothing was changed. To remove a single host, see docs/operations.md#remove-a-host.
+    quiet: true
+  vars:
+    _hostmonitor_absent: >-
+      {{ ansible_play_hosts | map('extract', hostvars) | selectattr('_hostmonitor_own_state', 'eq', 'absent')
+      | map(attribute='inventory_hostname') | list }}
+  run_once: true
+
+# `hostmonitor rotate` would refuse only at the next step, and after recoveries have been paused.
+- name: Check that a rotation reaches every host
+  ansible.builtin.assert:
+    that: _hostmonitor_left_out | length == 0 or hostmonitor_rotate_force | bool
+    fail_msg: >-
+      hostmonitor_rotate: --limit excludes {{ _hostmonitor_left_out | join(', ') }}, which the rotation would cut off from the
+      Consul clusters. Nothing was changed. Start these hosts, and run the playbook without --limit. Only if they are powered off,
+      and the last run succeeded on all other hosts, add: -e hostmonitor_rotate_force=true
+    quiet: true
+  when: hostmonitor_state == 'present' and hostmonitor_rotate in ['keys', 'ca']
+  run_once: true
+
 - name: Check that the input files exist on the Ansible control node
   ansible.builtin.assert:
     that: _hostmonitor_path[item] is ansible.builtin.file

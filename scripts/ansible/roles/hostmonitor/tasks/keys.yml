@@ -31,7 +31,7 @@
       END
       {% if hostmonitor_rotate and not ansible_check_mode %}
       hostmonitor rotate {{ hostmonitor_rotate | quote }} --keys keys --config hostmonitor.yaml \
-        {{ '--yes' if hostmonitor_computes | difference(ansible_play_hosts_all) else '' }} >step
+        {{ '--yes' if hostmonitor_rotate_force | bool else '' }} >step
       sed 's/ Now run .*//' step >&2
       {% endif %}
       {% if hostmonitor_admin %}

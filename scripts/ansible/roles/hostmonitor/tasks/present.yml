@@ -11,6 +11,9 @@
       ansible.builtin.import_tasks: preflight.yml
     - name: Check the running cloud
       ansible.builtin.import_tasks: running-cloud.yml
+    - name: Check that no host is blocked in Ceph, if the block is being disabled
+      ansible.builtin.import_tasks: blocks.yml
+      when: not _hostmonitor_keeps_block | bool
     - name: End the play in check mode if hostmonitor is not installed yet
       ansible.builtin.meta: end_play
       when: ansible_check_mode and _hostmonitor_before.rc != 0
@@ -22,7 +25,7 @@
 
 - name: Install and try the fence agents
   ansible.builtin.import_tasks: fence-agents.yml
-  when: _hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool
+  when: _hostmonitor_has_fencing | bool
   any_errors_fatal: true
   tags: install
 

@@ -73,9 +73,11 @@ _hostmonitor_record: /var/lib/hostmonitor-ansible
 _hostmonitor_read_record: >-
   cat {{ _hostmonitor_record }} 2>/dev/null ||
   {{ '{ echo binary; echo user; }' if '/' in hostmonitor_consul and _hostmonitor_found.stdout else 'true' }}
+_hostmonitor_installed_config: /etc/hostmonitor/hostmonitor.yaml
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
 _hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
+_hostmonitor_left_out: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) | sort }}"
 _hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 # A directory in the first controller's memory, which exists while the play runs.
 _hostmonitor_work: /run/hostmonitor-install
@@ -87,6 +89,8 @@ _hostmonitor_is_encrypted: >-
 # Printed before the first change, and again at the end.
 _hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | default('', true) | split('\n') | select | list }}"
 _hostmonitor_has_block: "{{ hostmonitor_block | length > 0 }}"
+_hostmonitor_keeps_block: >-
+  {{ _hostmonitor_settings.fencing.block | default('', true) | length > 0 and _hostmonitor_settings.fencing.mode | default('') in ['power-off', 'off'] }}
 _hostmonitor_fence_packages: >-
   {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
