@@ -1344,7 +1344,7 @@
   breaks: "A host is blocked although its BMC answers."
   find: "read_at === unansweredMark && isRecent"
   replace: "isRecent"
-  test: "a host whose BMC answers is not blocked, even if it stays on"
+  test: "a host whose BMC answers is powered off after a failed power-off"
 
 - name: block-after-failed-power-off
   breaks: "A failed power-off passes for a dead BMC."
