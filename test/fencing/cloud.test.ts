@@ -22,6 +22,7 @@ import {
 	stoppedPostTimes,
 } from '../fixtures/clusters/notifications.ts';
 import { codesIn } from '../fixtures/findings.ts';
+import { eventually } from '../harness/eventually.ts';
 import { type Bmc, bmcPassword, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
@@ -109,10 +110,8 @@ test('with a wrong password, or a host that stays on, no host is reported and th
 test('a fenced host that is switched on while Masakari is away is not reported, and keeps its power (I1)', async () => {
 	const { masakari } = cloud;
 	await cloud.host(switchedOnHost).kill();
-	await cloud.until(
-		'powered off',
-		({ incidents }) => incidents[switchedOnHost]?.value.fencing?.offs,
-	);
+	// On a busy machine KV may show the power-off only after the notification.
+	await eventually(() => bmcOf(switchedOnHost).powerOffCount(), { timeoutMs: 240_000 });
 	await masakari.stopListening();
 	await cloud.until('proven off a while ago', ({ incidents }) => {
 		const { proven_at, read_at = Infinity } = incidents[switchedOnHost]?.value.fencing ?? {};
