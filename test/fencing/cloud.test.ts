@@ -111,7 +111,7 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 	const { masakari } = cloud;
 	await cloud.host(switchedOnHost).kill();
 	// On a busy machine KV may show the power-off only after the notification.
-	await eventually(() => bmcOf(switchedOnHost).powerOffCount(), { timeoutMs: 240_000 });
+	await eventually(() => bmcOf(switchedOnHost).powerOffCount() > 0, { timeoutMs: 240_000 });
 	await masakari.stopListening();
 	await cloud.until('proven off a while ago', ({ incidents }) => {
 		const { proven_at, read_at = Infinity } = incidents[switchedOnHost]?.value.fencing ?? {};
