@@ -32,7 +32,9 @@ const pathOf = (name: string) => join(workDir, name);
 function writeExamples(): void {
 	const guide = readFileSync(join(root, 'docs/install-ansible.md'), 'utf8');
 	const section = guide.slice(guide.indexOf('\n## Fencing\n'));
-	const examples = section.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
+	const blocks = section.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
+	// These hosts have neither kdump nor Ceph.
+	const examples = blocks.filter((text) => !text.includes('hostmonitor_kdump'));
 	for (const [i, name] of ['vault.yml', 'plain.yml', 'multinode', 'kolla.yml'].entries()) {
 		const text = (examples[i] ?? assert.fail(`the guide has no example for ${name}`))
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
