@@ -859,7 +859,7 @@
 - name: proof-not-read-again
   breaks: "The BMC is not read again right before the POST."
   find: "if (await recheckIsOnAndCancelDeclaredOff(step, world, context)) return notSent(`${name}:"
-  replace: "if ((await recheckIsOnAndCancelDeclaredOff(step, world, context)) && false) return notSent(`${name}:"
+  replace: "if (false) return notSent(`${name}:"
   test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
 - name: recorded-after-post
