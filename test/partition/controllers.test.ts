@@ -81,10 +81,13 @@ async function untilReportedAfterOutage(host: string): Promise<Incident> {
 		`${host} held or reported`,
 		(stored) => (notifiedIncident(host)(stored) || isHeld(stored)) && stored,
 	);
-	const recover = () => runCli(cloud, 'recover', host, '--reason', 'it has no power');
+	// A controller behind a firewall has no leader, and cannot write.
+	const throughLeader = async () => ({ ...cloud, controllers: [await cloud.untilLeader()] });
+	const recover = async () =>
+		runCli(await throughLeader(), 'recover', host, '--reason', 'it has no power');
 	if (!incidents[host]) await eventually(recover, { timeoutMs: waitTimeoutMs });
 	const incident = await cloud.untilReportedOnce(host);
-	await openHubKv(runningHubUrl(cloud)).remove('controllers/?recurse');
+	await openHubKv(runningHubUrl(await throughLeader())).remove('controllers/?recurse');
 	return incident;
 }
 
