@@ -160,8 +160,12 @@ function votesOff(state: HostState | undefined): boolean | null {
 /**
  * Whether a majority of the controllers that vote has read the host as off for
  * `timers.stormPowerOffProof`. If a network has the host up, that BMC is another machine's (I10).
+ *
+ * A controller that reads the host as on leaves it to the others. Its last reading before the
+ * notification would fail in every cycle, and keep the lock from them meanwhile.
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
+	if (context.states.get(host)?.power?.says === 'on') return false;
 	const others = otherViews(context).map(([, { hosts }]) => hosts[host]);
 	const votes = [context.states.get(host), ...others].map(votesOff);
 	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
