@@ -155,9 +155,13 @@ class ScheduleRun {
 		const held = holdsOn(host, plan).map(({ gate }) => gate);
 		// This hold is reported only after half an hour, because the host may be rebooting.
 		if (held.includes('leaving')) return true;
-		// An intended hold only warns.
+		// An intended hold only warns. So does a host that has had no VMs since its evacuation.
+		const isOutOfService =
+			this.#rowsOf(host).some(({ status }) => status === 'finished') &&
+			!this.#releasedInMasakari.has(host);
 		const isIntended =
-			held.includes('maintenance') && this.#simulation.truth.hasVanishedInConsulMaint(host);
+			(held.includes('maintenance') && this.#simulation.truth.hasVanishedInConsulMaint(host)) ||
+			(held.includes('masakari') && isOutOfService);
 		return decidePipelineFindings(plan).some(({ code, level, why, fix, host: findingHost }) => {
 			// These findings have no command: an agent is restarted, and a network repaired, by hand.
 			const needsManualRepair =
