@@ -352,10 +352,11 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	'simulation-long': {
-		proves: 'The scenarios pass with 20 seeds each',
+		proves: 'The scenarios pass with 20 seeds each, or 5 in CI',
 		tier: 'ci',
 		setup: [],
 		command: `${tsx} test/simulation/run.ts`,
+		commandInCi: `RUNS=5 ${tsx} test/simulation/run.ts`,
 		covers: [...simulator, 'test/simulation/'],
 		cores: 'spare',
 	},
