@@ -28,6 +28,8 @@ export function unknownClients(
 	clients: readonly string[],
 	snapshot: Snapshot | undefined,
 ): string[] {
+	// The forecast asks this for every host, and has no clients.
+	if (clients.length === 0) return [];
 	const lists = snapshot ? snapshotLists.map((list) => Object.values(snapshot[list])) : [];
 	const known = new Set(lists.flat().map(ipOf));
 	return clients.filter((address) => !known.has(address)).sort();
