@@ -252,7 +252,7 @@ function requireBlockInBothFiles({ file, fencingFile, settings }: Config): void 
 	throw new ConfigError(
 		hasAccess
 			? `${fencingFile}: has a section block, but ${file} does not set fencing.block. Set that, or remove the section`
-			: `${file}: sets fencing.block, but ${fencingFile} has no section block. See docs/fencing.md`,
+			: `${file}: sets fencing.block, but ${fencingFile} has no section block. See docs/ceph-block.md`,
 	);
 }
 

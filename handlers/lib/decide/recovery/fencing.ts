@@ -260,8 +260,8 @@ function withFailure(fencing: Fencing, error: string, { now, random }: RoundProg
 }
 
 /**
- * Returns the incident with the result of a power-off, or with the failure of a block. A command that failed may still have worked:
- * the next reading will show that.
+ * Returns the incident with the result of a power-off, or with the failure of a block. A command that
+ * failed may still have worked: the next reading will show that.
  */
 export function withPowerOffResult(
 	incident: Incident,
