@@ -18,7 +18,7 @@ import {
 	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { isStoppedFor, notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { isStoppedFor } from '../fixtures/clusters/notifications.ts';
 import { matrixYamlOf, networks, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow, slowIf } from '../suites/slow.ts';
@@ -74,18 +74,18 @@ async function powerOff(host: string): Promise<void> {
  * operator would, and then removes the views, so that the outage does not hold the next test's host.
  */
 async function untilReportedAfterOutage(host: string): Promise<Incident> {
-	// One controller is enough to hold the host, if the vote is then a tie.
-	const isHeld = ({ views }: Stored) =>
-		Object.values(views).some(({ value }) => value.hosts[host]?.held['together']);
-	const { incidents } = await cloud.until(
-		`${host} held or reported`,
-		(stored) => (notifiedIncident(host)(stored) || isHeld(stored)) && stored,
-	);
 	// A controller behind a firewall has no leader, and cannot write.
 	const throughLeader = async () => ({ ...cloud, controllers: [await cloud.untilLeader()] });
-	const recover = async () =>
-		runCli(await throughLeader(), 'recover', host, '--reason', 'it has no power');
-	if (!incidents[host]) await eventually(recover, { timeoutMs: waitTimeoutMs });
+	const isHeld = ({ views }: Stored) =>
+		Object.values(views).some(({ value }) => value.hosts[host]?.held['together']);
+	// One controller that holds the host may tie the vote, or be outvoted at any moment. `recover`
+	// is then refused, so each attempt reads KV again.
+	const releaseIfHeld = async () => {
+		const stored = await cloud.until('KV', (stored) => stored);
+		if (stored.incidents[host]) return true;
+		return isHeld(stored) && runCli(await throughLeader(), 'recover', host, '--reason', 'no power');
+	};
+	await eventually(releaseIfHeld, { timeoutMs: waitTimeoutMs, what: `${host} held or reported` });
 	const incident = await cloud.untilReportedOnce(host);
 	await openHubKv(runningHubUrl(await throughLeader())).remove('controllers/?recurse');
 	return incident;
