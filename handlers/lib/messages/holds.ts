@@ -234,7 +234,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: () => reasons.bmcForeign,
 		remedy: (_, host) =>
 			bmcRemedy(
-				'Check that other host, and correct fencing.yaml on every controller: any may send the power-off.',
+				'Find that host, which may have lost power. Correct fencing.yaml on every controller: any may send the power-off.',
 				'This hold ends if the BMC reports on; a power-off may follow.',
 				host,
 			),

@@ -102,7 +102,7 @@ function earlyReturnText(name: string, { state, offs, reason }: EarlyReturnFacts
 	}
 	const action =
 		state === 'left-on'
-			? `It is not powered off again: ${reason}. If virsh lists a VM there, cut its power now.`
+			? `It is not powered off again: ${reason}. If virsh lists a VM there, cut its power by hand now: the BMC in fencing.yaml may be the wrong one.`
 			: `hostmonitor is powering it off again${reason ? ` (last attempt: ${reason})` : ''}. If it stays on, cut its power by hand.`;
 	return `${danger} be running twice. ${action}`;
 }

@@ -75,7 +75,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 			const details = foreign
 				? `its notification ${uuid} is for another host`
 				: `Masakari has no notification ${uuid}`;
-			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. To have it reported again, and only if ${name} is powered off, ${clearOnMaintenanceText} and, after that, run: ${fix}`;
+			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. Only if ${name} is powered off, and you accept an evacuation that erases local disks, ${clearOnMaintenanceText} and, after that, run: ${fix}`;
 		},
 	},
 	'out-of-service': {
