@@ -195,12 +195,12 @@ async function main(): Promise<number> {
 		['10,000 hosts', large * factor],
 	];
 	printAndCheckLimit(
-		'Processor time of the look that begins each minute',
+		'Processor time of the full evaluation, once a minute',
 		's',
 		rowsOf(observationSeconds),
 	);
 	const isScalingOk = printAndCheckLimit(
-		'Processor time of a cycle while nothing has changed since',
+		'Processor time of a further evaluation, if nothing has changed',
 		'ms',
 		rowsOf(cycleSeconds, 1000),
 		3 * cycleSeconds[0] * 1000,
