@@ -129,6 +129,8 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 		timeoutMs: 240_000,
 	});
 	openstack.nova.removeEvacuatedVms(silentHost);
+	// The finding needs only a heartbeat. Gossip can take half a minute longer to find the host.
+	await testbed.until('the host is back', ({ incidents }) => !incidents[silentHost]);
 	const returned = await run('scripts/hostmonitor', 'return', silentHost);
 	assert.equal(returned.exitCode, 0, returned.all);
 	assert.deepEqual(await ceph.blocked(), []);
