@@ -13,12 +13,8 @@ import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/v
 import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
-import {
-	causeText,
-	openGateText,
-	remedyFor,
-	whatIfCauseText,
-} from '../../../handlers/lib/messages/holds.ts';
+import { causeText, remedyFor, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
+import { openGateText } from '../../../handlers/lib/messages/open-gates.ts';
 import {
 	diskLossNote,
 	fixes,
