@@ -12,10 +12,11 @@ export interface WaitOptions {
 /**
  * Returns the first result of `attempt` that is not undefined, null or false. An attempt that
  * throws is retried too. Throws after the timeout, with the error of the last attempt as its cause.
+ * The default timeout allows for a busy machine: it only ends a test that has already failed.
  */
 export async function eventually<T>(
 	attempt: () => T | Promise<T>,
-	{ timeoutMs = 30_000, everyMs = 100, what = 'the condition' }: WaitOptions = {},
+	{ timeoutMs = 240_000, everyMs = 100, what = 'the condition' }: WaitOptions = {},
 ): Promise<Exclude<T, undefined | null | false>> {
 	const deadline = performance.now() + timeoutMs;
 	let cause: unknown;

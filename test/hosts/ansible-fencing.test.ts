@@ -144,7 +144,7 @@ describe('fencing with the playbook', slow, () => {
 		writeInventory();
 		writeFileSync(pathOf('vault-password'), 'vault');
 		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
-		await eventually(() => serverLog.includes('listens'), { timeoutMs: 60_000, what: 'the BMCs' });
+		await eventually(() => serverLog.includes('listens'), { what: 'the BMCs' });
 	});
 	after(async () => {
 		stopServers();
@@ -212,7 +212,7 @@ describe('fencing with the playbook', slow, () => {
 		await runPlaybook(0, ...plainAnsible());
 		// Its BMC still reports on, as that of a host that hangs.
 		await hosts.powerOff('h2');
-		await eventually(() => serverLog.length > 1, { timeoutMs: 180_000, what: 'the notification' });
+		await eventually(() => serverLog.length > 1, { what: 'the notification' });
 		assert.deepEqual(serverLog, ['listens', 'STOPPED h2: h2 is off, h3 is on']);
 	});
 

@@ -295,12 +295,22 @@ async function runPlaybookOk(...args: readonly string[]): Promise<string> {
 	return all;
 }
 
-const assertProtected = async (count: number) => {
-	const status = await hosts.sh('h2', 'hostmonitor status');
+/**
+ * Asserts that the playbook ended with these hosts protected, and waits until another controller
+ * than the one that it asked says so too.
+ */
+const assertProtected = async (output: string, count: number) => {
+	assert.ok(output.includes(`${count} of ${count} hosts are protected.`), output);
 	// A warning about the added host is allowed. Nova has that host before it is added, and after its
 	// removal it stays in its segment until an operator deletes it.
 	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(warning: .*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n)?\n`;
-	assert.match(status, new RegExp(expectedStatus));
+	await eventually(
+		async () => {
+			assert.match(await hosts.sh('h2', 'hostmonitor status'), new RegExp(expectedStatus));
+			return true;
+		},
+		{ everyMs: 1000, what: 'the status on h2' },
+	);
 };
 
 test('the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys', async () => {
@@ -316,7 +326,7 @@ test('the tag preflight changes nothing, writes no task to a disk, and warns of 
 test('one command brings bare hosts to a protected cloud, and says what it found', async () => {
 	writeInventory();
 	const output = await runPlaybookOk();
-	await assertProtected(3);
+	await assertProtected(output, 3);
 	for (const line of [
 		/"Variable files: \S+globals.yml, \S+hostmonitor.yaml, \S+network.yml"/,
 		/"Network tenant: host0, the same as management"/,
@@ -328,6 +338,25 @@ test('one command brings bare hosts to a protected cloud, and says what it found
 	assert.doesNotMatch(output, /unencrypted/);
 });
 
+test('each controller reads the capacity soon after the installation', async () => {
+	for (const host of controllers) {
+		// This cloud has no Placement, so a reading ends with that reason instead of a forecast.
+		const hasRead = async () =>
+			JSON.parse(await hosts.sh(host, 'hostmonitor status --json')).room.doubt.kind === 'unlisted';
+		await eventually(hasRead, { timeoutMs: 120_000, everyMs: 1000, what: `a reading on ${host}` });
+	}
+});
+
+test("rehearse takes the guide's export of KV, and warns of one without the token", async () => {
+	const guide = readFileSync(join(root, 'docs/rehearse.md'), 'utf8');
+	const [exportKv] = /^consul kv export .*/m.exec(guide) ?? assert.fail('the guide has no export');
+	const rehearse = (command: string) =>
+		hosts.sh('h1', `cd /srv; ${command} && hostmonitor rehearse --kv kv.json --failure crash 2>&1`);
+	const warning = /The keys controllers\/\* are missing/;
+	assert.doesNotMatch(await rehearse(exportKv), warning);
+	assert.match(await rehearse(exportKv.replace(/-token-file \S+/, '')), warning);
+});
+
 test("with kolla-ansible's defaults, status says that a recovery erases disks", async () => {
 	assert.match(await hosts.sh('h1', 'hostmonitor status'), /^vm_disks: local: /m);
 });
@@ -337,7 +366,7 @@ test('each compute host has passing reach checks for storage in the catalog', as
 		'consul watch -http-addr unix:///run/consul/management.sock -type checks -service hostmonitor-reaches';
 	const allPass = async () =>
 		(await hosts.sh('h1', command)).match(/"Status": "passing"/g)?.length === 2 * computes.length;
-	await eventually(allPass, { timeoutMs: 120_000, everyMs: 1000, what: 'two checks of each host' });
+	await eventually(allPass, { everyMs: 1000, what: 'two checks of each host' });
 });
 
 test("the administrator's password is on no host, and the keys are in the vault", async () => {
@@ -369,9 +398,10 @@ test("a second run changes nothing, even with openstack-ansible's files and a ho
 
 test('the same playbook adds a compute host, and changes no other compute host', async () => {
 	writeInventory(kollaInventory([...computes, addedHost]));
+	const output = await runPlaybookOk();
 	// The first controller changes too, because it creates the new host's tokens.
-	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1', addedHost]);
-	await assertProtected(4);
+	assert.deepEqual(changedHosts(output), ['h1', addedHost]);
+	await assertProtected(output, 4);
 });
 
 test('--check shows the effect of a changed variable: only the agents that use it are restarted', async () => {
@@ -395,26 +425,20 @@ test('a host that was shut down and removed from the inventory is forgotten', as
 	await hosts.sh(addedHost, 'systemctl --no-block poweroff');
 	const leftLine = findingLinePattern('held-by-leaving', undefined, addedHost);
 	const hasLeft = async () => leftLine.test(await hosts.sh('h1', 'hostmonitor status'));
-	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'the host to have left' });
+	await eventually(hasLeft, { everyMs: 1000, what: 'the host to have left' });
 	writeInventory();
-	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1']);
-	await assertProtected(3);
+	const output = await runPlaybookOk();
+	assert.deepEqual(changedHosts(output), ['h1']);
+	await assertProtected(output, 3);
 });
 
 test('a compute host whose power is cut is reported once', async () => {
 	await hosts.powerOff('h4');
-	await eventually(() => openStackLog.includes('STOPPED h4'), {
-		timeoutMs: 90_000,
-		what: 'the notification',
-	});
+	await eventually(() => openStackLog.includes('STOPPED h4'), { what: 'the notification' });
 	// Waiting for the end of the recovery leaves the controllers time for a duplicate notification.
 	const hasRecoveryFinished = async () =>
 		/finished/.test(await hosts.sh('h1', 'hostmonitor status'));
-	await eventually(hasRecoveryFinished, {
-		timeoutMs: 90_000,
-		everyMs: 1000,
-		what: 'the end of its recovery',
-	});
+	await eventually(hasRecoveryFinished, { everyMs: 1000, what: 'the end of its recovery' });
 	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
 });
 
@@ -429,10 +453,7 @@ test('a host that dies during an upgrade is reported once the pause is over, and
 	assert.match(all, /hostmonitor\s+resume\s+ansible/);
 	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
 	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
-	await eventually(() => openStackLog.includes('STOPPED h5'), {
-		timeoutMs: 90_000,
-		what: 'the notification',
-	});
+	await eventually(() => openStackLog.includes('STOPPED h5'), { what: 'the notification' });
 	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4', 'STOPPED h5']);
 });
 

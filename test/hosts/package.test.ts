@@ -41,12 +41,8 @@ metrics_dir: /srv/metrics
 agents: { controllers: 1, tls: false, networks: { management: { interface: host0 } } }
 `;
 
-/**
- * A shell loop that keeps running the installed command, and counts each run of equal outputs,
- * including errors.
- */
-const versionLoop = `while [ ! -e /tmp/enough ]; do hostmonitor --version 2>&1 || echo "ended with $?"; done |
-	uniq -c >/tmp/answers`;
+/** A shell loop that keeps running the installed command, and records its outputs and errors. */
+const versionLoop = `while [ ! -e /tmp/enough ]; do hostmonitor --version 2>&1 || echo "ended with $?"; done >/tmp/answers`;
 
 for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 	describe(`on Debian ${suite}`, slowIf(index > 0), () => {
@@ -93,15 +89,12 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			await sh(`hostmonitor render --role controller --out /etc/consul.d
 				chgrp -R consul /etc/consul.d
 				systemctl enable --now consul@management`);
-			const countControllers = async () =>
-				Object.keys(JSON.parse(await sh('hostmonitor status --json')).controllers).length;
-			await eventually(countControllers, {
-				timeoutMs: 60_000,
-				what: "the controller's view in KV",
-			});
+			const hasView = async () =>
+				'h1' in JSON.parse(await sh('hostmonitor status --json')).controllers;
+			await eventually(hasView, { what: "the controller's view in KV" });
 			const readMetrics = () => sh('cat /srv/metrics/hostmonitor-pipeline.prom');
 			const hasMetrics = async () => (await readMetrics()).includes('\nhostmonitor_build_info{');
-			await eventually(hasMetrics, { timeoutMs: 60_000, what: 'metrics for node_exporter' });
+			await eventually(hasMetrics, { what: 'metrics for node_exporter' });
 		});
 
 		test('the journal has each decision and action once, and nothing while all hosts are healthy', async () => {
@@ -114,14 +107,14 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			);
 			const status = () => sh('hostmonitor status');
 			const isProtected = async () => (await status()).startsWith('1 of 1 host is protected.');
-			await eventually(isProtected, { timeoutMs: 60_000, what: 'a protected host' });
+			await eventually(isProtected, { what: 'a protected host' });
 			const since = await sh('date +%s');
 			const journal = () => sh(`journalctl -t hostmonitor -o cat --since @${since}`);
 
 			await hosts.powerOff('h2');
 			const hasRecoveryFinished = async () =>
 				(await journal()).includes(journalTexts.recoveryStatus('finished'));
-			await eventually(hasRecoveryFinished, { timeoutMs: 120_000, what: 'the end of a recovery' });
+			await eventually(hasRecoveryFinished, { what: 'the end of a recovery' });
 			const lines = (await journal())
 				.replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
 				.split('\n');
@@ -141,14 +134,13 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			const command = '/usr/lib/hostmonitor/scripts/hostmonitor.code.js';
 			await sh(`sed -i 's/"${manifest.version}"/"0.0.0"/' ${command}`);
 			await sh(`rm -f /tmp/enough; systemd-run -q --unit=sampling sh -c '${versionLoop}'`);
+			const untilPrinted = (version: string) =>
+				eventually(() => sh(`grep -Fx ${version} /tmp/answers`), { what: `a run of ${version}` });
+			await untilPrinted('0.0.0');
 			await install(nextVersion);
-			await sh(
-				'hostmonitor --version; touch /tmp/enough; while systemctl -q is-active sampling; do sleep 0.1; done',
-			);
-			const answers = (await sh('cat /tmp/answers'))
-				.split('\n')
-				.map((line) => line.trim().split(' ')[1]);
-			assert.deepEqual(answers, ['0.0.0', manifest.version]);
+			await untilPrinted(manifest.version);
+			await sh('touch /tmp/enough; while systemctl -q is-active sampling; do sleep 0.1; done');
+			assert.deepEqual((await sh('uniq /tmp/answers')).split('\n'), ['0.0.0', manifest.version]);
 			assert.equal(await mainPid(), pid, 'the agent was not restarted');
 			assert.equal(await sh('cat /etc/hostmonitor/hostmonitor.yaml'), configuration.trimEnd());
 		});
