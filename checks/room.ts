@@ -43,4 +43,7 @@ async function check(run: Run): Promise<CheckResult> {
 	};
 }
 
-void runCheck('room', capacityTimeoutSeconds.check + 240, check);
+/** Time for the forecast after the slowest reading. Consul kills the check after 30 min. */
+const forecastSeconds = 240;
+
+void runCheck('room', capacityTimeoutSeconds.check + forecastSeconds, check);

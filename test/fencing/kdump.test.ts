@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { failedAt } from '../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../handlers/lib/io/clock.ts';
-import { markedProofOf } from '../../handlers/lib/model/incident.ts';
+import { nonPowerProofOf } from '../../handlers/lib/model/incident.ts';
 import { startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 import { startPartitionCloud } from '../partition/partition.ts';
 
@@ -65,7 +65,7 @@ test('only the messages of a host that is down on all networks have it reported,
 	send('compute-1');
 	const incident = await cloud.untilReportedOnce('compute-1');
 	t.diagnostic(`reported ${(incident.notified_at ?? 0) - sentAt} ms after the first message`);
-	assert.equal(markedProofOf(incident), 'crash-kernel');
+	assert.equal(nonPowerProofOf(incident), 'crash-kernel');
 	assert.deepEqual([bmc.power(), bmc.powerOffCount()], ['on', 0]);
 	cloud.assertReportedExactly('compute-1');
 });

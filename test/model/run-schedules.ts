@@ -71,7 +71,7 @@ class ScheduleRun {
 	}
 
 	#rowsOf(host: string): VirtualRow[] {
-		return this.#simulation.cloud.masakari.stoppedRows.filter((row) => row.host === host);
+		return this.#simulation.cloud.masakari.stoppedNotifications.filter((row) => row.host === host);
 	}
 
 	/**

@@ -602,7 +602,7 @@
 
 - name: simultaneous-not-correlated
   breaks: "A switch with all networks of one host, and some of the next, is taken for a crash."
-  find: "candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate)"
+  find: "candidate.hasLostAllNetworks && !failedSimultaneously(neighbour, candidate)"
   replace: "candidate.hasLostAllNetworks"
   test: "an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)"
 
@@ -1316,8 +1316,8 @@
 
 - name: kdump-without-nova
   breaks: "An unreadable Nova passes for a silent host."
-  find: "proofHeartbeats?.get(host) ?? Infinity"
-  replace: "proofHeartbeats?.get(host) ?? 0"
+  find: "novaHeartbeatsForProofs?.get(host) ?? Infinity"
+  replace: "novaHeartbeatsForProofs?.get(host) ?? 0"
   test: "a crash kernel is no proof if Nova cannot be read"
 
 - name: kdump-from-shared-address
@@ -1334,7 +1334,7 @@
 
 - name: kdump-without-hourly-limit
   breaks: "A VM that crashes hosts is moved from one to the next without a limit."
-  find: "if (markedProofOf(incident) !== null) return false;"
+  find: "if (nonPowerProofOf(incident) !== null) return false;"
   replace: ""
   test: "hosts that were reported for their crash kernels count towards the hourly limit"
 
@@ -1342,7 +1342,7 @@
 
 - name: block-despite-bmc
   breaks: "A host is blocked although its BMC answers."
-  find: "read_at === unansweredMark && isRecent"
+  find: "read_at === unansweredSentinel && isRecent"
   replace: "isRecent"
   test: "a host whose BMC answers is powered off after a failed power-off"
 
@@ -1360,8 +1360,8 @@
 
 - name: block-after-old-failure
   breaks: "A reading that failed before a hold allows a block."
-  find: "unansweredMark && isRecent &&"
-  replace: "unansweredMark &&"
+  find: "unansweredSentinel && isRecent &&"
+  replace: "unansweredSentinel &&"
   test: "after a long hold the BMC is tried again before a block"
 
 - name: block-attempt-opens-gate
@@ -1408,13 +1408,13 @@
 
 - name: block-despite-heartbeats
   breaks: "A host is blocked although Nova receives its heartbeats."
-  find: "now - (proofHeartbeats?.get(host) ?? 0) < timersMs.heartbeatTimeout"
+  find: "now - (novaHeartbeatsForProofs?.get(host) ?? 0) < timersMs.heartbeatTimeout"
   replace: "false"
   test: "a host that still sends heartbeats is not blocked, even after recover"
 
 - name: block-through-closed-gate
   breaks: "A failed power-off opens the storm gate for a block."
-  find: "isPowerOffCommitted(facts.incident) && !awaitsBlock(facts, context)"
+  find: "isPowerOffCommitted(facts.incident) && !isWaitingForBlock(facts, context)"
   replace: "isPowerOffCommitted(facts.incident)"
   test: "a power-off that has failed opens no gate for a block"
 
@@ -1468,7 +1468,7 @@
 
 - name: block-lifted-by-itself
   breaks: "The block of an evacuated host is lifted without return."
-  find: "return isBack && wasNeverReported(host, block, stored) ?"
+  find: "return isBack && wasMasakariNeverNotified(host, block, stored) ?"
   replace: "return isBack ?"
   test: "only return lifts the block of an evacuated host"
 
@@ -1480,7 +1480,7 @@
 
 - name: block-lifted-without-nova
   breaks: "A block is lifted although nothing shows that the old copies are gone."
-  find: "oldCopies === null && !wasNeverReported(host, block, stored)"
+  find: "oldCopies === null && !wasMasakariNeverNotified(host, block, stored)"
   replace: "false"
   test: "return keeps the block while an old copy is left"
 

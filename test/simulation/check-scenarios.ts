@@ -16,7 +16,7 @@ async function checkRun(
 	const cloud = await runScenario(scenario, run);
 	const delays: number[] = [];
 	const deviations: string[] = [];
-	const unmatched = cloud.masakari.stoppedRows;
+	const unmatched = cloud.masakari.stoppedNotifications;
 	for (const [host, since, minDelay = 0] of scenario.expected.toReversed()) {
 		const i = unmatched.findIndex((row) => row.host === host && row.createdAt >= since + minDelay);
 		const [found] = i < 0 ? [] : unmatched.splice(i, 1);

@@ -178,7 +178,7 @@ const controllerFaults: readonly Scenario[] = [
 		script: (cloud) => {
 			crash(cloud);
 			cloud.time.at(1000, () =>
-				cloud.networks.cut(cloud.masakari.stoppedRows[0]?.sender ?? 'c1', 1000),
+				cloud.networks.cut(cloud.masakari.stoppedNotifications[0]?.sender ?? 'c1', 1000),
 			);
 			cloud.networks.cut('n02', 1010);
 		},

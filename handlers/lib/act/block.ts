@@ -16,7 +16,7 @@ import {
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
 import { isCurrentRound, withPowerOffResult } from '../decide/recovery/fencing.ts';
-import { withMarkedProof } from '../decide/recovery/proof.ts';
+import { withNonPowerProof } from '../decide/recovery/proof.ts';
 import { countOldCopies } from '../decide/recovery/return-to-service.ts';
 import { messageOf } from '../errors.ts';
 import type { Ceph } from '../io/ceph.ts';
@@ -29,7 +29,7 @@ import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { parseBlock } from '../schema/kv/stored-annotations.ts';
 import { deleteAnnotation, updateClosedIncident, updateKey } from '../store.ts';
-import { leaseRenewal, recordInRound, whileLeased } from './fencing-round.ts';
+import { makeLeaseRenewer, recordInRound, whileLeased } from './fencing-round.ts';
 
 const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
 
@@ -81,12 +81,12 @@ async function setBlock(job: FencingJob, context: Context): Promise<string | nul
 export async function runBlockRound(job: FencingJob, context: Context): Promise<void> {
 	const { self: controller, log } = context;
 	const attempt = setBlock(job, context).catch(messageOf);
-	const error = await whileLeased(context, leaseRenewal(context, job, 'read'), attempt);
+	const error = await whileLeased(context, makeLeaseRenewer(context, job, 'read'), attempt);
 	await recordInRound(context, job, false, (incident, progress) => {
 		if (error !== null) return withPowerOffResult(incident, { ok: false, error }, progress);
 		const start = { controller, now: progress.now };
 		return isCurrentRound(incident, job)
-			? withMarkedProof(incident, 'block', start, 'off')
+			? withNonPowerProof(incident, 'block', start, 'off')
 			: incident;
 	});
 	if (error === null) log('info', journalTexts.blocked, { host: job.host });
@@ -117,7 +117,7 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	const markStayedVms = async () => {
 		if (!key || record?.state === 'notified') return;
 		await updateClosedIncident(kv, key, (closed) =>
-			withMarkedProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
+			withNonPowerProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
 		);
 	};
 	const found = await ceph('blocks');

@@ -6,6 +6,7 @@ import type { EnabledFencing } from '../decide/recovery/fencing.ts';
 import { openDeviceLocks } from '../device-lock.ts';
 import { openFence } from '../io/fence-agents.ts';
 import { loadFencing } from '../io/load-config.ts';
+import { powerOffMode } from '../model/settings.ts';
 import { checkTimeoutMs, judgeReadingTimes } from '../report/fencing-check.ts';
 import { fencingObstacles } from '../schema/files/fencing-file.ts';
 import { readBmcs } from './read-power.ts';
@@ -32,7 +33,7 @@ export async function checkBmcsOf(
 	const agents = rekeyByHost(loadFencing(file), known);
 	const countOutlets = (host: string) => agents.get(host)?.primary.length ?? 1;
 	const { tooSlow, warnings } = judgeReadingTimes(runs, settings, countOutlets);
-	const inFile = fencingObstacles(agents, settings.mode === 'off');
+	const inFile = fencingObstacles(agents, settings.mode === powerOffMode);
 	const obstacles = new Map([...tooSlow, ...inFile].filter(([host]) => readings.has(host)));
 	return { readings, obstacles, warnings };
 }

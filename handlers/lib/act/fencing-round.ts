@@ -61,10 +61,11 @@ export async function whileLeased<T>(
 	return result;
 }
 
-export const leaseRenewal = (context: Context, job: FencingJob, action: FencingJob['next']) => () =>
-	recordInRound(context, job, true, (incident, progress) =>
-		withRenewedLease(incident, action, progress),
-	);
+export const makeLeaseRenewer =
+	(context: Context, job: FencingJob, action: FencingJob['next']) => () =>
+		recordInRound(context, job, true, (incident, progress) =>
+			withRenewedLease(incident, action, progress),
+		);
 
 /**
  * Returns the question that is asked right before an outlet is switched. If the device was slow or
@@ -117,7 +118,7 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 		hasAnswered = true;
 		return isAllowed();
 	});
-	const result = await whileLeased(context, leaseRenewal(context, job, 'off'), call);
+	const result = await whileLeased(context, makeLeaseRenewer(context, job, 'off'), call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {
@@ -149,7 +150,7 @@ export async function runFencingRound(job: FencingJob, context: Context): Promis
 	if (job.next === 'off' && !(await powerOff(context, job, incident.name))) return;
 	for (let readings = (incident.fencing?.readings ?? 0) + 1; ; readings++) {
 		const readAt = clock.uptime();
-		const renew = leaseRenewal(context, job, 'read');
+		const renew = makeLeaseRenewer(context, job, 'read');
 		const reading = await whileLeased(context, renew, fence.readPower(job.host));
 		const hasTime = clock.uptime() + settings.timeoutMs / 1000 < fenceEndDeadline;
 		const continues = reading.kind === 'off' && readings < settings.readings && hasTime;

@@ -18,11 +18,12 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { isFitToRefence, reasonNotToRefence } from '../decide/refence.ts';
+import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
+import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
@@ -63,7 +64,10 @@ async function isStillNeeded(job: FencingJob, { hosts, world }: Plan, context: C
 	// The commit has counted this power-off already.
 	const before = { ...earlyReturn, offs: earlyReturn.offs - 1 };
 	if (reasonNotToRefence(facts, facts.incident, before, world) !== null) return false;
-	return isFitToRefence(job.host, world) && (await readObjection(facts.incident, context)) === null;
+	return (
+		mayThisControllerRefence(job.host, world) &&
+		(await readObjection(facts.incident, context)) === null
+	);
 }
 
 /** Runs a committed round, and stores its result unless another round has begun. */
@@ -125,7 +129,7 @@ export async function startRefenceRound(
 		settings: { fencing },
 		clock,
 	} = context;
-	if (fencing.mode !== 'off' || clock.uptime() > context.fenceEndDeadline)
+	if (fencing.mode !== powerOffMode || clock.uptime() > context.fenceEndDeadline)
 		return notStartedResult(null);
 	const { host, next } = planned;
 	const [observed, objection] = await Promise.all([

@@ -18,7 +18,7 @@ import {
 import { automaticAcknowledgement, powerOffsWithoutNotification } from '../decide/recovery/vms.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { VmWatch } from '../model/annotations.ts';
-import { markedProofOf } from '../model/incident.ts';
+import { nonPowerProofOf } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putAnnotation, updateClosedIncident } from '../store.ts';
 
@@ -38,7 +38,7 @@ async function acknowledgePowerOff(host: string, watch: VmWatch, world: World, {
 	for (const { host: other, key, record, needsOperator } of powerOffsWithoutNotification(world)) {
 		if (other !== host || !needsOperator || watch.at > (record.fencing?.off_at ?? 0)) continue;
 		// Nova shows a VM as running although a block has cost it its disks.
-		if (markedProofOf(record) === 'block') continue;
+		if (nonPowerProofOf(record) === 'block') continue;
 		const acknowledged = automaticAcknowledgement(world.now);
 		await updateClosedIncident(kv, key, (closed) => ({ ...closed, acknowledged }));
 	}

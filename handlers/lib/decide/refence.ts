@@ -10,6 +10,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
+import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
@@ -43,7 +44,7 @@ export function reasonNotToRefence(
 	if (!isProofNeeded(incident, world.now)) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.
 	if (facts.incident === undefined) return reasons.incidentClosed;
-	if (world.settings.fencing.mode !== 'off') return reasons.modeSwitchesNothing;
+	if (world.settings.fencing.mode !== powerOffMode) return reasons.modeSwitchesNothing;
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
 	if (earlyReturn.doubt) return reasons.bmcForeign;
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
@@ -56,7 +57,7 @@ export function reasonNotToRefence(
  * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
  * must have the majority's configuration.
  */
-export const isFitToRefence = (host: string, world: World): boolean =>
+export const mayThisControllerRefence = (host: string, world: World): boolean =>
 	host !== world.self &&
 	world.reads[world.settings.hub]?.ok === true &&
 	majorityDigest(world) === world.digest;
@@ -76,7 +77,7 @@ export function earlyReturnStep(
 	const earlyReturn = earlyReturnOf(host, incident, stored);
 	if (earlyReturn === undefined) return { kind: 'record-return', host, incident };
 	if (reasonNotToRefence(facts, incident, earlyReturn, world) !== null) return null;
-	if (!isFitToRefence(host, world)) return null;
+	if (!mayThisControllerRefence(host, world)) return null;
 	if (now < zeroIfFarAhead(earlyReturn.next_try, now)) return 'wait';
 	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
 	return { kind: 'refence', host, incident, earlyReturn, next: isOn ? 'off' : 'read' };

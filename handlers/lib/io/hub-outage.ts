@@ -1,7 +1,8 @@
 /**
- * Records the period in which this controller could not read the hub. It is the one observation
- * that cannot go to KV when it is made, so it waits in a file until the next cycle has stored it
- * there. It can only delay a recovery, and errors are ignored: `validate` checks the directory.
+ * Records the period in which this controller could not read the hub, the Consul cluster that holds
+ * our KV. That observation cannot go to KV when it is made, so it waits in a file until the next
+ * cycle has stored it there. It can only delay a recovery, and errors are ignored: `validate` checks
+ * the directory.
  */
 
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

@@ -6,7 +6,7 @@ import type {
 	IncidentProgress,
 	NotifiedHostFacts,
 } from '../model/finding.ts';
-import type { MarkedProof, VmCount } from '../model/incident.ts';
+import type { NonPowerProof, VmCount } from '../model/incident.ts';
 import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
@@ -74,7 +74,7 @@ const attemptTexts = {
 };
 
 /** What each proof shows that is not about the power. */
-export const proofTexts: Readonly<Record<MarkedProof, string>> = {
+export const proofTexts: Readonly<Record<NonPowerProof, string>> = {
 	'crash-kernel': 'it runs its crash kernel',
 	block: 'Ceph blocks its address',
 };

@@ -1,6 +1,6 @@
 /** Summarises a recovery for its event: the failure, the power-off, the VMs, and the next step. */
 
-import { type ClosedIncident, type Incident, markedProofOf } from '../model/incident.ts';
+import { type ClosedIncident, type Incident, nonPowerProofOf } from '../model/incident.ts';
 import { proofTexts, vmRecoveryText } from './hosts.ts';
 import { fixes, lostNetworksText, type Message, timeText } from './text.ts';
 
@@ -14,7 +14,7 @@ function elapsedText(ms: number): string {
 
 function powerText(incident: Incident): string {
 	const { fencing, recover } = incident;
-	const proof = markedProofOf(incident);
+	const proof = nonPowerProofOf(incident);
 	if (proof) return `It was not powered off, and its VMs cannot write: ${proofTexts[proof]}.`;
 	if (fencing?.proven_at === undefined) {
 		return fencing?.offs

@@ -7,7 +7,7 @@
 import type { Shortage } from '../capacity/forecast.ts';
 import type { AddressChange, Vector } from './health.ts';
 import type { GateName, Hold } from './hold.ts';
-import type { Attempt, Fencing, MarkedProof, NotificationStatus, VmCount } from './incident.ts';
+import type { Attempt, Fencing, NonPowerProof, NotificationStatus, VmCount } from './incident.ts';
 import type { Override } from './kv.ts';
 import type { Refusal } from './openstack.ts';
 
@@ -62,7 +62,7 @@ export type IncidentProgress =
 			kind: 'fencing';
 			proven: boolean;
 			/** The source of the proof, unless that is the host's power. */
-			proof?: MarkedProof;
+			proof?: NonPowerProof;
 			error: string | null;
 			/** Why the host is not yet forced down in Nova. */
 			nova: string | null;

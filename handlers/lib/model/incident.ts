@@ -67,7 +67,7 @@ const fencingShape = shape.object({
 	off_at: shape.optional(shape.time),
 	/**
 	 * The number of consecutive readings of `off`, each made before the previous one expired.
-	 * `read_at` is the time of the last reading.
+	 * `read_at` is the time of the last reading, or one of the sentinels below.
 	 */
 	readings: shape.count,
 	read_at: shape.optional(shape.time),
@@ -88,7 +88,7 @@ const fencingShape = shape.object({
 	 * - It was found off without a power-off: `hasFreshPowerLossProof` or `isProvenOffInStorm` was true. Those
 	 *   two judge the BMC readings in the controllers' views, and do not read this field.
 	 * - An operator declared it off with `recover --is-off`.
-	 * - It has one of the proofs in `proofMarks`, and may still have power.
+	 * - It has one of the proofs in `proofSentinels`, and may still have power.
 	 *
 	 * A new power-off removes it.
 	 */
@@ -102,19 +102,20 @@ const fencingShape = shape.object({
 
 /**
  * Compat 0.2.0: that release refuses a new field. So a proof that says nothing about the power is
- * marked by one of these values in `read_at`. As a time, each is a reading that has long expired.
+ * stored as one of these values in `read_at`. As a time, each is a reading that has long expired.
  */
-export const proofMarks = { 'crash-kernel': 1001, block: 1002 } as const;
+export const proofSentinels = { 'crash-kernel': 1001, block: 1002 } as const;
 
 /** In the same way, with `fencing.block`: the last round ended because the BMC answered no reading. */
-export const unansweredMark = 1003;
+export const unansweredSentinel = 1003;
 
-export type MarkedProof = keyof typeof proofMarks;
+export type NonPowerProof = keyof typeof proofSentinels;
 
 /** Returns the source of the incident's proof, or null if that is its power or it has none. */
-export const markedProofOf = ({ fencing }: Pick<Incident, 'fencing'>): MarkedProof | null =>
-	(Object.keys(proofMarks) as MarkedProof[]).find((key) => proofMarks[key] === fencing?.read_at) ??
-	null;
+export const nonPowerProofOf = ({ fencing }: Pick<Incident, 'fencing'>): NonPowerProof | null =>
+	(Object.keys(proofSentinels) as NonPowerProof[]).find(
+		(key) => proofSentinels[key] === fencing?.read_at,
+	) ?? null;
 
 /** The progress of setting `forced_down` in Nova, for a host that is proven off. */
 export type ForceDownState = shape.TypeOf<typeof forceDownStateShape>;

@@ -2,11 +2,17 @@
 
 import type { Matrix } from './matrix.ts';
 
+/**
+ * The fencing mode `power-off`. Compat 0.3.0: the digest and incidents have its earlier name, which
+ * does not mean that fencing is disabled.
+ */
+export const powerOffMode = 'off';
+
 /** Whether and how a host must be proven off before Masakari is notified. */
 export type FencingSettings = FencingMode & {
 	/** A message from a host's crash kernel is a proof, in any mode. */
 	readonly kdump?: true;
-	/** Only in mode `off`: a host whose BMC fails is blocked in Ceph, at its address on this network. */
+	/** In mode `power-off`, a host whose BMC fails is blocked in Ceph at its address on this network. */
 	readonly block?: string;
 };
 
@@ -14,8 +20,8 @@ type FencingMode =
 	/** Masakari is notified without any proof that the host is off. */
 	| { readonly mode: 'none' }
 	| {
-			/** `off`: we power the host off, and verify that. `verify`: it must be off already. */
-			readonly mode: 'verify' | 'off';
+			/** `power-off` powers the host off, and verifies that. With `verify` it must be off already. */
+			readonly mode: 'verify' | typeof powerOffMode;
 			/** How many consecutive readings of `off` are the proof. */
 			readonly readings: number;
 			/** A fence agent that takes longer for a reading is killed. */

@@ -49,9 +49,9 @@ export const timers = {
 	 */
 	addressChange: 300,
 	/**
-	 * The control hosts change this often, so that one that drops probes does not distort all cycles.
+	 * The reference hosts change this often, so that one that drops probes does not distort all cycles.
 	 */
-	controlHostRotation: 10,
+	referenceHostRotation: 10,
 	/**
 	 * A snapshot handler waits this long for gossip to agree with the catalog. Only the catalog fires
 	 * the watch, and gossip can reach the local agent some seconds later.
@@ -188,7 +188,7 @@ export const timers = {
 	 * A fenced host is kept off for at most this long after the notification. An evacuation that
 	 * takes longer has stalled, and an operator may have started the host on purpose.
 	 */
-	proofHold: 7200,
+	maxKeepOff: 7200,
 	/**
 	 * The time for one power-off by a device that has just answered a reading. An agent logs in at
 	 * least three times for it, and waits for the power to drop.
@@ -279,7 +279,7 @@ export const timers = {
 	 * false.
 	 */
 	heartbeatWatch: 60,
-	/** Until Masakari is notified, the baseline is read again this often, because VMs can change. */
+	/** Until Masakari is notified, the list of the host's VMs is read again this often. */
 	baselineRefresh: 60,
 
 	// Masakari

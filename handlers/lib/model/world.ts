@@ -3,7 +3,7 @@
  * its evaluation for one host. The functions at the end interpret the wall times in that input,
  * which come from clocks that can differ or be set back.
  *
- * The invariants I1 to I10, which comments cite, are listed in `handlers/README.md`.
+ * The invariants (I1, I2, …), which comments cite, are listed in `handlers/README.md`.
  */
 
 import type { Annotations } from './annotations.ts';
@@ -144,7 +144,7 @@ export interface World {
 	 * For hosts whose proof depends on it, the last heartbeat in wall ms. It is 0 if Nova has the
 	 * service down, or is not used. A host is absent if Nova could not be read.
 	 */
-	readonly proofHeartbeats?: ReadonlyMap<string, number>;
+	readonly novaHeartbeatsForProofs?: ReadonlyMap<string, number>;
 	/**
 	 * The period in which this controller's cycles could not read the hub, if no cycle has stored a
 	 * view since.

@@ -1,7 +1,7 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
 import type { Plan } from '../decide/plan.ts';
-import { isMissing, wasNeverReported } from '../decide/recovery/block.ts';
+import { isLostFromBlocklist, wasMasakariNeverNotified } from '../decide/recovery/block.ts';
 import { hostIpIn, unknownClients } from '../decide/recovery/block-address.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import type { Annotations } from '../model/annotations.ts';
@@ -18,9 +18,9 @@ import { finding } from './findings.ts';
 export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Plan): Finding[] {
 	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]): Finding[] => {
 		const { address } = value;
-		const isUnreported = wasNeverReported(name, value, stored);
+		const isUnreported = wasMasakariNeverNotified(name, value, stored);
 		if (value.listed === false)
-			return isMissing(value) && !isUnreported
+			return isLostFromBlocklist(value) && !isUnreported
 				? [finding('block-missing', 2, { name, address })]
 				: [];
 		const facts = { name, address, ...(isUnreported && { unreported: true as const }) };
@@ -59,7 +59,7 @@ export function decideCephCheck(
 	const seen = up.filter((host) => clients.includes(hostIpIn(snapshot, host) ?? ''));
 	const addresses = unknownClients(clients, snapshot);
 	const missing = Object.entries(blocked).filter(([, { value }]) =>
-		isMissing({ ...value, listed: blocks.includes(value.address) }),
+		isLostFromBlocklist({ ...value, listed: blocks.includes(value.address) }),
 	);
 	return {
 		findings: [

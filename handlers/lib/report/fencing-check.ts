@@ -9,6 +9,7 @@ import type { BmcProgress } from '../model/annotations.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
 import { type BmcFaults, foreignBmcFault } from '../model/kv.ts';
+import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';
 import { finding } from './findings.ts';
@@ -76,11 +77,11 @@ export function judgeReadingTimes(
 	for (const name of [...runs.keys()].sort()) {
 		const slowest = Math.max(...(runs.get(name) ?? []).map(({ began, ended }) => ended - began));
 		const seconds = Math.round(slowest);
-		if (mode === 'off' && slowest >= impossibleReadingSeconds)
+		if (mode === powerOffMode && slowest >= impossibleReadingSeconds)
 			tooSlow.set(name, reasons.bmcTooSlow);
 		else if (slowest * countOutlets(name) >= timers.fencingProofLifetime)
 			tooSlow.set(name, reasons.outletsTooSlow);
-		else if (mode === 'off' && slowest > riskyReadingSeconds)
+		else if (mode === powerOffMode && slowest > riskyReadingSeconds)
 			warnings.push(finding('bmc-slow', 1, { name, seconds, timeout: null }));
 		else if (slowest > riskyShareOfTimeout * timeout)
 			warnings.push(finding('bmc-slow', 1, { name, seconds, timeout }));

@@ -17,7 +17,7 @@ export const hasFailedRepeatedly = (host: string, { view }: Plan): boolean =>
 	failuresInSeries(host, view) > 0;
 
 /** A host that flaps on all networks must count as flapping for long enough to get that event. */
-const minDeathMs = 30_000;
+const minUnreachableMs = 30_000;
 
 /**
  * Whether the host was flapping, and now stays down: on all networks for as long as any hold takes
@@ -32,7 +32,7 @@ export function hasStoppedFlapping(host: string, { hosts, view, world }: Plan): 
 	// `failedAt` starts again when a host loses its last network.
 	const failedForMs = (uptime - (failedAt(state) ?? uptime)) * 1000;
 	const isUnreachable = vector !== undefined && isUpNowhere(vector);
-	return isUnreachable && failedForMs >= Math.max(2 * settings.confirmMs, minDeathMs);
+	return isUnreachable && failedForMs >= Math.max(2 * settings.confirmMs, minUnreachableMs);
 }
 
 /** Returns the finding for a flapping host, or null. */

@@ -28,10 +28,13 @@ export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[]
 	group?.hosts ?? (host === null ? [] : [host]);
 
 /**
- * Whether the event has told what the trigger would tell of the same hosts. An event about running
- * hosts has not told that one of them is dead.
+ * Whether the event already says what the trigger would say about the same hosts. An event about
+ * running hosts does not say that one of them is unreachable.
  */
-function hasTold({ kind, level, code, group }: GroupEvent, trigger: EventTrigger): boolean {
+function wasAlreadyAnnounced(
+	{ kind, level, code, group }: GroupEvent,
+	trigger: EventTrigger,
+): boolean {
 	if (kind !== trigger.kind) return false;
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
@@ -43,7 +46,7 @@ function hasTold({ kind, level, code, group }: GroupEvent, trigger: EventTrigger
 /** Whether the event covers any host of the trigger. */
 export function coversAny(event: GroupEvent, trigger: EventTrigger): boolean {
 	const hosts = new Set(hostsOfTrigger(trigger));
-	return hasTold(event, trigger) && event.group.hosts.some((host) => hosts.has(host));
+	return wasAlreadyAnnounced(event, trigger) && event.group.hosts.some((host) => hosts.has(host));
 }
 
 /**
@@ -80,7 +83,7 @@ export function uncoveredTriggers(
 			hosts.some((h) => each.hosts.has(h) || each.ended.has(h)),
 		);
 		if (related.length === 0) return [trigger];
-		const telling = related.filter(({ event }) => hasTold(event, trigger));
+		const telling = related.filter(({ event }) => wasAlreadyAnnounced(event, trigger));
 		const uncovered = hosts.filter(
 			(host) =>
 				!telling.some(
@@ -116,7 +119,9 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 	if (kind !== 'host-waits') {
 		if (!observation.progressFor) return null;
 		// Such an event has no all-clear. It covers its hosts for as long as they have their trigger.
-		const current = new Set(triggers.filter((t) => hasTold(event, t)).flatMap(hostsOfTrigger));
+		const current = new Set(
+			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
+		);
 		return { event: withEnded(event, (host) => !current.has(host), true), allClear: null };
 	}
 	const progressOf = observation.progressFor?.(seen_by);

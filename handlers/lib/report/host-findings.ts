@@ -40,7 +40,7 @@ import {
 	type ClosedIncident,
 	type Incident,
 	isPowerOffCommitted,
-	markedProofOf,
+	nonPowerProofOf,
 } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
@@ -101,7 +101,7 @@ export function recoveryFinding(
 	if (isBack) return finding('coming-back', 1, details);
 	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
 	// `blockedHostFindings` explains those of a blocked host.
-	const isExplained = hasReturnedEarly || markedProofOf(incident) === 'block';
+	const isExplained = hasReturnedEarly || nonPowerProofOf(incident) === 'block';
 	if (stillSendsHeartbeats(incident) && !acknowledged && !isExplained)
 		return finding('vms-run-twice', 2, { name });
 	if (problem) return finding(`recovery-${problem}`, 2, details);
@@ -150,7 +150,7 @@ export function stoppedVmFindings(world: World): Finding[] {
 				const details = {
 					name: record.name,
 					forced_down: isStillForcedDown(record),
-					...(markedProofOf(record) === 'block' && { blocked: true as const }),
+					...(nonPowerProofOf(record) === 'block' && { blocked: true as const }),
 				};
 				return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
 			}),
@@ -162,7 +162,7 @@ function progressOf(incident: Incident): IncidentProgress {
 	if (fencing && (state === 'fencing' || fencing.error !== undefined)) {
 		const { mode, offs, readings, proven_at, error = null } = fencing;
 		const proven = proven_at !== undefined;
-		const proof = markedProofOf(incident);
+		const proof = nonPowerProofOf(incident);
 		const progress = { mode, offs, readings, proven, ...(proof && { proof }), error };
 		return { kind: 'fencing', ...progress, nova: nova?.error ?? null };
 	}

@@ -8,7 +8,7 @@ import { unacknowledgedEarlyReturns } from '../decide/recovery/early-return.ts';
 import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
-import { finalStatuses, type Incident, markedProofOf } from '../model/incident.ts';
+import { finalStatuses, type Incident, nonPowerProofOf } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isInForce, type World } from '../model/world.ts';
@@ -46,7 +46,7 @@ function stateLabelOf(incident: Incident, now: number): string {
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
 	// The old VMs of a blocked host cannot write. It has the finding `host-blocked` instead.
-	if (stillSendsHeartbeats(incident) && markedProofOf(incident) !== 'block') return 'alive';
+	if (stillSendsHeartbeats(incident) && nonPowerProofOf(incident) !== 'block') return 'alive';
 	return masakari_status === 'ignored'
 		? masakari_status
 		: (recoveryProblem(incident, now) ?? masakari_status);

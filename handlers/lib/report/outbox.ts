@@ -112,7 +112,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
  * Records that this controller observes the event's cause. To save writes, that is renewed only
  * after a fifth of the deduplication window.
  */
-function renewed(event: QueuedEvent, { self, now }: CycleStamp): QueuedEvent {
+function withLastSeen(event: QueuedEvent, { self, now }: CycleStamp): QueuedEvent {
 	const isFresh = Math.abs(now - event.seen_at) < eventLimits.dedupWindowMs / 5;
 	return isFresh ? event : { ...event, seen_at: now, seen_by: self };
 }
@@ -121,7 +121,7 @@ function renewed(event: QueuedEvent, { self, now }: CycleStamp): QueuedEvent {
 function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleStamp): QueuedEvent {
 	const { state, at, group } = event;
 	const { now } = stamp;
-	if (state !== 'young') return renewed(event, stamp);
+	if (state !== 'young') return withLastSeen(event, stamp);
 	const hosts = hostsOfTrigger(trigger);
 	const isOld = now - at >= eventLimits.maxSettleMs;
 	if (group && hosts.length > group.count && !isOld)
@@ -129,7 +129,7 @@ function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleSta
 	const isSettled = !group || isOld || now - group.grown_at >= eventLimits.settleMs;
 	if (isSettled && now - at >= (trigger.minDurationMs ?? 0))
 		return { ...queuedEventOf(trigger, stamp), state: 'due' };
-	return renewed(event, stamp);
+	return withLastSeen(event, stamp);
 }
 
 /**
@@ -155,9 +155,13 @@ function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 	return { ...trigger, about };
 }
 
+/** The end of an outage replaces its event's key by the id. */
+const isOutageOngoing = ({ key, id }: QueuedEvent): boolean => key !== id;
+
 /**
- * Gives a host's alert the key of an open event that has told as much. So a host that is dead and
- * flapping in turns gets no further event after the one that called it unreachable.
+ * Reuses the key of the host's open alert of the same level, unless the host is now unreachable and
+ * that alert did not say so. So a host that alternates between unreachable and flapping gets no
+ * further event.
  */
 function withHostKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 	const { kind, host, level, isUnreachable } = trigger;
@@ -168,7 +172,7 @@ function withHostKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 			event.host === host &&
 			event.level === level &&
 			event.state !== 'young' &&
-			event.key !== event.id &&
+			isOutageOngoing(event) &&
 			(event.unreachable || !isUnreachable),
 	);
 	return open ? { ...trigger, about: [open.key.slice(kind.length + 1)] } : trigger;
@@ -184,7 +188,7 @@ function updateOpenGroups(before: EventQueue, observation: EventObservation, sta
 		const progress = progressOfGroup(joined, observation);
 		if (progress?.allClear) allClears.push(progress.allClear);
 		const isObserved = progress || triggers.some((trigger) => coversAny(joined, trigger));
-		return isObserved ? renewed(progress?.event ?? joined, stamp) : joined;
+		return isObserved ? withLastSeen(progress?.event ?? joined, stamp) : joined;
 	});
 	return { queue, allClears };
 }
@@ -225,13 +229,12 @@ export function decideQueue(
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
 		if (trigger) return [refreshEvent(event, trigger, stamp)];
-		// `key !== id` means that the outage is still current: its end replaces the key by the id.
-		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && key !== id;
+		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && isOutageOngoing(event);
 		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
 		if (isBack) returnedHosts.set(host, at);
 		// The host has joined a group since. Its own event still needs its own all-clear.
 		else if (isCurrentHostAlert && coveredHosts.has(host ?? ''))
-			return [{ ...renewed(event, stamp), seen_by }];
+			return [{ ...withLastSeen(event, stamp), seen_by }];
 		if (!staysQueued(event, stamp)) return [];
 		// Replace the key, so that this event does not suppress the one for the next outage.
 		return isBack || stamp.now - seen_at >= eventLimits.dedupWindowMs

@@ -17,7 +17,7 @@ import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.t
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
@@ -195,7 +195,7 @@ function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] 
 /** Names the hosts that could not be fenced, as far as the fencing file alone shows that. */
 function fencingWarnings({ settings: { fencing }, fencingFile }: Config): string[] {
 	if (fencingFile === undefined) return [];
-	const obstacles = fencingObstacles(loadFencing(fencingFile), fencing.mode === 'off');
+	const obstacles = fencingObstacles(loadFencing(fencingFile), fencing.mode === powerOffMode);
 	const hostsByObstacle = new Map<string, string[]>();
 	for (const [host, obstacle] of obstacles)
 		hostsByObstacle.set(obstacle, [...(hostsByObstacle.get(obstacle) ?? []), host]);

@@ -3,7 +3,7 @@
 import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import type { ConfigError } from '../../../handlers/lib/errors.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
 
@@ -23,7 +23,7 @@ export function gracePeriodMsIfUpOn(settings: Settings, upOn?: string): number {
 function fencingOf({ settings: { fencing }, fencingFile }: Config) {
 	if (fencing.mode === 'none') return { mode: fencing.mode, ...(fencing.kdump && { kdump: true }) };
 	return {
-		mode: fencing.mode === 'off' ? 'power-off' : fencing.mode,
+		mode: fencing.mode === powerOffMode ? 'power-off' : fencing.mode,
 		file: fencingFile,
 		readings: fencing.readings,
 		timeout_seconds: fencing.timeoutMs / 1000,

@@ -20,7 +20,7 @@ import {
 	type HeldOutage,
 	hostOfRecord,
 	type Incident,
-	markedProofOf,
+	nonPowerProofOf,
 } from '../../../handlers/lib/model/incident.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 
@@ -84,7 +84,7 @@ const statementEvent = (action: string, statement: CommandRecord | undefined): T
 ];
 
 function proofText(record: Incident): string {
-	const proof = markedProofOf(record);
+	const proof = nonPowerProofOf(record);
 	if (proof) return `proof that its VMs cannot write: ${proofTexts[proof]}`;
 	return record.fencing?.readings === 0 && record.recover
 		? 'declared to be off by the operator'
@@ -175,7 +175,7 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 		networks: vector ? Object.keys(vector).filter((network) => vector[network] === 'down') : null,
 		held: 'held' in record ? record.held : {},
 		powered_off:
-			fencing?.proven_at !== undefined && fencing.offs > 0 && !markedProofOf({ fencing }),
+			fencing?.proven_at !== undefined && fencing.offs > 0 && !nonPowerProofOf({ fencing }),
 		notification: incident?.uuid ?? null,
 		vms: vms
 			? {

@@ -6,7 +6,7 @@
 import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { type MarkedProof, markedProofOf } from '../../../handlers/lib/model/incident.ts';
+import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timers } from '../../../handlers/lib/model/timers.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -177,7 +177,7 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 	];
 }
 
-const proofExplanations: Readonly<Record<MarkedProof, string>> = {
+const proofExplanations: Readonly<Record<NonPowerProof, string>> = {
 	'crash-kernel':
 		'Its crash kernel proves that its VMs are gone, so it is reported at once and keeps its power. The simulation assumes a first message after 20 s.',
 	block:
@@ -195,7 +195,7 @@ function explanationsOf({ outcomes, recorder, testbed }: FinishedRun): string[] 
 			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
-		const proof = markedProofOf(incidents[host]?.value ?? {});
+		const proof = nonPowerProofOf(incidents[host]?.value ?? {});
 		if (proof) return proofExplanations[proof];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
 		return reportExplanations(settings, lost.length < settings.networks.length);

@@ -125,7 +125,7 @@ export class Recorder {
 			entries.filter(({ Key }) => /^(controllers|hosts)\//.test(Key)),
 			index,
 		);
-		const reported = new Set(masakari.stoppedRows.map(({ host }) => host));
+		const reported = new Set(masakari.stoppedNotifications.map(({ host }) => host));
 		for (const host of hosts)
 			this.states.set(
 				at,

@@ -193,7 +193,7 @@ export class Testbed {
 
 	whenReported(host: string, action: (at: number) => void): void {
 		const { masakari, time } = this.cloud;
-		if (masakari.stoppedRows.some((row) => row.host === host))
+		if (masakari.stoppedNotifications.some((row) => row.host === host))
 			action(Math.round(this.elapsedSeconds));
 		else time.after(5, () => this.whenReported(host, action));
 	}

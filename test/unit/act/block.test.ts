@@ -7,7 +7,7 @@ import { returnToService } from '../../../handlers/lib/act/return-host.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { addressToBlock } from '../../../handlers/lib/decide/recovery/block.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { markedProofOf } from '../../../handlers/lib/model/incident.ts';
+import { nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
@@ -75,7 +75,7 @@ test('a host whose BMC fails is recorded, blocked, forced down and reported, in 
 	await runUntil(sandbox, () => incidentIn(sandbox)?.state === 'notified');
 	assert.deepEqual(atBlock, ['n1', 'off n1']);
 	assert.deepEqual(sandbox.requests().slice(-2), ['Nova: n1 down', 'POST n1 NORMAL']);
-	assert.equal(markedProofOf(incidentIn(sandbox) ?? {}), 'block');
+	assert.equal(nonPowerProofOf(incidentIn(sandbox) ?? {}), 'block');
 });
 
 test('a host whose BMC answers is not blocked, even if it stays on', async () => {
@@ -260,7 +260,7 @@ test('a block that Ceph does not confirm is no proof, and the BMC is tried again
 	await assertNeverBlocked(sandbox);
 	sandbox.bmcs['n1'] = { power: 'off' };
 	await runUntil(sandbox, () => incidentIn(sandbox)?.state === 'notified');
-	assert.equal(markedProofOf(incidentIn(sandbox) ?? {}), null);
+	assert.equal(nonPowerProofOf(incidentIn(sandbox) ?? {}), null);
 });
 
 test('a block that was confirmed over a minute ago is set again before the notification', async () => {

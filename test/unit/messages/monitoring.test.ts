@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
-import { withMarkedProof } from '../../../handlers/lib/decide/recovery/proof.ts';
+import { withNonPowerProof } from '../../../handlers/lib/decide/recovery/proof.ts';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -126,7 +126,7 @@ const start = { controller: 'c1', now };
 const runsWhileBlocked = {
 	...down,
 	kv: {
-		incidents: { n1: withMarkedProof(sendsHeartbeats.kv.incidents.n1, 'block', start, 'off') },
+		incidents: { n1: withNonPowerProof(sendsHeartbeats.kv.incidents.n1, 'block', start, 'off') },
 	},
 	findings: [finding('host-blocked', 2, blockOfN1)],
 };

@@ -15,6 +15,7 @@ import { foreignBmcFault, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
 import { escapeForKey, isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
+import { powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	actualKey,
@@ -30,7 +31,7 @@ import { hasRecoverOverride } from '../host/recover-override.ts';
 import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
-import { awaitsBlock } from '../recovery/block.ts';
+import { isWaitingForBlock } from '../recovery/block.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
@@ -141,7 +142,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
-		// For `heartbeat`, which is stored under this name, and needs the host's name in Masakari.
+		// Holds of the gate `heartbeat` are stored as `alive`, and need the host's name in Masakari.
 		needsMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.
@@ -176,9 +177,10 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,
-	// A power-off that has failed must not open the gates for a block, until Ceph has confirmed one.
+	// If the power-off failed and a block in Ceph may follow, all gates apply until Ceph confirms it.
 	{
-		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) && !awaitsBlock(facts, context),
+		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) &&
+			!isWaitingForBlock(facts, context),
 	} = {},
 ): Hold[] {
 	const hasOverride = hasRecoverOverride(context, facts.host);
@@ -236,7 +238,7 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
  */
 function quorumHold({ host, vector }: HostFacts, { settings, reads }: PlanContext): Cause | null {
 	const { hub, fencing } = settings;
-	if (fencing.mode !== 'off' || vector[hub] !== 'up') return null;
+	if (fencing.mode !== powerOffMode || vector[hub] !== 'up') return null;
 	const loss = quorumLossWithout(host, reads[hub]);
 	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
 }
@@ -272,7 +274,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 
 	// Masakari must get only one notification for each outage (I2).
 	if (ownNotification(context, host)) return { kind: 'told-already' };
-	const rows = stoppedRows(context, host);
+	const rows = stoppedNotifications(context, host);
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
 		: rows.find((row) => !isAccountedFor(stored, host, row));
@@ -298,7 +300,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 }
 
 /** Returns Masakari's STOPPED notifications of this host, newest first. */
-function stoppedRows({ masakari }: Pick<World, 'masakari'>, host: string) {
+function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host: string) {
 	if (!masakari?.ok) return [];
 	const uuid = masakari.hosts.get(host)?.uuid;
 	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
@@ -312,7 +314,9 @@ export function ownNotification(
 	host: string,
 ): NotificationRow | undefined {
 	const incident = world.stored.incidents[host]?.value;
-	return incident && stoppedRows(world, host).find((row) => isOwnNotification(row, incident));
+	return (
+		incident && stoppedNotifications(world, host).find((row) => isOwnNotification(row, incident))
+	);
 }
 
 /** Whether one of our incidents, open or closed, accounts for this notification. */

@@ -10,8 +10,9 @@
  * and only its own reach checks keep it from failing. Rule 1 does not count planned outages. For a
  * host that lost all networks it also ignores a neighbour that kept one, unless the two failed
  * simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
- * `stormCooldown`, most controllers have read the BMC as off for `stormPowerOffProof`, or an
- * operator runs `recover`. The gate is skipped for a host whose power-off is already committed.
+ * `stormCooldown`, an operator runs `recover`, or the BMC has read as off for `stormPowerOffProof`
+ * on a majority of the controllers that get an answer from it. The gate is skipped for a host whose
+ * power-off is already committed.
  *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
  * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
@@ -20,8 +21,9 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { hostOfRecord, type Incident, markedProofOf } from '../../model/incident.ts';
+import { hostOfRecord, type Incident, nonPowerProofOf } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
+import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
@@ -39,13 +41,13 @@ import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGap } from './observation-gaps.ts';
 
 /** When the first and the latest failure of a host began. They differ if the host flaps. */
-interface Span {
+interface FailureStarts {
 	readonly first: number;
 	readonly latest: number;
 }
 
 /** The host whose recovery is in question. */
-interface Candidate extends Span {
+interface Candidate extends FailureStarts {
 	/** It lost all networks, and none of them long before the others. */
 	readonly hasLostAllNetworks: boolean;
 	/** For how long the passing reach checks of other hosts are not believed. */
@@ -53,7 +55,7 @@ interface Candidate extends Span {
 }
 
 /** Another host, which may have failed for the same reason as the candidate. */
-interface Neighbour extends Span {
+interface OtherHost extends FailureStarts {
 	/** Its last known phase is `failed`, or it is masked by reach checks that are not trusted. */
 	readonly isDown: boolean;
 	/** When it came back; null if it has not. */
@@ -80,7 +82,7 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 	const gapCause = gapHold(facts, context);
 	if (gapCause !== null) return gapCause;
 
-	const recovered = recentlyRecovered(host, context);
+	const recovered = hostsCountedInRateLimit(host, context);
 	return recovered.length >= perHour ? { kind: 'per-hour', others: recovered } : null;
 }
 
@@ -92,12 +94,13 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 	const correlated: string[] = [];
 	for (const [name, state] of context.states) {
 		if (name === host || state.planned) continue;
-		const neighbour = neighbourOf(name, state, candidate, context);
+		const neighbour = otherHostOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
 		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 		// all. The exception is a simultaneous failure: one switch may carry all networks of the
 		// candidate, and only some of the neighbour's.
-		const isOtherFault = candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate);
+		const isOtherFault =
+			candidate.hasLostAllNetworks && !failedSimultaneously(neighbour, candidate);
 		if (isOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
 		correlated.push(name);
 		if (correlated.length === limit) break;
@@ -113,7 +116,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 		settings.networks.every(
 			(n) => hasCatalogOutageOn(n, state) && !hasLongRunWithoutNetwork(state, n, uptime),
 		);
-	const candidate = { ...failureSpan(host, context), hasLostAllNetworks };
+	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, distrustSeconds: Infinity };
@@ -126,12 +129,12 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 }
 
 /** Returns null if the host has not failed lately. */
-function neighbourOf(
+function otherHostOf(
 	host: string,
 	state: HostState,
 	{ distrustSeconds }: Candidate,
 	context: PlanContext,
-): Neighbour | null {
+): OtherHost | null {
 	const { first, latest } = recordedFailures(host, state, context);
 	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
 	const maskedAt = maskedSince(host, state, context);
@@ -147,7 +150,7 @@ function recordedFailures(
 	host: string,
 	state: HostState,
 	{ stored, uptime, now }: PlanContext,
-): Record<keyof Span, number | null> {
+): Record<keyof FailureStarts, number | null> {
 	if (isFailedOrCoolingDown(state, uptime)) {
 		return { first: firstOutageStart(state), latest: lastOutageStart(state) };
 	}
@@ -163,7 +166,7 @@ function recordedFailures(
  * neighbour that is up again counts only if it was down for as long as a switch is, and its first
  * failure matches too.
  */
-function isSameEvent(neighbour: Neighbour, candidate: Candidate): boolean {
+function failedSimultaneously(neighbour: OtherHost, candidate: Candidate): boolean {
 	if (!isSimultaneous(neighbour.latest, candidate.latest)) return false;
 	if (neighbour.isDown) return true;
 	if ((neighbour.backAt ?? Infinity) - neighbour.latest < timers.minSwitchOutage) return false;
@@ -191,7 +194,7 @@ function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	// The recovery began before the gap, when the other hosts could be observed.
 	if (incident) return null;
 	const { networks } = context.settings;
-	const own = failureSpan(host, context);
+	const own = failureStartsOf(host, context);
 	const isLostInGap = (network: string) => {
 		const gap = observationGap(network, context);
 		if (gap === null) return false;
@@ -207,7 +210,7 @@ function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 // Rule 3: the rate limit
 
 /** Returns the other hosts that count towards `storm.per_hour`. */
-function recentlyRecovered(host: string, { stored, now }: PlanContext): string[] {
+function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): string[] {
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
@@ -237,18 +240,17 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  */
 function isExemptPowerLoss(incident: Incident): boolean {
 	const { fencing, fell_at = -Infinity } = incident;
-	if (markedProofOf(incident) !== null) return false;
+	if (nonPowerProofOf(incident) !== null) return false;
 	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
 	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
-	// The mode `off` means that fencing powers hosts off.
-	const wasAlone = fencing.mode === 'off' && readAfterMs < timersMs.stormWindow;
+	const wasAlone = fencing.mode === powerOffMode && readAfterMs < timersMs.stormWindow;
 	return !wasAlone;
 }
 
 // Comparing times
 
 /** A failure that is not dated yet began now. */
-function failureSpan(host: string, { states, uptime }: PlanContext): Span {
+function failureStartsOf(host: string, { states, uptime }: PlanContext): FailureStarts {
 	const state = states.get(host);
 	return { first: firstOutageStart(state) ?? uptime, latest: lastOutageStart(state) ?? uptime };
 }
@@ -256,5 +258,5 @@ function failureSpan(host: string, { states, uptime }: PlanContext): Span {
 const isSimultaneous = (a: number, b: number): boolean => Math.abs(a - b) <= timers.detectionSkew;
 
 /** Whether two spans overlap, or are at most `stormWindow` apart. */
-const isWithinStormWindow = (a: Span, b: Span): boolean =>
+const isWithinStormWindow = (a: FailureStarts, b: FailureStarts): boolean =>
 	Math.max(a.first - b.latest, b.first - a.latest) <= timers.stormWindow;

@@ -87,9 +87,9 @@ export function crashKernelNetwork(host: string, world: World): string | null {
  * that none has come since the failure. If Nova cannot be read, the host is treated like any other.
  */
 export function runsCrashKernel({ host }: HostFacts, context: PlanContext): boolean {
-	const { proofHeartbeats, states, uptime, now } = context;
+	const { novaHeartbeatsForProofs, states, uptime, now } = context;
 	if (crashKernelNetwork(host, context) === null) return false;
-	const heartbeatAt = proofHeartbeats?.get(host) ?? Infinity;
+	const heartbeatAt = novaHeartbeatsForProofs?.get(host) ?? Infinity;
 	const failedAtMs = now - (uptime - (failedAt(states.get(host)) ?? uptime)) * 1000;
 	const isBeforeFailure = heartbeatAt <= failedAtMs + timersMs.maxClockBehind;
 	return isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss;

@@ -10,7 +10,7 @@
 import { isUpNowhere, type Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
-import type { Settings } from '../../model/settings.ts';
+import { powerOffMode, type Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
@@ -47,7 +47,7 @@ export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
  * assumes Consul's default timing.
  */
 export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolean =>
-	fencing.mode === 'off' && unreachableGraceMs !== undefined;
+	fencing.mode === powerOffMode && unreachableGraceMs !== undefined;
 
 // The identity of an outage
 

@@ -3,7 +3,7 @@
  *
  * A probe is a TCP connection to the gossip port of a host's agent. An answer or a refusal proves
  * that the host is alive. No answer proves nothing, because this controller may be the one that is
- * cut off. To detect that, it also probes two "control hosts" that are up on each network.
+ * cut off. To detect that, it also probes two "reference hosts" that are up on each network.
  *
  * A controller that is also a compute host never probes itself, because it reaches its own address
  * without a cable.
@@ -23,7 +23,7 @@ import { addressIn, hasVanished } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
 import { awaitsNotification } from './state.ts';
 
-const controlHostCount = 2;
+const referenceHostCount = 2;
 
 /** Whether a probe proves the host alive: its agent answered, or its kernel refused. */
 export const provesAlive = (probe: ProbeResult | undefined) =>
@@ -52,8 +52,8 @@ export function hostsToProbe(
 		const unreachable = namesOf(unplanned.filter(({ vector }) => isUpNowhere(vector)));
 		const partlyReachable = namesOf(unplanned.filter(({ vector }) => !isUpNowhere(vector)));
 		const planned = namesOf(notUp.filter(isPlannedOutage));
-		const controls = controlHosts(reading, world);
-		return [network, [...unreachable, ...controls, ...partlyReachable, ...planned]] as const;
+		const references = referenceHosts(reading, world);
+		return [network, [...unreachable, ...references, ...partlyReachable, ...planned]] as const;
 	});
 	return Object.fromEntries(entries);
 }
@@ -68,22 +68,22 @@ function needsProbe({ host, verdict, vector, incident }: HostFacts, world: World
 }
 
 /**
- * Picks the control hosts of a network. The choice rotates through all hosts that are up there.
+ * Picks the reference hosts of a network. The choice rotates through all hosts that are up there.
  * Consul servers are taken only if those are too few: a controller can reach its neighbours in the
  * rack and still be cut off from the compute hosts.
  */
-function controlHosts(reading: Reading, { self, uptime }: World): string[] {
+function referenceHosts(reading: Reading, { self, uptime }: World): string[] {
 	if (!reading.ok) return [];
 	const up = [...reading.nodes].flatMap(([host, { health }]) =>
 		health === 'up' && host !== self ? [host] : [],
 	);
-	const offset = Math.floor(uptime / timers.controlHostRotation) % Math.max(1, up.length);
+	const offset = Math.floor(uptime / timers.referenceHostRotation) % Math.max(1, up.length);
 	const rotated = [
-		...up.slice(offset, offset + controlHostCount),
-		...up.slice(0, controlHostCount),
+		...up.slice(offset, offset + referenceHostCount),
+		...up.slice(0, referenceHostCount),
 	];
 	const servers = [...reading.liveVoters.keys()].filter((server) => server !== self);
-	return [...new Set([...rotated, ...servers])].slice(0, controlHostCount);
+	return [...new Set([...rotated, ...servers])].slice(0, referenceHostCount);
 }
 
 /**

@@ -5,9 +5,15 @@
  * - `recovery`: the host is failed. A new outage starts the grace period.
  * - `undecided`: the phase is `unknown`, and the last state is kept.
  *
- * `state.ts` defines the phases, and `model/kv.ts` explains the stored fields. Times are seconds
- * since this controller booted, except `now`, `previousObservationAt` and names that end in `_at`
- * or `Ms`, which are wall ms.
+ * `state.ts` defines the phases. The fields of a state keep the names under which KV stores them:
+ *
+ * - `fell`: when the grace period began. `back`: when the host came back.
+ * - `unsure`: when the phase became `unknown`.
+ * - `began`, `first`: when the last outage began, and the first one of a host that flaps.
+ * - `lives_on`: for each lost network, since when the host has been running without it.
+ *
+ * Times are seconds since this controller booted, except `now`, `previousObservationAt` and names
+ * that end in `_at` or `Ms`, which are wall ms.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
@@ -154,7 +160,7 @@ function failedState(facts: HostFacts, world: World): HostState {
 		return { ...state, fell, began, first, fell_at, seen_at };
 	}
 
-	const recorded = isSameOutage ? last : notifiedOutageTimes(facts, indexes, world);
+	const recorded = isSameOutage ? last : startOfNotifiedOutage(facts, indexes, world);
 	return { ...state, fell: world.uptime, ...dateOutage(facts, recorded, world) };
 }
 
@@ -162,7 +168,7 @@ function failedState(facts: HostFacts, world: World): HostState {
  * Returns the incident's times if Masakari was already notified of this same outage, else null.
  * Such an outage is not new, however long its networks have been unreadable since.
  */
-function notifiedOutageTimes(
+function startOfNotifiedOutage(
 	facts: HostFacts,
 	indexes: HostState['outage'],
 	world: World,

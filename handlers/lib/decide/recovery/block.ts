@@ -1,7 +1,8 @@
 /**
- * Decides when a host is blocked in Ceph, and when that block is lifted. A block ends no VM: it only
- * keeps the old ones from writing. So it is the last resort, for a host that is down on all networks
- * and whose BMC answers no reading. `block-address.ts` decides whether the address is the right one.
+ * Decides when a host is put on Ceph's blocklist, and when that block is lifted. A block ends no VM:
+ * it only keeps the old ones from writing. So it is the last resort, for a host that is down on all
+ * networks and whose BMC answers no reading. `block-address.ts` decides whether the address is the
+ * right one.
  *
  * The annotation `blocked` exists whenever Ceph may have the block. All times are wall ms.
  */
@@ -12,8 +13,8 @@ import {
 	closedIncidentsOf,
 	finalStatuses,
 	type Incident,
-	markedProofOf,
-	unansweredMark,
+	nonPowerProofOf,
+	unansweredSentinel,
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
@@ -39,7 +40,7 @@ function blockOfIncident(
 }
 
 /** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
-export function awaitsBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
+export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const { incident } = facts;
 	if (settings.fencing.block === undefined || incident === undefined) return false;
 	const isConfirmed = blockOfIncident(facts, stored)?.confirmed_at !== undefined;
@@ -51,20 +52,20 @@ export function isBlockCandidate(facts: HostFacts, world: World): boolean {
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownEverywhere(facts))
 		return false;
-	return awaitsBlock(facts, world) || blockOfIncident(facts, world.stored) !== undefined;
+	return isWaitingForBlock(facts, world) || blockOfIncident(facts, world.stored) !== undefined;
 }
 
 /** Returns the address that may be blocked now, or null. A Nova that cannot be read does not object. */
 export function addressToBlock(facts: HostFacts, world: World): string | null {
-	const { settings, snapshots, stored, proofHeartbeats, now } = world;
+	const { settings, snapshots, stored, novaHeartbeatsForProofs, now } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
 	// The VMs of a running host would lose their disks, and Nova would evacuate none of them.
-	if (now - (proofHeartbeats?.get(host) ?? 0) < timersMs.heartbeatTimeout) return null;
+	if (now - (novaHeartbeatsForProofs?.get(host) ?? 0) < timersMs.heartbeatTimeout) return null;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
 	const mayBeAnothers =
 		addressChanges(host, world).length > 0 || sharedAddresses(world).has(address ?? '');
-	// The annotation has one address, and no block may be forgotten.
+	// The annotation holds one address. Overwriting it would leave the old entry in Ceph's blocklist.
 	const last = stored.annotations.blocked[host]?.value;
 	const isInUse = last !== undefined && (last.address !== address || isBeingLifted(last, now));
 	return mayBeAnothers || isInUse ? null : address;
@@ -72,19 +73,19 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 
 /**
  * Whether a block is next because the BMC has just answered no reading. It need not wait for the
- * back-off, which spares only the BMC. Each round removes the mark, so while both fail, the BMC and
- * Ceph take turns. A BMC that answers, and only fails to power the host off, is tried again.
+ * back-off, which spares only the BMC. Each round removes the sentinel, so while both fail, the BMC
+ * and Ceph take turns. A BMC that answers, and only fails to power the host off, is tried again.
  */
 export function isBlockDue(facts: HostFacts, world: World): boolean {
 	const { read_at, next_try = 0 } = facts.incident?.fencing ?? {};
 	// After a hold, the BMC may work again.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
-	return read_at === unansweredMark && isRecent && addressToBlock(facts, world) !== null;
+	return read_at === unansweredSentinel && isRecent && addressToBlock(facts, world) !== null;
 }
 
 /** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
 export function isBlockNext(facts: HostFacts, world: World): boolean {
-	const wasProof = markedProofOf(facts.incident ?? {}) === 'block';
+	const wasProof = nonPowerProofOf(facts.incident ?? {}) === 'block';
 	return wasProof ? addressToBlock(facts, world) !== null : isBlockDue(facts, world);
 }
 
@@ -104,7 +105,7 @@ export const newBlock = (last: Block | null, address: string, { opened_at }: Inc
 });
 
 /** Whether Ceph has had the block, and lost it without our lifting it. */
-export const isMissing = ({ confirmed_at, listed }: Block): boolean =>
+export const isLostFromBlocklist = ({ confirmed_at, listed }: Block): boolean =>
 	confirmed_at !== undefined && listed === false;
 
 // Lifting
@@ -114,7 +115,7 @@ export const incidentsUnderBlock = (host: string, { since }: Block, { history }:
 	closedIncidentsOf(host, history).filter(([, { opened_at }]) => opened_at >= since);
 
 /** Whether Masakari was certainly not notified while the host was blocked. */
-export function wasNeverReported(host: string, block: Block, stored: Stored): boolean {
+export function wasMasakariNeverNotified(host: string, block: Block, stored: Stored): boolean {
 	const open = stored.incidents[host]?.value;
 	const closed = incidentsUnderBlock(host, block, stored).map(([, record]) => record);
 	const records = open ? [...closed, open] : closed;
@@ -129,7 +130,7 @@ export function hostsToUnblock(world: World): string[] {
 	return Object.entries(stored.annotations.blocked).flatMap(([host, { value: block }]) => {
 		const isDue = !stored.incidents[host] && !isBeingLifted(block, now);
 		const isBack = isDue && evaluateHost(host, world).verdict === 'none';
-		return isBack && wasNeverReported(host, block, stored) ? [host] : [];
+		return isBack && wasMasakariNeverNotified(host, block, stored) ? [host] : [];
 	});
 }
 
@@ -148,7 +149,7 @@ export function liftingObjection(
 			state === 'notified' && !finalStatuses.includes(masakari_status),
 	);
 	if (stored.incidents[host] || isMoving) return { kind: 'wait', why: reasons.stillEvacuating };
-	if (oldCopies === null && !wasNeverReported(host, block, stored))
+	if (oldCopies === null && !wasMasakariNeverNotified(host, block, stored))
 		return { kind: 'refuse', why: reasons.oldCopiesUnknown(block.address) };
 	return oldCopies ? { kind: 'wait', why: reasons.oldCopies(oldCopies) } : null;
 }

@@ -15,8 +15,8 @@ import { isUpNowhere } from '../../model/health.ts';
 import {
 	finalStatuses,
 	type Incident,
-	markedProofOf,
 	type NotificationStatus,
+	nonPowerProofOf,
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
@@ -30,10 +30,10 @@ export function isProofNeeded(incident: Incident, now: number): boolean {
 	const { state, fencing, forgotten, masakari_status = 'new', notified_at = 0, vms } = incident;
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
 	// A block holds while the host runs.
-	if (markedProofOf(incident) === 'block') return false;
+	if (nonPowerProofOf(incident) === 'block') return false;
 	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
 	const isOver = finalStatuses.includes(masakari_status) || hasMovedAll;
-	return !isOver && Math.abs(now - notified_at) < timersMs.proofHold;
+	return !isOver && Math.abs(now - notified_at) < timersMs.maxKeepOff;
 }
 
 /** Whether a host that was proven off is up on a network, or sends heartbeats to Nova. */

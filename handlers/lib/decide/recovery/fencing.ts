@@ -12,10 +12,10 @@ import { reasons } from '../../messages/reasons.ts';
 import {
 	type Fencing,
 	type Incident,
-	markedProofOf,
-	unansweredMark,
+	nonPowerProofOf,
+	unansweredSentinel,
 } from '../../model/incident.ts';
-import type { FencingSettings } from '../../model/settings.ts';
+import { type FencingSettings, powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
 import { zeroIfFarAhead } from '../../model/world.ts';
@@ -51,13 +51,13 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
 
-/** Returns the fencing state without a mark in `read_at`, and without the proof that it stood for. */
-function withoutMark(incident: Incident | undefined): typeof initialFencing {
+/** Returns the fencing state without a sentinel in `read_at`, or the proof that it stood for. */
+function fencingWithoutSentinel(incident: Incident | undefined): typeof initialFencing {
 	if (!incident?.fencing) return initialFencing;
-	const { read_at, ...unmarked } = incident.fencing;
-	if (read_at === unansweredMark) return unmarked;
-	const { proven_at: _, ...unproven } = unmarked;
-	return markedProofOf(incident) ? unproven : incident.fencing;
+	const { read_at, ...withoutReadAt } = incident.fencing;
+	if (read_at === unansweredSentinel) return withoutReadAt;
+	const { proven_at: _, ...unproven } = withoutReadAt;
+	return nonPowerProofOf(incident) ? unproven : incident.fencing;
 }
 
 const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
@@ -87,7 +87,7 @@ export function nextFencingStep(
 ): 'off' | 'read' | 'notify' | null {
 	const { fencing } = incident ?? {};
 	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
-	if (settings.mode === 'off' && needsPowerOff) return 'off';
+	if (settings.mode === powerOffMode && needsPowerOff) return 'off';
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
@@ -134,7 +134,7 @@ export function withNewRound(
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
-	const { doubt: _, ...lastFencing } = withoutMark(previous);
+	const { doubt: _, ...lastFencing } = fencingWithoutSentinel(previous);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const carriedOver = {
@@ -183,7 +183,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...lastFencing } = withoutMark(incident);
+	const { error: _, ...lastFencing } = fencingWithoutSentinel(incident);
 	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
@@ -285,13 +285,13 @@ export function withUnansweredBmc(
 	const { fencing, state } = incident;
 	if (block === undefined || fencing?.round !== round || state === 'notified') return incident;
 	if (hasRecentReading(fencing, now)) return incident;
-	return { ...incident, fencing: { ...fencing, read_at: unansweredMark } };
+	return { ...incident, fencing: { ...fencing, read_at: unansweredSentinel } };
 }
 
 /**
- * Returns the incident after a last reading has found the host on. The next round decides what that
- * means, because this reading had little time: it may be that of a fallback outlet, which is on
- * also while the BMC keeps the host off.
+ * Returns the incident after the reading just before the notification has found the host on. That
+ * reading has a short timeout, so a fallback PDU may have answered instead of the BMC, and its outlet
+ * stays on while the host is off. The next round therefore decides whether the host is running.
  */
 export const withProofWithdrawn = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, ({ proven_at: _, ...fencing }) =>

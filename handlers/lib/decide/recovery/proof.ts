@@ -6,10 +6,11 @@
 
 import {
 	type Incident,
-	type MarkedProof,
-	markedProofOf,
-	proofMarks,
+	type NonPowerProof,
+	nonPowerProofOf,
+	proofSentinels,
 } from '../../model/incident.ts';
+import { powerOffMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
@@ -18,11 +19,11 @@ import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from
 import { hasFreshPowerLossProof, isProvenOffInStorm } from './power-loss.ts';
 
 /** Where a proof comes from. Both `power-loss` and `fencing-round` are readings of the BMC. */
-export type Proof = 'power-loss' | 'operator' | 'fencing-round' | MarkedProof;
+export type Proof = 'power-loss' | 'operator' | 'fencing-round' | NonPowerProof;
 
 type Source = (facts: HostFacts, context: PlanContext) => boolean;
 
-const hasLostPowerAlone: Source = (facts, context) => {
+const hasFreshOffReadings: Source = (facts, context) => {
 	const state = context.states.get(facts.host);
 	return state !== undefined && hasFreshPowerLossProof(facts, state, context);
 };
@@ -32,7 +33,7 @@ const sources: Readonly<Record<Proof, Source>> = {
 	// Its BMC reports it off, and no power-off was ever committed (`offs`).
 	'power-loss': (facts, context) =>
 		!facts.incident?.fencing?.offs &&
-		(hasLostPowerAlone(facts, context) || isProvenOffInStorm(facts.host, context)),
+		(hasFreshOffReadings(facts, context) || isProvenOffInStorm(facts.host, context)),
 	'crash-kernel': runsCrashKernel,
 	// `recover --is-off`
 	operator: isDeclaredOff,
@@ -49,23 +50,23 @@ export function proofOf(facts: HostFacts, context: PlanContext): Proof | null {
 
 /** Whether the host is known to have stopped by itself, so that it needs no full grace period. */
 export const skipsGracePeriod: Source = (facts, context) =>
-	hasLostPowerAlone(facts, context) || runsCrashKernel(facts, context);
+	hasFreshOffReadings(facts, context) || runsCrashKernel(facts, context);
 
 /** Whether a proof does not depend on the host's BMC, which may well report power on. */
-export const isMarkedProof = (proof: Proof | null): proof is MarkedProof =>
-	proof !== null && proof in proofMarks;
+export const isNonPowerProof = (proof: Proof | null): proof is NonPowerProof =>
+	proof !== null && proof in proofSentinels;
 
 /** Whether the host's next step depends on its last heartbeat in Nova. */
-export const needsProofHeartbeat = (facts: HostFacts, world: World): boolean =>
+export const needsNovaHeartbeatForProof = (facts: HostFacts, world: World): boolean =>
 	isBlockCandidate(facts, world) ||
 	(facts.incident?.state !== 'notified' && crashKernelNetwork(facts.host, world) !== null);
 
 /** Returns the incident with a proof that says nothing about the power. */
-export function withMarkedProof<T extends Incident>(
+export function withNonPowerProof<T extends Incident>(
 	incident: T,
-	proof: MarkedProof,
+	proof: NonPowerProof,
 	{ controller, now }: Pick<AttemptStart, 'controller' | 'now'>,
-	mode: 'verify' | 'off',
+	mode: 'verify' | typeof powerOffMode,
 ): T {
 	const { error: _, proven_at = now, ...last } = incident.fencing ?? initialFencing;
 	const fencing = {
@@ -73,10 +74,11 @@ export function withMarkedProof<T extends Incident>(
 		controller,
 		...last,
 		readings: 0,
-		read_at: proofMarks[proof],
+		// Not a time: this value says which proof it is.
+		read_at: proofSentinels[proof],
 		failures: 0,
 		next_try: now,
-		proven_at: markedProofOf(incident) === proof ? proven_at : now,
+		proven_at: nonPowerProofOf(incident) === proof ? proven_at : now,
 	};
 	return { ...incident, fencing };
 }
@@ -89,9 +91,14 @@ export function withProof(
 	start: AttemptStart,
 ): Incident {
 	const { fencing } = world.settings;
-	// Without fencing nothing is powered off, as in mode `verify`. An incident has no other name for it.
-	if (isMarkedProof(proof))
-		return withMarkedProof(incident, proof, start, fencing.mode === 'off' ? 'off' : 'verify');
+	// An incident cannot store the mode `none`. It gets `verify`, which powers nothing off either.
+	if (isNonPowerProof(proof))
+		return withNonPowerProof(
+			incident,
+			proof,
+			start,
+			fencing.mode === powerOffMode ? powerOffMode : 'verify',
+		);
 	// A force-down that is repeated keeps the time of the first proof.
 	const isRepeated = incident.state === 'fencing' && incident.fencing !== undefined;
 	if (proof === 'power-loss' && fencing.mode !== 'none' && !isRepeated)

@@ -20,7 +20,7 @@ import {
 import { knownHosts, resolveOneHost } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import { durationText, tableText } from '../../cli/tables.ts';
-import { maintenanceMs, openTestHolds, pauseName, type TestHolds } from './holds.ts';
+import { type FenceTestHolds, maintenanceMs, openFenceTestHolds, pauseName } from './holds.ts';
 import {
 	awaitReturn,
 	bootSeconds,
@@ -89,7 +89,7 @@ function realFailureLines(stillDown: readonly string[]): string[] {
 }
 
 /** Runs the test under its holds. Returns the lines of its problems and of what remains. */
-async function runUnderHolds(test: PowerTest, holds: TestHolds, { printToStderr }: Call) {
+async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToStderr }: Call) {
 	const { host } = test;
 	await holds.startMaintenance(host);
 	const result = await holds.renewDuring(host, powerOffAndOn(test));
@@ -122,7 +122,7 @@ async function runTest(
 		rows.push([step, `${seconds.toFixed(1)} s`.padStart(7)]);
 		call.printToStderr(`${host}: ${step}: ${seconds.toFixed(1)} s`);
 	};
-	const holds = openTestHolds(operator, call);
+	const holds = openFenceTestHolds(operator, call);
 	await holds.pause();
 	// This is printed in advance, because a command that is killed can print nothing.
 	call.printToStderr(
@@ -177,7 +177,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const refusal = `${warning}\nNothing was changed. To run the test, add --yes`;
 	if (values['dry-run']) {
 		// The pause stays in memory, but is refused if the token may not write.
-		await openTestHolds(operator, call).pause();
+		await openFenceTestHolds(operator, call).pause();
 		return { text: values.yes ? warning : refusal };
 	}
 	if (!values.yes) throw new InputError(refusal);

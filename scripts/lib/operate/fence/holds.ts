@@ -16,7 +16,10 @@ import { parseHostOverride, parsePauses } from '../../../../handlers/lib/schema/
 import { type Call, createOverride } from '../../cli/command.ts';
 import { type OperatorContext, updateKvValue } from '../../cli/operator.ts';
 
-/** There is one name for all tests, so that two cannot take a Consul server each. */
+/**
+ * All tests use one pause, so only one runs at a time. Two at once could power off two Consul
+ * servers, and cost the quorum.
+ */
 export const pauseName = 'fence-test';
 
 /** Several renewals may fail before the pause expires. */
@@ -36,7 +39,7 @@ export const isOperatorsMaintenance = (
 	!!maintenance && maintenance.why !== reason && isInForce(maintenance, now);
 
 /** Sets and ends the holds of one test. */
-export interface TestHolds {
+export interface FenceTestHolds {
 	/** Throws an InputError if another test has its pause. */
 	pause(): Promise<void>;
 	resume(): Promise<void>;
@@ -50,7 +53,7 @@ export interface TestHolds {
 
 const maintenanceKey = (host: string) => `maintenance/${escapeForKey(host)}`;
 
-export function openTestHolds(operator: OperatorContext, { env }: Call): TestHolds {
+export function openFenceTestHolds(operator: OperatorContext, { env }: Call): FenceTestHolds {
 	const { clock } = operator;
 	const updatePause = (next: (current: Override | undefined) => Override | null) =>
 		updateKvValue<Pauses>(operator, 'paused', parsePauses, (stored) => {

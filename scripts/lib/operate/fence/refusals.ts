@@ -12,6 +12,7 @@ import {
 	shellQuote,
 } from '../../../../handlers/lib/messages/text.ts';
 import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
+import { powerOffMode } from '../../../../handlers/lib/model/settings.ts';
 import { isInForce, type World } from '../../../../handlers/lib/model/world.ts';
 import { countText } from '../../cli/tables.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
@@ -37,7 +38,7 @@ export function isUpEverywhere(host: string, world: World): boolean {
 }
 
 function* hostRefusals({ host, world, power }: TestFacts): Generator<string> {
-	if (world.settings.fencing.mode !== 'off')
+	if (world.settings.fencing.mode !== powerOffMode)
 		yield 'fencing.mode is not power-off, so no recovery powers a host off. See docs/fencing.md';
 	if (host === world.self)
 		yield 'it is this controller, which could not switch itself on again. Run the test on another controller';

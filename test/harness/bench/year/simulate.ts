@@ -139,7 +139,10 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 	await cloud.time.runUntil(sample.endsAt);
 	if (cloud.bugs.length > 0) throw cloud.bugs[0];
 	return {
-		notifications: cloud.masakari.stoppedRows.map(({ host, createdAt: at }) => ({ host, at })),
+		notifications: cloud.masakari.stoppedNotifications.map(({ host, createdAt: at }) => ({
+			host,
+			at,
+		})),
 		poweredOff: cloud.power.poweredOff,
 		pages: pages.length,
 		pagedHosts: new Set(hosts.filter((host) => pages.some((text) => text.includes(host)))),

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { crashSuspects } from '../../../../handlers/lib/decide/host/crash-kernel.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { withMarkedProof } from '../../../../handlers/lib/decide/recovery/proof.ts';
+import { withNonPowerProof } from '../../../../handlers/lib/decide/recovery/proof.ts';
 import { recoveryStepIn } from '../../../../handlers/lib/decide/steps.ts';
 import type { CrashKernelMessage } from '../../../../handlers/lib/model/annotations.ts';
 import type { World } from '../../../../handlers/lib/model/world.ts';
@@ -44,7 +44,9 @@ function planOf({ message, heartbeatAge = 20, failedFor = 10, probes = {}, ...sp
 		...world,
 		probes: worldOf({ probes }).probes,
 		stored: { ...world.stored, annotations },
-		proofHeartbeats: new Map(heartbeatAge === null ? [] : [['n1', now - heartbeatAge * 1000]]),
+		novaHeartbeatsForProofs: new Map(
+			heartbeatAge === null ? [] : [['n1', now - heartbeatAge * 1000]],
+		),
 	});
 }
 
@@ -82,7 +84,7 @@ test('a crash kernel opens no gate', () => {
 
 test('hosts that were reported for their crash kernels count towards the hourly limit', () => {
 	const reported = (name: string) =>
-		withMarkedProof(
+		withNonPowerProof(
 			notifiedIncidentOf(name, -600),
 			'crash-kernel',
 			{ controller: 'c1', now },

@@ -64,14 +64,14 @@ test('the only monitored host is failed if it does not answer a probe', () => {
 	const spec = { hosts: { n1: 'up/up/down' }, probes: { 'n1/storage': 'silent' as const } };
 	assert.deepEqual(plannedNotifications(planAfter(60, spec)), ['n1']);
 });
-test('a controller probes two control hosts, and hosts that are failed for another, even on a network that it cannot read', () => {
+test('a controller probes two reference hosts, and hosts that are failed for another, even on a network that it cannot read', () => {
 	const world = withViews(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
 	const targets = hostsToProbe(world, evaluateHosts(world));
 	assert.deepEqual(targets['storage'], ['n1']);
 	assert.equal(targets['tenant']?.length, 3);
 	assert.equal(targets['tenant']?.[0], 'n1');
 });
-test('two control hosts are probed on each network while all are healthy, so that a firewall is detected early', () => {
+test('two reference hosts are probed on each network while all are healthy, so that a firewall is detected early', () => {
 	const healthyWorld = worldOf();
 	const targets = Object.values(hostsToProbe(healthyWorld, evaluateHosts(healthyWorld)));
 	assert.deepEqual(
@@ -79,7 +79,7 @@ test('two control hosts are probed on each network while all are healthy, so tha
 		[2, 2, 2],
 	);
 });
-test('planned outages are probed last, so that the probe limit does not crowd out the control hosts', () => {
+test('planned outages are probed last, so that the probe limit does not crowd out the reference hosts', () => {
 	const hosts = {
 		n1: 'down/down/down',
 		n2: 'left/left/left',
@@ -96,7 +96,7 @@ test('no host is probed if agent_probe is off', () => {
 	});
 	assert.deepEqual(hostsToProbe(world, evaluateHosts(world)), {});
 });
-test('if no control host answers, the controller counts as isolated and recovers no host (I5)', () => {
+test('if no reference host answers, the controller counts as isolated and recovers no host (I5)', () => {
 	const probes = { 'n1/storage': 'silent', 'w001/storage': 'silent' } as const;
 	const noneAnswered = { ...probes, 'w002/storage': 'silent' } as const;
 	assert.deepEqual(
@@ -213,7 +213,7 @@ test('a host whose clone replaced it in the catalog is failed if gossip has it d
 	assert.equal(verdictOf({ probes: { 'n1/storage': 'refused' } }), 'none');
 	assert.equal(verdictOf({ settings: { agentProbe: false } }), 'undecided');
 });
-test('partly reachable hosts are probed after unreachable and control hosts, so that a large switch cannot hide a crash', () => {
+test('partly reachable hosts are probed after unreachable and reference hosts, so that a large switch cannot hide a crash', () => {
 	const world = worldOf({ hosts: { n1: 'up/up/down', n2: 'down/down/down', w1: 'up/up/up' } });
 	const targets = new Set(hostsToProbe(world, evaluateHosts(world))['storage']);
 	assert.deepEqual([...targets], ['n2', 'w1', 'n1']);
