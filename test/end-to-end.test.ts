@@ -29,7 +29,8 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 	const { attempt, vector, generated_times } = incident;
 	// The matrix needs only storage to be down. The other networks may detect the crash later.
 	assert.equal(vector['storage'], 'down');
-	assert.deepEqual([attempt.number, attempt.outcome], [1, 'accepted']);
+	// This need not be the first attempt: a process that stalls after its commit sends nothing.
+	assert.equal(attempt.outcome, 'accepted');
 	assert.match(attempt.controller, /^controller-[123]$/);
 	const notification = {
 		type: 'COMPUTE_HOST',
