@@ -152,9 +152,15 @@ async function assertStormHoldThenRecover(
 		);
 	}, waitOptions);
 	if (round.declaredDead.length === 0) return;
-	// `--yes` is needed because some of these hosts lost only their storage network.
-	const argv = ['recover', ...round.declaredDead, '--reason', 'their PDU burns', '--yes'];
-	const recover = () => runCli(cloud, ...argv);
+	// A command that failed may have stored its overrides all the same. `recover` refuses a host that
+	// has been reported since, so each attempt reads KV again.
+	const recover = async () => {
+		const { incidents } = await cloud.until('KV', (stored) => stored);
+		const hosts = round.declaredDead.filter((host) => !incidents[host]?.value.recover);
+		if (hosts.length === 0) return true;
+		// `--yes` is needed because some of these hosts lost only their storage network.
+		return await runCli(cloud, 'recover', ...hosts, '--reason', 'their PDU burns', '--yes');
+	};
 	await eventually(recover, { timeoutMs: waitTimeoutMs, what: 'the hub to accept `recover`' });
 }
 
