@@ -175,7 +175,23 @@ export function chooseRound(seed: number, number: number, options: RoundOptions)
 		atMs: fault.awaitsTrigger ? 0 : random.between(0, 5000),
 		durationMs: random.between(...fault.durationRangeMs),
 	}));
-	return { seed, number, deaths, declaredDead, faults: scheduled };
+	return {
+		seed,
+		number,
+		deaths: withSimultaneous(correlated, deaths),
+		declaredDead,
+		faults: scheduled,
+	};
+}
+
+/**
+ * Makes these hosts die at the same moment. Otherwise gossip's skew, or a stall of this process,
+ * could end the short grace period of the first before the next is detected, and it would be
+ * reported.
+ */
+function withSimultaneous(hosts: readonly string[], deaths: readonly Death[]): Death[] {
+	const atMs = deaths.find(({ host }) => hosts.includes(host))?.atMs ?? 0;
+	return deaths.map((death) => (hosts.includes(death.host) ? { ...death, atMs } : death));
 }
 
 function chooseDeaths(random: Random, options: RoundOptions, needsReport: boolean): Death[] {
