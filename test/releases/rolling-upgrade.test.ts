@@ -196,6 +196,10 @@ test(`after a rollback, ${source.version} closes the incidents that this release
 			Object.values(history).filter(({ value }) => value.started?.state === 'accepted').length === 2
 		);
 	});
+	// compute-3 has no incident, so the history does not show that gossip has found it again.
+	await cloud.until('compute-3 is back', ({ snapshots }) =>
+		cloud.networks.every((network) => snapshots[network]?.value.up['compute-3'] !== undefined),
+	);
 	await runCli(controller(2), 'resume', 'back');
 	await runCli(controller(2), 'maintenance', '--clear', 'compute-3');
 	await untilAllPass();
