@@ -18,7 +18,13 @@ import { escapeRegExp } from '../fixtures/regexp.ts';
 import { eventually } from '../harness/eventually.ts';
 import { nights, pagerText } from '../harness/night/nights.ts';
 import { installShellCommands, type ShellCommands } from '../harness/night/shell.ts';
-import { controllerPaths, hasPower, openTestbed, type Testbed } from '../harness/night/testbed.ts';
+import {
+	controllerPaths,
+	hasPower,
+	openTestbed,
+	type Testbed,
+	untilOnAllNetworks,
+} from '../harness/night/testbed.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const runbook = readFileSync(join(root, 'checks/README.md'), 'utf8').replaceAll(/\n */g, ' ');
@@ -82,6 +88,15 @@ async function runSuggested(command: string, { at = '', input = '' } = {}): Prom
 const firingAlertNames = async () =>
 	(await prometheus.firing()).map(({ labels }) => labels['alertname']?.replace('Hostmonitor', ''));
 
+/** Returns the name, the summary and the description of each firing alert. */
+const readFiringAlerts = async () =>
+	(await prometheus.firing()).map(({ labels, annotations: { summary, description } }) => [
+		labels['alertname'],
+		// The clock offset is measured in whole seconds, so it can be off by one.
+		summary?.replace('96 s', '95 s'),
+		description?.trim(),
+	]);
+
 /**
  * The expected labels and values of each dashboard panel while compute-1 is dead and its recovery
  * has failed.
@@ -130,12 +145,13 @@ async function readPanels(): Promise<unknown> {
 }
 
 /**
- * Retries, because each controller writes its metrics every 10 s, so they can differ for that long.
+ * Waits until Prometheus shows what is expected, and fails with the difference. Each controller
+ * writes its metrics every 10 s, so they can differ for that long.
  */
-async function assertDashboard(): Promise<void> {
-	const matchesExpected = async () => isDeepStrictEqual(await readPanels(), expectedPanels);
+async function untilEqual(read: () => Promise<unknown>, expected: unknown): Promise<void> {
+	const matchesExpected = async () => isDeepStrictEqual(await read(), expected);
 	await eventually(matchesExpected, waitOptions).catch(async () => {
-		assert.deepEqual(await readPanels(), expectedPanels);
+		assert.deepEqual(await read(), expected);
 	});
 }
 
@@ -193,7 +209,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 		await runSuggested('hostmonitor recover compute-1 compute-2 --reason "no power"');
 	},
 	'recovery-refused': async () => {
-		await assertDashboard();
+		await untilEqual(readPanels, expectedPanels);
 		const explained = await runSuggested('hostmonitor explain compute-1');
 		const [, uuid = ''] = /recovery: failed \((.*)\)/.exec(explained) ?? [];
 		assert.match(await runSuggested(`openstack notification show ${uuid}`), /No valid host/);
@@ -219,6 +235,8 @@ async function resetCloud(): Promise<void> {
 	for (const host of cloud.computes) if (!hasPower(host)) await testbed.powerOn(host);
 	for (const { name } of cloud.controllers) testbed.setClockOffset(name, 0);
 	testbed.setSwitchForwarding(true);
+	// A host that is still down when its records are removed would be reported anew.
+	await untilOnAllNetworks(cloud, cloud.computes, 'passing');
 	for (const service of openstack.nova.services) service.disabledReason = null;
 	openstack.masakari.setRecoveryOutcome('compute-1', 'finished');
 	const isHealthy = async () => {
@@ -242,20 +260,10 @@ for (const [name, night] of Object.entries(nights)) {
 		await night.breakCloud(testbed);
 		// Runs the checks now, as each agent would within a minute.
 		await testbed.findProblems();
-		// Masakari may have begun the recovery before it failed. Then another alert fires first.
-		const findOnlyAlert = async () => {
-			const [first, ...others] = await prometheus.firing();
-			return others.length === 0 && first?.labels['alertname'] === expectedAlert && first;
-		};
-		const alert = await eventually(findOnlyAlert, {
-			...waitOptions,
-			what: `${expectedAlert}, and no other alert`,
-		});
-		const { summary, description = '' } = alert.annotations;
 		const pager = pagerText(night.alert, 'compute-1');
-		// The clock offset is measured in whole seconds, so it can be off by one.
-		const output = `${summary}\n${description.trim()}`.replace('96 s', '95 s');
-		assert.equal(pager.split('\n').slice(0, 2).join('\n'), output);
+		// Masakari may have begun the recovery before it failed. Then another alert fires first. An
+		// alert's text can change, too: it has the count of hosts, or a measured clock offset.
+		await untilEqual(readFiringAlerts, [[expectedAlert, ...pager.split('\n').slice(0, 2)]]);
 
 		textReadSoFar = `${pager}\n${runbook}`;
 		await (repairs[name] ?? assert.fail(`no repair is defined for ${name}`))();

@@ -11,7 +11,7 @@ import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
 import { eventually } from '../eventually.ts';
 import { masakariDisabledReason } from './fake-openstack.ts';
-import type { Testbed } from './testbed.ts';
+import { type Testbed, untilOnAllNetworks } from './testbed.ts';
 
 /** One on-call exercise. */
 interface Night {
@@ -83,6 +83,8 @@ export const nights: Readonly<Record<string, Night>> = {
 		alert: 'HostNotRecovered',
 		breakCloud: async (testbed) => {
 			await Promise.all(testbed.rackHosts.map((host) => host.kill()));
+			// The hold needs only storage to be down. `recover` refuses a host that is up elsewhere.
+			await untilOnAllNetworks(testbed.cloud, testbed.rackHosts, 'critical');
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},

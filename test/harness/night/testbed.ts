@@ -6,6 +6,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
+import { untilSerfHealth } from '../consul/api.ts';
 import { type Cloud, type Host, startCloud } from '../consul/cloud.ts';
 import { eventually } from '../eventually.ts';
 import { type Journal, openJournal } from './fake-journal.ts';
@@ -40,6 +41,21 @@ const initialPassword = 'spring';
 
 /** Whether a host has power, which here means that any of its agents runs. */
 export const hasPower = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
+
+/** Waits until the serfHealth of all these hosts has this status, on every network. */
+export async function untilOnAllNetworks(
+	{ controllers }: Cloud,
+	hosts: readonly Host[],
+	status: 'passing' | 'critical',
+): Promise<void> {
+	const names = hosts.map(({ name }) => name);
+	for (const { http, network } of controllers[0]?.agents ?? []) {
+		await untilSerfHealth(http, (byNode) => names.every((name) => byNode.get(name) === status), {
+			timeoutMs: 180_000,
+			what: `${names.join(', ')} ${status} on ${network}`,
+		});
+	}
+}
 
 /** Returns the paths of a controller's own files. */
 export const controllerPaths = ({ dir }: Host) => {
