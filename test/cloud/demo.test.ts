@@ -48,7 +48,11 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 		assert.equal(cloudDirs().length, 1);
 		demo.kill(signal);
 		assert.deepEqual(await exited, [signal === 'SIGINT' ? 130 : 143, null]);
-		assert.deepEqual(readPidsStartedBy(demo), []);
+		// A process that got SIGKILL is still listed until it is scheduled again.
+		await eventually(() => readPidsStartedBy(demo).length === 0, {
+			timeoutMs: waitTimeoutMs,
+			what: "the end of the demo's processes",
+		});
 		assert.deepEqual(cloudDirs(), []);
 		const lines = stdout.trim().split('\n');
 		const [first] = lines.map((line) => JSON.parse(line).event);
