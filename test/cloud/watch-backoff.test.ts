@@ -18,7 +18,10 @@ let controller: Host;
 let plainServer: Host;
 
 before(async () => {
-	cloud = await startInstalledCloud({ controllers: 2, installedCount: 1, computes: 1 }, {});
+	// Without a cache directory the hub's outage is not recorded. It would be an observation gap,
+	// which holds the host. The default directory may exist on this machine.
+	const settings = { cache_dir: 'missing' };
+	cloud = await startInstalledCloud({ controllers: 2, installedCount: 1, computes: 1 }, settings);
 	[controller = assert.fail('no controller'), plainServer = assert.fail('no second server')] =
 		cloud.controllers;
 });
