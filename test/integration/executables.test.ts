@@ -3,7 +3,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
@@ -27,7 +27,8 @@ describe('executables', { concurrency: 3 }, () => {
 	});
 
 	const writeFile = (name: string, content: string) => {
-		const file = join(shared.controller.dir, name);
+		// Concurrent tests use the same names, and one must not truncate the file of another.
+		const file = join(mkdtempSync(join(shared.controller.dir, 'files-')), name);
 		writeFileSync(file, content);
 		return file;
 	};
