@@ -73,7 +73,10 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		claim.release();
 	};
 	const untilLeader = (network: string = networks[0]) =>
-		eventually(() => readRunningLeader(controllers, network), { what: `a leader of ${network}` });
+		eventually(() => readRunningLeader(controllers, network), {
+			timeoutMs: 120_000,
+			what: `a leader of ${network}`,
+		});
 	try {
 		// One host at a time. Starting all at once starves every cloud on this machine of CPU, until
 		// gossip declares hosts dead.
