@@ -1,7 +1,7 @@
 #!/usr/bin/env tsx
 /**
- * The agent for a block in Ceph. It reads one request as JSON on stdin, and prints the result. It is
- * a program of its own, so that the checks and handlers need not load execa.
+ * Reads and changes Ceph's OSD blocklist. It takes one request as JSON on stdin, and prints the
+ * result. It is a program of its own, so that the checks and handlers need not load execa.
  */
 
 import { messageOf } from './lib/errors.ts';

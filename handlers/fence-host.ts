@@ -10,7 +10,7 @@ import { openContext } from './lib/context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
-/** Enough for two slow outlets, two more of a fallback, and the readings. */
+/** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */
 const limits = {
 	postStartDeadlineSeconds: 0,
 	fenceDeadlineSeconds: 880,

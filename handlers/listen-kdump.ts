@@ -1,11 +1,12 @@
 #!/usr/bin/env tsx
 /**
  * With `fencing.kdump`, listens for the crash kernels of failed hosts. A cycle starts it when a host
- * is down on all networks, and again if it has ended before that host is reported or back.
+ * is down on all networks, and again if it has ended before Masakari is notified or that host is
+ * back.
  */
 
 import { openContext } from './lib/context.ts';
-import type { CrashSuspect } from './lib/decide/host/crash-kernel.ts';
+import type { KdumpCandidate } from './lib/decide/host/crash-kernel.ts';
 import { codeOf } from './lib/io/connection.ts';
 import { openKdumpReceiver } from './lib/io/kdump.ts';
 import { listenForCrashKernels } from './lib/kdump-listener.ts';
@@ -20,7 +21,7 @@ const limits = {
 };
 
 void runHandler('listen-kdump', 180, async (run) => {
-	const receiver = await openKdumpReceiver<CrashSuspect>().catch((error: unknown) => {
+	const receiver = await openKdumpReceiver<KdumpCandidate>().catch((error: unknown) => {
 		if (codeOf(error) === 'EADDRINUSE') return null;
 		throw error;
 	});

@@ -8,7 +8,7 @@ import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
-import { crashSuspects } from './decide/host/crash-kernel.ts';
+import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
@@ -71,10 +71,14 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 }
 
 /**
- * Whether a notification that looks foreign was sent by another run of ours, after KV was read. It
- * must not be reported as a hold.
+ * Whether a host is held for a notification that none of our incidents accounts for, and its
+ * incident has changed since KV was read. Another run of ours may then have sent that notification,
+ * so the cycle starts again instead of reporting the hold.
  */
-async function hasMissedIncident({ holds, world }: Plan, { kv }: Context): Promise<boolean> {
+async function hasConcurrentIncidentWrite(
+	{ holds, world }: Plan,
+	{ kv }: Context,
+): Promise<boolean> {
 	for (const [host, closedGates] of holds) {
 		const looksForeign = closedGates.some(({ kind }) => kind === 'told-by-others');
 		if (looksForeign && (await hasIncidentChanged(kv, world.stored, host))) return true;
@@ -83,8 +87,9 @@ async function hasMissedIncident({ holds, world }: Plan, { kv }: Context): Promi
 }
 
 /**
- * Whether the check should take further steps in the same run. No handler is running when a rack is
- * proven off, and with one step in each run its last host would wait for minutes.
+ * Whether this cycle tried to force down a host that was proven off in a storm. `checks/pipeline`
+ * then takes further steps in the same run. That proof comes minutes after the failure, when no
+ * watch handler is running, and with one step per run a rack's last host would wait for minutes.
  */
 const hasForcedDownInStorm = ({ steps, view, world }: Plan, { attemptedFencing }: ActResult) =>
 	attemptedFencing.length > 0 &&
@@ -93,7 +98,8 @@ const hasForcedDownInStorm = ({ steps, view, world }: Plan, { attemptedFencing }
 	);
 
 /**
- * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
+ * Runs one cycle. `isCheck` is set by the Consul check `checks/pipeline`, and not by watch
+ * handlers. With it the cycle also renews the session of this controller's view, repairs the
  * snapshots, reads the BMCs of hosts that failed in a storm, and lists the VMs of hosts that have
  * failed or are back. Those requests are slow, so they come last.
  */
@@ -103,13 +109,14 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (isCheck) await renewViewSession(context, world.stored);
 		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
 		const cyclePlan = plan(world);
-		if (await hasMissedIncident(cyclePlan, context)) continue;
+		if (await hasConcurrentIncidentWrite(cyclePlan, context)) continue;
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();
-		if (crashSuspects(world).size > 0) await context.startKdumpListener?.();
+		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();
 		const result = await act(cyclePlan, context);
-		if (isCheck && hasForcedDownInStorm(cyclePlan, result)) await reportProvenHosts(context, world);
+		if (isCheck && hasForcedDownInStorm(cyclePlan, result))
+			await takeDueStepsUntilDeadline(context, world);
 		const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);
@@ -161,7 +168,7 @@ async function takeDueSteps(context: Context, { probes }: World): Promise<boolea
 }
 
 /** Notifies Masakari of the host that was just forced down, and of others while time is left. */
-async function reportProvenHosts(context: Context, world: World): Promise<void> {
+async function takeDueStepsUntilDeadline(context: Context, world: World): Promise<void> {
 	await takeDueSteps(context, world);
 	const hasTime = () => context.clock.uptime() + timers.bmcResponse < context.postStartDeadline;
 	while (hasTime() && (await takeDueSteps(context, world)));

@@ -61,7 +61,7 @@ export const openDeviceLocks =
 		const release = async () => {
 			stopRenewing();
 			const destroyed = uninterruptibleKv.destroySession(session).catch(() => {});
-			// A recovery has its next step to take.
+			// A recovery does not wait for the release, so that slow KV does not delay its next step.
 			if (wait.isRoutine) await destroyed;
 		};
 		if (await acquireInTurn(context, device, session, wait).catch(() => true)) return release;

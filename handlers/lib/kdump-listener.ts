@@ -5,7 +5,7 @@
 
 import type { Context } from './context.ts';
 import { runCyclesUntilIdle } from './cycle.ts';
-import { type CrashSuspect, crashSuspects } from './decide/host/crash-kernel.ts';
+import { type KdumpCandidate, kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import type { ReceiveMessages } from './io/kdump.ts';
 import { timers, timersMs } from './model/timers.ts';
 import { observe } from './observe.ts';
@@ -15,16 +15,16 @@ import { putAnnotation } from './store.ts';
 /** Listens until no failed host waits for its notification, or for `maxSeconds`. */
 export async function listenForCrashKernels(
 	context: Context,
-	receive: ReceiveMessages<CrashSuspect>,
+	receive: ReceiveMessages<KdumpCandidate>,
 	maxSeconds: number,
 ): Promise<void> {
 	const { clock, log } = context;
 	const end = clock.uptime() + maxSeconds;
 	const storedAt = new Map<string, number>();
 	while (clock.uptime() < end) {
-		// Neither Masakari nor probes are needed to tell whom Consul has down.
+		// Neither Masakari nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe(context, { reads: {}, masakari: null }, {});
-		const suspects = crashSuspects(world);
+		const suspects = kdumpCandidatesByAddress(world);
 		if (suspects.size === 0) return;
 		const messages = await receive(suspects, timersMs.crashKernelPoll);
 		const due = messages.filter(

@@ -535,7 +535,7 @@
 
 - name: partial-failure-holds-crash
   breaks: "A neighbour's failed storage port holds a host that has crashed."
-  find: "if (isOtherFault && stayedUpOnSomeNetwork("
+  find: "if (mayBeOtherFault && stayedUpOnSomeNetwork("
   replace: "if (false && stayedUpOnSomeNetwork("
   test: "an unreachable host is not held by a neighbour that lost only its storage half a minute before (I6)"
 
@@ -892,7 +892,7 @@
 
 - name: left-for-ever
   breaks: "A host whose agent left one network and never returned is never recovered."
-  find: ">= timers.runWithoutNetwork;"
+  find: ">= timers.upElsewhereThreshold;"
   replace: ">= Infinity;"
   test: "a host that crashes 5 min after its management agent left is recovered"
 
@@ -1086,7 +1086,7 @@
 
 - name: old-heartbeat-holds
   breaks: "A heartbeat from before the failure holds a dead host."
-  find: "&& heartbeatAt > silentFrom;"
+  find: "&& heartbeatAt > cutoffMs;"
   replace: ";"
   test: "heartbeats do not hold a host if the last one may be older than its failure"
 
@@ -1140,7 +1140,7 @@
 
 - name: failed-power-off-counts
   breaks: "Power-offs that failed use up the hourly limit."
-  find: "(hasFailed ? undefined : fencing?.off_at)"
+  find: "(hasPowerOffFailed ? undefined : fencing?.off_at)"
   replace: "fencing?.off_at"
   test: "power-offs that have failed do not count"
 
@@ -1354,7 +1354,7 @@
 
 - name: block-of-busy-bmc
   breaks: "A BMC that another login uses passes for a dead one."
-  find: "isUnanswered = reading.kind === 'error' && !reading.isUnread"
+  find: "isUnanswered = reading.kind === 'error' && !reading.isDeviceBusy"
   replace: "isUnanswered = reading.kind === 'error'"
   test: "a BMC that is only busy is no reason for a block"
 
@@ -1438,8 +1438,8 @@
 
 - name: block-of-shared-address
   breaks: "An address is blocked that may be another host's."
-  find: "return mayBeAnothers || isInUse ?"
-  replace: "return isInUse ?"
+  find: "return mayBeAnothers || conflictsWithLastBlock ?"
+  replace: "return conflictsWithLastBlock ?"
   test: "a host is not blocked at an address that another host has had"
 
 - name: block-without-record

@@ -33,7 +33,7 @@ import { makeLeaseRenewer, recordInRound, whileLeased } from './fencing-round.ts
 
 const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
 
-/** Whether the configuration still has what it takes to lift a block. */
+/** Whether fencing and `fencing.block` are still configured, so that a block can be lifted. */
 export const isBlockEnabled = ({ ceph, settings }: Context): boolean =>
 	ceph !== undefined && settings.fencing.block !== undefined;
 
@@ -49,7 +49,7 @@ async function setBlock(job: FencingJob, context: Context): Promise<string | nul
 	const { host } = job;
 	const clients = await ceph('clients');
 	if (!clients.ok) return reasons.cephUnreadable(clients.error);
-	// The commit has expired by now, so everything is observed again.
+	// Reading Ceph can outlast `timers.commitLifetime`, so the decision is made again on new reads.
 	const { hosts, holds, world } = plan(await observe(context));
 	const facts = hosts.get(host);
 	const address = facts ? addressToBlock(facts, world) : null;
@@ -113,8 +113,9 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	const wait = (error: string) => ({ kind: 'wait', why: reasons.notUnblocked(error) }) as const;
 	const { confirmed_at, ...block } = entry.value;
 	const [key, record] = incidentsUnderBlock(host, block, stored).at(-1) ?? [];
-	// This mark raises the alert for the VMs that stayed on the host, and have lost their disks.
-	const markStayedVms = async () => {
+	// The proof `block` in the closed incident raises the alert for the VMs that were not evacuated:
+	// the block has cut them off from their disks.
+	const markBlockInClosedIncident = async () => {
 		if (!key || record?.state === 'notified') return;
 		await updateClosedIncident(kv, key, (closed) =>
 			withNonPowerProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
@@ -129,12 +130,13 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	if (!found.addresses.includes(block.address)) {
 		// The record keeps a new block from being set while a removal may still arrive.
 		if (isBeingLifted(block, clock.now())) return wait('an earlier attempt may still be running');
-		if (confirmed_at !== undefined) await markStayedVms();
+		if (confirmed_at !== undefined) await markBlockInClosedIncident();
 		const isDeleted = await deleteAnnotation(kv, 'blocked', host, entry.index);
 		return isDeleted ? null : wait('its record in KV has just changed');
 	}
 
-	// Under a name that Nova does not have, its list of evacuations would be empty.
+	// The service is read to verify the host's name. For an unknown name Nova lists no evacuations,
+	// which would look as if no old copy were left.
 	const service = await nova?.readService(record?.name ?? host);
 	const evacuations = await nova?.readEvacuations(record?.name ?? host);
 	if (service && !service.ok) return wait(service.error);
@@ -150,7 +152,7 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	);
 	if (claimed === null) return null;
 	if (!isOurs(claimed)) return wait('the host has failed again');
-	await markStayedVms();
+	await markBlockInClosedIncident();
 	if (clock.now() - lifting_at > timersMs.observationLifetime) return wait('KV was too slow');
 	const blocked = await ceph('unblock', block.address);
 	if (!blocked.ok) return wait(blocked.error);

@@ -27,7 +27,7 @@ export async function checkBmcsOf(
 ) {
 	const { file, settings, known } = fencing;
 	const limits = { timeoutMs: checkTimeoutMs(settings), signal };
-	const options = { readsBoth: true, locks: openDeviceLocks(context) };
+	const options = { readsAllOutlets: true, locks: openDeviceLocks(context) };
 	const fence = openFence(file, limits, () => known, options);
 	const { readings, runs } = await readBmcs({ ...context, fence }, hosts);
 	const agents = rekeyByHost(loadFencing(file), known);

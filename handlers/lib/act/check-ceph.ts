@@ -1,4 +1,7 @@
-/** Tests the block in Ceph without changing it, for the fencing check and `validate --online`. */
+/**
+ * Tests whether hosts could be put on Ceph's blocklist, without changing that list. Used by the
+ * fencing check and `validate --online`.
+ */
 
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
 import { annotationKey } from '../decide/recovery/annotations.ts';
@@ -23,8 +26,8 @@ async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<Cep
 }
 
 /**
- * Returns the findings and a summary. With `recordAs`, a controller stores how Ceph sees the hosts,
- * and which of our blocks it has.
+ * Returns the findings and a summary. If `recordAs` gives this controller's name, it also stores in
+ * KV which hosts have Ceph clients, and which of our blocks are on the blocklist.
  */
 export async function checkCeph(
 	network: string,
@@ -47,11 +50,11 @@ export async function checkCeph(
 		});
 	}
 	// A block that was set or lifted during the reading may be missing from it.
-	const steady = Object.entries(stored.annotations.blocked).filter(
+	const unchangedBlocks = Object.entries(stored.annotations.blocked).filter(
 		([host, { index }]) => before.annotations.blocked[host]?.index === index,
 	);
 	if (recordAs !== undefined && reading.ok) {
-		for (const [host, { value }] of steady) {
+		for (const [host, { value }] of unchangedBlocks) {
 			const listed = reading.blocks.includes(value.address);
 			if (listed === value.listed) continue;
 			await updateKey(kv, annotationKey('blocked', host), parseBlock, (last) =>
@@ -59,5 +62,5 @@ export async function checkCeph(
 			);
 		}
 	}
-	return decideCephCheck(reading, snapshot, Object.fromEntries(steady));
+	return decideCephCheck(reading, snapshot, Object.fromEntries(unchangedBlocks));
 }

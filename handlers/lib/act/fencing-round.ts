@@ -68,11 +68,11 @@ export const makeLeaseRenewer =
 		);
 
 /**
- * Returns the question that is asked right before an outlet is switched. If the device was slow or
+ * Returns the check that runs right before an outlet is switched. If the device was slow or
  * busy, the commit has expired: the host may be back, or in maintenance by now (I1, I4). Everything
  * is then observed again, and `allows` decides.
  */
-export function powerOffPermission(
+export function makePowerOffGuard(
 	context: Context,
 	job: FencingJob,
 	allows: (current: Plan) => boolean | Promise<boolean>,
@@ -111,8 +111,8 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	const { fence, log } = context;
 	const { host, vector } = job;
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
-	const isAllowed = powerOffPermission(context, job, (current) => isStillFailed(job, current));
-	// The permission is asked only after a device has answered a reading.
+	const isAllowed = makePowerOffGuard(context, job, (current) => isStillFailed(job, current));
+	// The callback below runs only after a device has answered a reading.
 	let hasAnswered = false;
 	const call = fence.powerOff(host, () => {
 		hasAnswered = true;

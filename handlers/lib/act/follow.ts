@@ -10,7 +10,7 @@ import {
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
 import { isVerifyingForceDown, withHeartbeat } from '../decide/recovery/compute-service.ts';
-import { isProofNeeded } from '../decide/recovery/early-return.ts';
+import { mustStayOff } from '../decide/recovery/early-return.ts';
 import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
@@ -99,7 +99,7 @@ export async function followRecovery(
 	const needsHeartbeat =
 		isVerifyingForceDown(incident, clock.now()) ||
 		(incident.nova !== undefined &&
-			isProofNeeded({ ...incident, masakari_status: status }, clock.now()));
+			mustStayOff({ ...incident, masakari_status: status }, clock.now()));
 	const service = !historyKey && needsHeartbeat ? await nova?.readService(incident.name) : null;
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {

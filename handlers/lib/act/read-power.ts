@@ -9,7 +9,7 @@ import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts
 import {
 	bmcsToReadEarly,
 	bmcsToReadInStorm,
-	earlySeriesTurn,
+	decideReadingAfterWait,
 	skipsStormReading,
 	withHostPower,
 	withStormPowerReadings,
@@ -26,8 +26,9 @@ import { sleepUntilNextReading } from './fencing-round.ts';
 const maxHostsInProgress = 8 * maxParallelFenceAgents;
 
 /**
- * Reads the BMCs of these hosts as a routine, in the given order. A host gets null if the time is
- * up before its turn comes. `runs` has the agents that answered for each host, in their order.
+ * Reads the BMCs of these hosts in the given order, at a lower priority than any recovery. A host
+ * gets null if the time is up before it is read. `runs` has, for each host, the start and end of
+ * every successful run of a fence agent.
  */
 export async function readBmcs(
 	{ clock, fence, fenceEndDeadline }: Pick<Context, 'clock' | 'fence' | 'fenceEndDeadline'>,
@@ -41,7 +42,7 @@ export async function readBmcs(
 		if (remainingMs <= 0) return null;
 		const onAnswer = (run: Period) => void runs.set(host, [...(runs.get(host) ?? []), run]);
 		const reading = await fence.readPower(host, remainingMs, { isRoutine: true, onAnswer });
-		return reading.kind === 'error' && reading.isUnread ? null : reading;
+		return reading.kind === 'error' && reading.isDeviceBusy ? null : reading;
 	};
 	const worker = async () => {
 		for (let host = waiting.shift(); host !== undefined; host = waiting.shift())
@@ -68,7 +69,8 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 	const { clock } = context;
 	const polled = bmcsToReadInStorm(view, world);
 	if (polled.length === 0) return;
-	// Hosts that are reported count too. Otherwise all controllers would begin anew with the last one.
+	// Hosts of which Masakari was notified count too. Otherwise the last host on a PDU would seem to
+	// have it to itself, and every controller would start a new series of readings of that host.
 	const counts = await countHostsOnDevices(Object.keys(view.hosts), context);
 	const hosts = polled.filter(
 		(host) => !skipsStormReading(host, counts.get(host) !== 1, view, world),
@@ -112,7 +114,7 @@ async function readSeries(host: string, settings: EnabledFencing, context: Conte
 		reading = await fence.readPower(host, timersMs.bmcResponse);
 	}
 	// The device was busy, so the next cycle tries again.
-	if (reading.kind === 'error' && reading.isUnread) return false;
+	if (reading.kind === 'error' && reading.isDeviceBusy) return false;
 	// `says` is the reported state, and `read` the time of the last reading.
 	const says = reading.kind === 'error' ? 'nothing' : reading.kind;
 	const power = { says, since, read: clock.uptime() } as const;
@@ -139,7 +141,9 @@ async function isOffByEarlyReadings(host: string, settings: EnabledFencing, cont
 		if (clock.uptime() > lastStart) return false;
 		release = await takeLock(clock.uptime() + timers.routineDevicePoll);
 		const stored = await readStored(context).catch(() => null);
-		const turn = stored ? earlySeriesTurn(host, stored, context.self, clock.uptime()) : 'needless';
+		const turn = stored
+			? decideReadingAfterWait(host, stored, context.self, clock.uptime())
+			: 'needless';
 		if (turn === 'now') continue;
 		await release?.();
 		release = null;

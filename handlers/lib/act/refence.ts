@@ -33,7 +33,7 @@ import { parseEarlyReturn } from '../schema/kv/stored-annotations.ts';
 import { putAnnotation, readStored, updateIncident, updateKey } from '../store.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
-import { powerOffPermission, whileLeased } from './fencing-round.ts';
+import { makePowerOffGuard, whileLeased } from './fencing-round.ts';
 
 /** Returns the evacuation's current status, or null if Masakari does not provide it. */
 async function readStatus({ uuid }: Incident, { masakari }: Context) {
@@ -41,7 +41,7 @@ async function readStatus({ uuid }: Incident, { masakari }: Context) {
 	return answer?.ok ? answer.status : null;
 }
 
-/** Stores an early return, which raises the alert, unless the status in KV was only out of date. */
+/** Stores an early return, which raises the alert, unless Masakari has ended the evacuation. */
 export async function recordEarlyReturn(
 	{ host, incident }: StepOf<'record-return'>,
 	{ stored, now }: World,
@@ -90,7 +90,9 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 		return;
 	}
 	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
-	const isAllowed = powerOffPermission(context, job, (now) => isStillNeeded(job, now, context));
+	const isAllowed = makePowerOffGuard(context, job, (current) =>
+		isStillNeeded(job, current, context),
+	);
 	let isSent = false;
 	const call = fence.powerOff(host, async () => {
 		const maySend = await isAllowed();
@@ -104,7 +106,7 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	await record((current) => withRefenceResult(counted(current), result, clock.now()));
 	if (!result.ok)
 		return log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
-	// A slow power-off leaves time for more heartbeats.
+	// Heartbeats that were recorded during a slow power-off would make the host seem to run still.
 	await updateIncident(kv, host, (current) =>
 		current.opened_at === job.openedAt ? withoutSignsOfReturn(current) : current,
 	);

@@ -37,7 +37,7 @@ async function readHost(name: string, nova: Nova) {
 async function acknowledgePowerOff(host: string, watch: VmWatch, world: World, { kv }: Context) {
 	for (const { host: other, key, record, needsOperator } of powerOffsWithoutNotification(world)) {
 		if (other !== host || !needsOperator || watch.at > (record.fencing?.off_at ?? 0)) continue;
-		// Nova shows a VM as running although a block has cost it its disks.
+		// Nova shows a VM as running even if a block in Ceph has cut it off from its disks.
 		if (nonPowerProofOf(record) === 'block') continue;
 		const acknowledged = automaticAcknowledgement(world.now);
 		await updateClosedIncident(kv, key, (closed) => ({ ...closed, acknowledged }));
@@ -54,7 +54,7 @@ export async function watchVms({ hosts, view, world }: Plan, context: Context): 
 	const first = due.length > maxHostsPerCycle ? Math.floor(clock.random() * due.length) : 0;
 	const tasks = [...due.slice(first), ...due.slice(0, first)].slice(0, maxHostsPerCycle);
 
-	// Nova may have more or less of the domain than Consul. Masakari has the same name as Nova.
+	// Nova and Consul may differ in a host's DNS suffix. Masakari has the same host name as Nova.
 	let withMasakari: Promise<World> | undefined;
 	const readMasakari = async () => ({
 		...world,

@@ -72,7 +72,7 @@ export function hostsOmittedByPlacement({ hosts, vms }: Cloud): string[] {
 
 /**
  * Returns the hosts on which Placement has allocated more memory than the listed VMs need, largest
- * difference first. Nova omits a slow cell from its list without saying so. But a migration or a
+ * difference first. Nova omits a slow cell from its list without an error. But a migration or a
  * leaked allocation causes a difference, too. A host that is down keeps the allocations of its
  * evacuated VMs, so it does not count.
  */
@@ -91,8 +91,8 @@ export function unlistedMemoryByHost({ hosts, vms }: Cloud) {
 
 /**
  * Returns the hosts with unlisted memory, if that is too much for a forecast: over 5 % of the memory
- * of all hosts, or over a quarter of a host that seems to be empty. Less is only named as not
- * counted, because most clouds have a few leaked allocations.
+ * of all hosts, or over a quarter of a host that seems to be empty. A smaller amount only appears
+ * in the forecast's `not_counted`, because most clouds have a few leaked allocations.
  */
 export function hostsWithMissingVms(cloud: Cloud): string[] {
 	const unlisted = unlistedMemoryByHost(cloud);

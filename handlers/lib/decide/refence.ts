@@ -15,7 +15,7 @@ import { timersMs } from '../model/timers.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { majorityDigest } from './host/vote.ts';
-import { earlyReturnOf, isProofNeeded, isRunningAgain } from './recovery/early-return.ts';
+import { earlyReturnOf, isRunningAgain, mustStayOff } from './recovery/early-return.ts';
 import type { StepOf } from './steps.ts';
 
 /** A host that keeps coming back is probably being switched on by a person. */
@@ -41,7 +41,7 @@ export function reasonNotToRefence(
 	earlyReturn: EarlyReturn,
 	world: World,
 ): string | null {
-	if (!isProofNeeded(incident, world.now)) return reasons.evacuationOver;
+	if (!mustStayOff(incident, world.now)) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.
 	if (facts.incident === undefined) return reasons.incidentClosed;
 	if (world.settings.fencing.mode !== powerOffMode) return reasons.modeSwitchesNothing;
@@ -72,7 +72,7 @@ export function earlyReturnStep(
 ): StepOf<'record-return' | 'refence'> | 'wait' | null {
 	const { host, incident } = facts;
 	const { stored, now } = world;
-	if (!incident || !isProofNeeded(incident, now) || !isRunningAgain(facts, incident, now))
+	if (!incident || !mustStayOff(incident, now) || !isRunningAgain(facts, incident, now))
 		return null;
 	const earlyReturn = earlyReturnOf(host, incident, stored);
 	if (earlyReturn === undefined) return { kind: 'record-return', host, incident };

@@ -16,7 +16,10 @@ import {
 } from '../schema/ceph.ts';
 
 const daySeconds = 86_400;
-/** Ceph has no block without an end. A shorter one than `minSeconds` is not ours, and proves nothing. */
+/**
+ * Every blocklist entry expires, so ours last ten years. An entry with less than `minSeconds` left
+ * is not ours, and proves nothing.
+ */
 const [blockSeconds, minSeconds] = [3650 * daySeconds, 365 * daySeconds];
 const [connectSeconds, commandTimeoutMs] = [10, 15_000];
 /** The users with which kolla-ansible, openstack-ansible and Ceph's guide let VMs open their disks. */
@@ -71,7 +74,7 @@ function entryOf(address = ''): string {
 	return isIP(address) === 6 ? `[${address}]:0/0` : `${address}:0/0`;
 }
 
-/** Returns the addresses that are blocked for long. `osd blocklist ls` prints no valid JSON. */
+/** Returns the addresses blocked beyond `minSeconds`. `osd blocklist ls` prints no valid JSON. */
 async function readBlocks(ceph: RunCeph, now: number): Promise<string[]> {
 	const { blocklist } = parseOsdDump(...(await readJson(ceph, 'osd', 'dump')));
 	return Object.entries(blocklist).flatMap(([entry, end]) =>
@@ -109,7 +112,8 @@ export async function answerCephRequest(
 	if (action === 'blocks') return readBlocks(ceph, now);
 	const entry = entryOf(address);
 	if (action === 'unblock' || action === 'test-rights') {
-		// No client has port 1. To remove an entry that Ceph lacks needs the capability, and changes nothing.
+		// `test-rights` removes an entry with port 1, which no client has. That needs the same
+		// capability as a real change, and changes nothing.
 		const removed = action === 'unblock' ? entry : entry.replace(/:0\/0$/, ':1/1');
 		await ceph('osd', 'blocklist', 'rm', removed);
 		return readBlocks(ceph, now);
@@ -120,7 +124,7 @@ export async function answerCephRequest(
 	};
 	const blocked = await add();
 	if (blocked.includes(address ?? '')) return blocked;
-	// Ceph accepts a second `add`, and keeps the end of the first.
+	// An entry with an earlier expiry may exist. `add` does not extend it, so it is replaced.
 	await ceph('osd', 'blocklist', 'rm', entry);
 	return add();
 }

@@ -52,7 +52,7 @@ function limitTo(size: number) {
 }
 
 /** Returns a function that runs one action at a time for each device. */
-export function openTurns() {
+export function makeDeviceSerializer() {
 	const queues = new Map<string, ReturnType<typeof limitTo>>();
 	return <T>(device: string, action: () => Promise<T>, rank?: number): Promise<T> => {
 		const inQueue = queues.get(device) ?? limitTo(1);
@@ -64,17 +64,17 @@ export function openTurns() {
 const noLocks: DeviceLocks = async () => async () => {};
 
 export function openDeviceQueue(clock: Pick<Clock, 'uptime'>, locks = noLocks): DeviceQueue {
-	const inProcess = limitTo(maxParallelFenceAgents);
-	const inTurn = openTurns();
+	const withProcessLimit = limitTo(maxParallelFenceAgents);
+	const inTurn = makeDeviceSerializer();
 	// A stuck holder delays only the first of the several logins that a fencing round needs.
 	const stuckDevices = new Set<string>();
 	const useLocked = async <T>(device: string, wait: Wait, use: () => Promise<T>) => {
 		if (clock.uptime() > wait.until) return null;
-		const insists = wait.until === Infinity;
-		const patience = stuckDevices.has(device) ? 0 : timers.deviceWait;
-		const until = insists ? clock.uptime() + patience : wait.until;
+		const mayUseWithoutLock = wait.until === Infinity;
+		const lockWaitSeconds = stuckDevices.has(device) ? 0 : timers.deviceWait;
+		const until = mayUseWithoutLock ? clock.uptime() + lockWaitSeconds : wait.until;
 		const release = await locks(device, { ...wait, until });
-		if (release === null && !insists) return null;
+		if (release === null && !mayUseWithoutLock) return null;
 		stuckDevices[release === null ? 'add' : 'delete'](device);
 		try {
 			return await use();
@@ -83,5 +83,9 @@ export function openDeviceQueue(clock: Pick<Clock, 'uptime'>, locks = noLocks): 
 		}
 	};
 	return (device, wait, use) =>
-		inTurn(device, () => inProcess(() => useLocked(device, wait, use), wait.rank), wait.rank);
+		inTurn(
+			device,
+			() => withProcessLimit(() => useLocked(device, wait, use), wait.rank),
+			wait.rank,
+		);
 }

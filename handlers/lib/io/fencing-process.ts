@@ -17,7 +17,8 @@ export async function startFencingProcess(
 	const { spawn } = await import('node:child_process');
 	const program = ownProgram('fence-host');
 	const child = spawn(process.execPath, [...process.execArgv, program, '--config', configFile], {
-		// Its own process group, and none of our pipes: Consul kills the one, and waits for the others.
+		// Consul kills our process group, and waits until our stdout and stderr are closed. So the
+		// child gets a group of its own, and inherits neither pipe.
 		detached: true,
 		stdio: ['pipe', 'ignore', 'ignore'],
 	});

@@ -22,7 +22,8 @@ export interface Received<Sender> {
 
 /**
  * From now on keeps the messages from these IP addresses, and drops all others. Resolves as soon as
- * any is kept, or after `waitMs`. A message has the sender that was valid when it arrived.
+ * any is kept, or after `waitMs`. A message's sender is looked up when it arrives, so it may come
+ * from the `senders` of the previous call.
  */
 export type ReceiveMessages<Sender> = (
 	senders: ReadonlyMap<string, Sender>,

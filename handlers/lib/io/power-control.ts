@@ -9,10 +9,15 @@ import { timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';
 import type { HostFencing } from '../schema/files/fencing-file.ts';
 import type { Clock } from './clock.ts';
-import { type DeviceLocks, type DeviceQueue, openDeviceQueue, openTurns } from './device-queue.ts';
+import {
+	type DeviceLocks,
+	type DeviceQueue,
+	makeDeviceSerializer,
+	openDeviceQueue,
+} from './device-queue.ts';
 
 interface ReadOptions {
-	/** The reading waits while a recovery needs the device. */
+	/** A routine reading has low priority: it waits while a recovery needs the device. */
 	readonly isRoutine?: boolean;
 	/** Called for each agent that has answered, with its start and end in seconds since boot. */
 	readonly onAnswer?: (run: Period) => void;
@@ -51,7 +56,7 @@ interface Setup {
 	/** The timeout of one reading. */
 	readonly timeoutMs: number;
 	/** For the fencing check: every outlet is read, also those of the fallback. */
-	readonly readsBoth?: boolean;
+	readonly readsAllOutlets?: boolean;
 	readonly locks?: DeviceLocks;
 }
 
@@ -59,14 +64,15 @@ interface Setup {
 interface Call extends Setup, ReadOptions {
 	readonly queue: DeviceQueue;
 	readonly endsAt: number;
-	/** The turns of whole lists of outlets, by their first device. */
-	readonly inTurn: ReturnType<typeof openTurns>;
-	/** The number of a routine reading. A host that was begun goes before later ones. */
+	/** Serializes the routine readings of outlet lists whose first outlets share a device. */
+	readonly inTurn: ReturnType<typeof makeDeviceSerializer>;
+	/** The sequence number of a routine reading. At each device the lowest number goes first. */
 	readonly rank?: number;
 }
 
-const notRead: PowerReading = { kind: 'error', error: reasons.deviceBusy, isUnread: true };
-const isUnread = (reading: PowerReading) => reading.kind === 'error' && reading.isUnread === true;
+const notRead: PowerReading = { kind: 'error', error: reasons.deviceBusy, isDeviceBusy: true };
+const isDeviceBusy = (reading: PowerReading) =>
+	reading.kind === 'error' && reading.isDeviceBusy === true;
 
 const refusalOf = (outlets: readonly Outlet[]) => outlets.find(({ refusal }) => refusal)?.refusal;
 
@@ -74,11 +80,11 @@ const outletText = (index: number, { length }: readonly unknown[], error: string
 	length > 1 ? `outlet ${index + 1} of ${length}: ${error}` : error;
 
 /**
- * No agent is started with less time than this. The check needs the whole timeout, because it
- * reports a timeout as a fault.
+ * No agent is started with less time than this. The fencing check needs the whole timeout, because
+ * it reports a timeout as a fault.
  */
-function minRunMs({ readsBoth, isRoutine, timeoutMs }: Call): number {
-	if (readsBoth) return timeoutMs;
+function minRunMs({ readsAllOutlets, isRoutine, timeoutMs }: Call): number {
+	if (readsAllOutlets) return timeoutMs;
 	return isRoutine ? Math.min(timeoutMs, timersMs.bmcResponse) : 250;
 }
 
@@ -96,8 +102,9 @@ async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
 }
 
 /**
- * Reads a list of outlets. One that is on is enough for the host to run. The check takes it for a
- * fault if another is off: that one may not be the host's, and a third may feed it.
+ * Reads a list of outlets. The result is `on` if any outlet is on. The fencing check reports a mix
+ * of on and off as a fault: the outlet that is off may be listed by mistake, in place of one that
+ * powers the host.
  */
 async function readEachOutlet(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
 	const refusal = refusalOf(outlets);
@@ -105,7 +112,7 @@ async function readEachOutlet(outlets: readonly Outlet[], call: Call): Promise<P
 	const readings: PowerReading[] = [];
 	for (const [index, outlet] of outlets.entries()) {
 		const reading = await readOutlet(outlet, call);
-		if (reading.kind === 'on' && !call.readsBoth) return reading;
+		if (reading.kind === 'on' && !call.readsAllOutlets) return reading;
 		const error = reading.kind === 'error' && { error: outletText(index, outlets, reading.error) };
 		readings.push({ ...reading, ...error });
 	}
@@ -119,8 +126,8 @@ async function readEachOutlet(outlets: readonly Outlet[], call: Call): Promise<P
 }
 
 /**
- * A routine reads all outlets of one host before it begins with the next host on that device.
- * Otherwise its time could be up when it has read one outlet of each.
+ * Routine readings finish all outlets of one host before they start the next host on that device.
+ * Otherwise the time could run out with one outlet of each host read, and no host complete.
  */
 async function readOutlets(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
 	const read = () => readEachOutlet(outlets, call);
@@ -146,9 +153,10 @@ async function readFallback(
 	call: Call,
 ): Promise<PowerReading> {
 	const second = await readOutlets(fallback, call);
-	// An outlet is also on while the host is off, which a BMC that was only busy would have shown.
+	// A PDU's outlet stays on while its host is off. So `on` from the fallback does not count if the
+	// BMC was only busy: it might have reported off.
 	if (second.kind === 'off') return second;
-	if (isUnread(first) || isUnread(second)) return notRead;
+	if (isDeviceBusy(first) || isDeviceBusy(second)) return notRead;
 	return second.kind === 'on' ? second : { ...second, error: `${first.error}; ${second.error}` };
 }
 
@@ -187,7 +195,10 @@ const powerOffOutlets = (
 		return outlet.switch('off', limitMs);
 	});
 
-/** A power-off is three logins and a pause. With a fallback it gets no more time than that. */
+/**
+ * If a host has a fallback, the power-off of a primary outlet gets at most this many reading
+ * timeouts: three for the agent's logins, and one for its wait until the power drops.
+ */
 const loginsPerPowerOff = 4;
 
 /** Returns the `Fence` of one process. `outletsOf` returns an error if a host has no outlets. */
@@ -199,11 +210,12 @@ export function powerControl(
 	const unlimited: Call = {
 		...setup,
 		queue: openDeviceQueue(clock, setup.locks),
-		inTurn: openTurns(),
+		inTurn: makeDeviceSerializer(),
 		endsAt: Infinity,
 	};
-	// A BMC that has lost its power would otherwise use up a timeout in each reading of a proof.
-	const usesFallback = new Set<string>();
+	// The primary outlets of these hosts are read with a short timeout. A BMC that has lost its power
+	// would otherwise use up the full timeout in each reading that proves its host off.
+	const hostsWithFailedPrimary = new Set<string>();
 	const cutByFallback = new Set<string>();
 	let routineReadings = 0;
 	return {
@@ -213,16 +225,20 @@ export function powerControl(
 			const startedAt = clock.uptime();
 			const rank = options.isRoutine ? ++routineReadings : 0;
 			const call = { ...unlimited, ...options, rank, endsAt: startedAt + limitMs / 1000 };
-			if (setup.readsBoth) return readBoth(outlets, call);
+			if (setup.readsAllOutlets) return readBoth(outlets, call);
 			if (outlets.fallback.length === 0) return readOutlets(outlets.primary, call);
 			const first = await readOutlets(outlets.primary, {
 				...call,
 				endsAt: startedAt + limitMs / 2000,
-				timeoutMs: usesFallback.has(host) ? Math.min(timeoutMs, timersMs.bmcResponse) : timeoutMs,
+				timeoutMs: hostsWithFailedPrimary.has(host)
+					? Math.min(timeoutMs, timersMs.bmcResponse)
+					: timeoutMs,
 			});
 			const reading =
 				first.kind === 'error' ? await readFallback(outlets.fallback, first, call) : first;
-			usesFallback[first.kind === 'error' && reading.kind === 'off' ? 'add' : 'delete'](host);
+			hostsWithFailedPrimary[first.kind === 'error' && reading.kind === 'off' ? 'add' : 'delete'](
+				host,
+			);
 			return reading;
 		},
 		powerOff: async (host, isStillAllowed = async () => true) => {
@@ -237,7 +253,7 @@ export function powerControl(
 			if (fallback.length === 0) return { ok: false, error: `off: ${first.error}` };
 			const second = await powerOffOutlets(fallback, unlimited, fullMs, isStillAllowed);
 			if (!second.ok) return { ok: false, error: `off: ${first.error}; ${second.error}` };
-			usesFallback.add(host);
+			hostsWithFailedPrimary.add(host);
 			cutByFallback.add(host);
 			return second;
 		},
@@ -246,7 +262,8 @@ export function powerControl(
 			const all = typeof outlets === 'string' ? [] : [...outlets.primary, ...outlets.fallback];
 			return [...new Set(await Promise.all(all.map((outlet) => outlet.device())))];
 		},
-		// Either list may have cut the power. The fallback comes first, since the BMC needs it too.
+		// Either the primary outlets or the fallback may have cut the power. The fallback is switched
+		// on first, because it also powers the BMC.
 		powerOn: async (host) => {
 			const outlets = outletsOf(host);
 			if (typeof outlets === 'string') return { ok: false, error: outlets };
@@ -256,7 +273,7 @@ export function powerControl(
 			// An outlet that was on all along does not start a host that its BMC has switched off.
 			const result = cutByFallback.has(host) ? fallback : primary;
 			if (result.ok) cutByFallback.delete(host);
-			usesFallback.delete(host);
+			hostsWithFailedPrimary.delete(host);
 			return result.ok ? result : { ok: false, error: `on: ${result.error}` };
 		},
 	};

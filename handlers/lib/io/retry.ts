@@ -16,7 +16,7 @@ export const maxAttempts = 5;
  */
 const [minPauseMs, maxPauseMs] = [10, 50];
 
-/** An attempt may be at a server that hangs once it has used up this part of a timeout. */
+/** An attempt is hedged after this fraction of its timeout, because its server may hang. */
 const hedgeAfterFraction = 1 / 3;
 
 /** A refused or broken connection. Other errors, such as a wrong CA, would only recur. */

@@ -39,7 +39,7 @@ const findSpecialSpaces = (text: string) =>
 
 /**
  * Finds signs that a file was cut off. A complete file ends with a line break, or with a bracket if
- * a program wrote it as JSON. A crash can leave zero bytes instead of the end.
+ * a program wrote it as JSON. A crash can replace the end of a file with NUL bytes.
  */
 export function findTruncation(text: string): Diagnostic[] {
 	const isJson = /^\s*[[{]/.test(text) && /[\]}]/.test(text.at(-1) ?? '');

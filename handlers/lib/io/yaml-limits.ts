@@ -8,7 +8,7 @@ import { maxNestingDepth } from '../limits.ts';
 
 export const tooDeepMessage = `has more than ${maxNestingDepth} levels`;
 
-/** A file may have this many lines for each entry that it may have, for comments. */
+/** The limit on lines is this multiple of the limit on entries, to leave room for comments. */
 const linesPerEntry = 4;
 
 interface Excess {

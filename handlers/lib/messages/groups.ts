@@ -83,7 +83,10 @@ function readingsText(readings: readonly Power['says'][]): string {
 	return parts.length > 0 ? ` Their BMCs: ${parts.join(', ')}.${proof}` : '';
 }
 
-/** A command names this many hosts. For more it has a placeholder, so that each is checked. */
+/**
+ * A suggested command names at most this many hosts. For more it has a placeholder, so that the
+ * operator has to check and enter each host.
+ */
 const maxHostsInCommand = 5;
 
 /** What one host's BMC reports, and whether Ceph could block that host instead. */
@@ -92,13 +95,16 @@ interface StormReading {
 	readonly isBlockable: boolean;
 }
 
-/** The condition of `recover` for a group. `silent` are the hosts whose BMCs do not answer. */
-function recoverConditionText(unreachable: boolean, silent: readonly StormReading[]): string {
+/** Returns the condition under which an operator may run `recover` for a group. */
+function recoverConditionText(
+	unreachable: boolean,
+	withoutBmcAnswer: readonly StormReading[],
+): string {
 	if (!unreachable)
 		return 'Only if the network cannot be repaired, power the hosts off and, once they are off';
-	if (silent.length === 0)
+	if (withoutBmcAnswer.length === 0)
 		return 'Only if each host in the command is powered off and will stay off';
-	return silent.every(({ isBlockable }) => isBlockable)
+	return withoutBmcAnswer.every(({ isBlockable }) => isBlockable)
 		? 'Only if no host in the command will be back soon, and each is to be powered off or blocked in Ceph'
 		: 'Only if you have seen that each host in the command has no power';
 }
@@ -111,15 +117,15 @@ export function stormMessage(
 ): Message {
 	const { names, networks, unreachable } = group;
 	const hosts = names.length > maxHostsInCommand ? 'HOST…' : names.map(shellQuote).join(' ');
-	const silent = readings.filter(({ power }) => power === 'nothing');
+	const withoutBmcAnswer = readings.filter(({ power }) => power === 'nothing');
 	// Without the BMC and without a block, the operator's statement has to be the proof.
-	const needsProof = unreachable && silent.some(({ isBlockable }) => !isBlockable);
-	const command = `hostmonitor recover ${hosts}${needsProof ? ' --is-off' : ''} --reason "TEXT"`;
+	const needsIsOffFlag = unreachable && withoutBmcAnswer.some(({ isBlockable }) => !isBlockable);
+	const command = `hostmonitor recover ${hosts}${needsIsOffFlag ? ' --is-off' : ''} --reason "TEXT"`;
 	const held =
 		`${headText(group, example)} Not evacuated: they failed at about the same time, which looks like a switch${unreachable ? ' or power' : ''} failure.${unreachable ? readingsText(readings.map(({ power }) => power)) : ''} ` +
 		'A host that is still down 5 min after the others are back may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.';
 	const repair = `${unreachable ? 'Check their power and repair their switch' : `Repair ${networksText(networks)}`}, but if a host there was evacuated and still runs, power that one off first.`;
-	const condition = recoverConditionText(unreachable, silent);
+	const condition = recoverConditionText(unreachable, withoutBmcAnswer);
 	return {
 		// Hosts that are still running get no `fix`, as in the message of a single host.
 		fix: unreachable ? command : null,

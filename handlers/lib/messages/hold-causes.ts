@@ -9,12 +9,12 @@ import {
 	ifItStaysOff,
 	isHealthy,
 	noTimeout,
-	powerOffWarning,
 	recoverRemedy,
 	releaseWarning,
 	renameRemedy,
-	repairAfterCheck,
 	repairText,
+	repairWithPowerOffWarning,
+	wrongBmcWarning,
 } from './hold-remedies.ts';
 import { reasons } from './reasons.ts';
 import {
@@ -65,7 +65,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
 		remedy: (hold, host) =>
 			hold.gate === 'power'
-				? bmcRemedy(powerOffWarning(hold.text), noTimeout, host)
+				? bmcRemedy(wrongBmcWarning(hold.text), noTimeout, host)
 				: command('For its current state', fixes.explain(host)),
 	},
 	'key-unreadable': {
@@ -151,9 +151,13 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 				);
 			const end = holdEndText('Held while the others are down, and for 5 min more', host);
 			if (power !== 'nothing')
-				return recoverRemedy(host, `${repairAfterCheck('their switch')} ${ifItStaysOff(host)}`, {
-					end,
-				});
+				return recoverRemedy(
+					host,
+					`${repairWithPowerOffWarning('their switch')} ${ifItStaysOff(host)}`,
+					{
+						end,
+					},
+				);
 			if (host.blockable)
 				return recoverRemedy(
 					host,
@@ -172,7 +176,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ network }) =>
 			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 		remedy: (_, host) =>
-			recoverRemedy(host, `${repairAfterCheck('the switch')} ${ifItStaysOff(host)}`, {
+			recoverRemedy(host, `${repairWithPowerOffWarning('the switch')} ${ifItStaysOff(host)}`, {
 				end: holdEndText('This hold ends 5 min after the network is observed again', host),
 				ifPartlyReachable: repairText(host),
 			}),

@@ -31,18 +31,18 @@ export const noTimeout = 'This hold has no timeout.';
 export const holdEndText = (end: string, { name }: HeldHost): string =>
 	`${end}. If ${name} still counts as failed then, it may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.`;
 
-/** Starts the remedy of a hold after whose end, which `when` names, the recovery begins. */
+/** Warns that the recovery may begin as soon as the hold ends. `when` is a clause for that end. */
 export const releaseWarning = (when: string, host: HeldHost): string =>
 	isHealthy(host)
 		? ''
 		: `${when}, ${host.name} may be powered off or evacuated at once, even if running. `;
 
 /** The old VMs of an evacuated host would write to their disks as soon as its network is back. */
-export const repairAfterCheck = (what: string): string =>
+export const repairWithPowerOffWarning = (what: string): string =>
 	`Repair ${what}, but if another host there was evacuated and still runs, power that one off first.`;
 
 export const repairText = ({ only = {} }: HeldHost): string =>
-	repairAfterCheck(networksText(Object.keys(only)));
+	repairWithPowerOffWarning(networksText(Object.keys(only)));
 
 /** The usual condition of `recover`. Starting the host instead keeps its local disks. */
 export const ifItStaysOff = ({ name }: HeldHost): string =>
@@ -80,8 +80,8 @@ export function recoverRemedy(
 }
 
 /**
- * The remedy for a BMC in doubt, which starts with `check`. It also suits a partly reachable host,
- * which is fenced first.
+ * The remedy for a host whose BMC may be another host's. `check` is the opening text, on what to
+ * verify. It also suits a partly reachable host, which is fenced first.
  */
 export function bmcRemedy(check: string, end: string, host: HeldHost): Message {
 	if (isHealthy(host)) return advice(check);
@@ -94,8 +94,11 @@ export function bmcRemedy(check: string, end: string, host: HeldHost): Message {
 const wrongBmcText =
 	'fencing.yaml names the wrong BMC and another host lost its power: check that, and correct the file on every controller.';
 
-/** A BMC that is on again holds its host only after a power-off. Other doubts also arise without. */
-export const powerOffWarning = (doubt: string): string =>
+/**
+ * Warns that a power-off may have gone to the wrong BMC. `doubt` is the cause of the `power` hold.
+ * Only `reasons.bmcOnAgain` implies that a power-off was sent.
+ */
+export const wrongBmcWarning = (doubt: string): string =>
 	doubt === reasons.bmcOnAgain
 		? `hostmonitor had sent it a power-off. Either somebody has started it since, or ${wrongBmcText}`
 		: `hostmonitor may have sent it a power-off. Perhaps ${wrongBmcText}`;

@@ -66,7 +66,7 @@ export type Reading =
 			/** The addresses of all live members, including servers. */
 			readonly liveAddresses: ReadonlySet<string>;
 			/** Pairs of member names that map to the same host, such as `N1` and `n1`. */
-			readonly twins: readonly (readonly string[])[];
+			readonly nameCollisions: readonly (readonly string[])[];
 			/** This controller's agent on the network. */
 			readonly agent?: OwnAgent;
 			/** The critical nodes of the catalog with their modify indexes, to detect a change. */

@@ -16,9 +16,9 @@ export const timers = {
 	// The grace period: `gracePeriodMs` in `decide/host/outage.ts` chooses between these
 
 	/**
-	 * The grace period of an unreachable host, unless `confirm` is set. Silence is no evidence: where
-	 * all networks share one bond, an LACP failover or spanning tree silences a healthy host for up
-	 * to 50 s, of which gossip needs some to detect it.
+	 * The grace period of an unreachable host, unless `confirm` is set. Where all networks share one
+	 * bond, an LACP failover or spanning tree can make a healthy host unreachable for up to 50 s.
+	 * Part of that time has passed when gossip detects it and this period starts.
 	 */
 	unreachableGrace: 45,
 	/**
@@ -42,7 +42,7 @@ export const timers = {
 	 * A host that stays up elsewhere for this long after it lost or left one network is not shutting
 	 * down. Otherwise an agent that left for good would make its next crash look planned.
 	 */
-	runWithoutNetwork: 300,
+	upElsewhereThreshold: 300,
 	/**
 	 * Probes follow a host to a new address once the old one has not answered for this long. Until
 	 * then the new address may belong to an impostor or a clone.
@@ -123,7 +123,8 @@ export const timers = {
 	 */
 	viewTtl: 60,
 	/**
-	 * A request is committed only on reads that began at most this long ago: the host may be back.
+	 * A request is committed (recorded in KV before it is sent) only on reads that began at most this
+	 * long ago. After that the host may be back.
 	 */
 	observationLifetime: 8,
 	/**
@@ -207,7 +208,7 @@ export const timers = {
 	 */
 	fencingRoundWait: 10,
 	/**
-	 * A fencing round waits at most this long for a device that is in use, and then logs in anyway.
+	 * A fencing round waits at most this long for a busy device (BMC or PDU), then logs in anyway.
 	 * It exceeds `powerOffTimeout` plus a reading. A dead holder loses the device much sooner.
 	 */
 	deviceWait: 135,

@@ -18,25 +18,27 @@ import { finding } from './findings.ts';
 export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Plan): Finding[] {
 	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]): Finding[] => {
 		const { address } = value;
-		const isUnreported = wasMasakariNeverNotified(name, value, stored);
+		const isNeverNotified = wasMasakariNeverNotified(name, value, stored);
 		if (value.listed === false)
-			return isLostFromBlocklist(value) && !isUnreported
+			return isLostFromBlocklist(value) && !isNeverNotified
 				? [finding('block-missing', 2, { name, address })]
 				: [];
-		const facts = { name, address, ...(isUnreported && { unreported: true as const }) };
+		const facts = { name, address, ...(isNeverNotified && { unreported: true as const }) };
 		const all = Object.values(snapshots);
 		const { vector, verdict, incident } = hosts.get(name) ?? {};
 		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);
 		const isRunning = isUp || (incident !== undefined && stillSendsHeartbeats(incident));
 		const isLiftedSoon = verdict === 'none' && incident && incident.state !== 'notified';
-		const heirs = all.flatMap((snapshot) =>
+		const hostsAtAddress = all.flatMap((snapshot) =>
 			Object.keys(snapshot.up).filter(
 				(host) => host !== name && hostIpIn(snapshot, host) === address,
 			),
 		);
 		return [
 			...(isRunning && !isLiftedSoon ? [finding('host-blocked', 2, facts)] : []),
-			...heirs.map((heir) => finding('host-blocked', 2, { name: heir, address, meant_for: name })),
+			...hostsAtAddress.map((hostAtAddress) =>
+				finding('host-blocked', 2, { name: hostAtAddress, address, meant_for: name }),
+			),
 		];
 	});
 }

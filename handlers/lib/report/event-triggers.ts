@@ -22,7 +22,7 @@ import {
 import type { View } from '../model/kv.ts';
 import { correctedWallTime, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
-import { hasFailedRepeatedly, hasStoppedFlapping } from './flapping.ts';
+import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
 import {
 	groupFinding,
 	isAboutUnreachableHost,
@@ -32,7 +32,12 @@ import {
 } from './host-groups.ts';
 import { decidePipelineFindings } from './pipeline-check.ts';
 import { failedRecoveryTriggers, recoveryFailureCodes } from './recovery-triggers.ts';
-import { type EventTrigger, maxSingleVmEvents, triggerGroupOf, triggerOf } from './trigger.ts';
+import {
+	type EventTrigger,
+	maxHostsWithOwnVmEvents,
+	triggerGroupOf,
+	triggerOf,
+} from './trigger.ts';
 
 /**
  * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
@@ -84,7 +89,7 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 		return [{ ...triggerOf('host-waits', [], found), ...details, group }];
 	}
 	// A flapping host has had its event. It gets a second one if it then dies.
-	const staysDown = isUnreachable && hasStoppedFlapping(host, plan);
+	const staysDown = isUnreachable && staysDownAfterFlapping(host, plan);
 	const about = [host, level, ...(staysDown ? ['down'] : [])];
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
@@ -133,7 +138,7 @@ function hostBackTriggerOfIncident(
 /** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
 function stoppedVmTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
 	const triggersOf = (members: Members): EventTrigger[] => {
-		if (members.length > maxSingleVmEvents) {
+		if (members.length > maxHostsWithOwnVmEvents) {
 			const group = triggerGroupOf(members, triggersOf);
 			return [{ ...triggerOf('host-back', [], groupFinding(members, plan)), group }];
 		}

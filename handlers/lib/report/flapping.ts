@@ -9,21 +9,24 @@ import { timers } from '../model/timers.ts';
 import { type HostFacts, isInForce } from '../model/world.ts';
 import { finding } from './findings.ts';
 
-/** A host is flapping from this failure of a series on. */
+/** A host counts as flapping once it has this many failures in one series. */
 const flappingFailures = 5;
 
 /** Whether the host has failed again during its cooldown, and has not completed one since. */
 export const hasFailedRepeatedly = (host: string, { view }: Plan): boolean =>
 	failuresInSeries(host, view) > 0;
 
-/** A host that flaps on all networks must count as flapping for long enough to get that event. */
+/**
+ * An unreachable host still counts as flapping for at least this long. Otherwise a host that flaps
+ * on all networks might never keep the finding `host-flapping` long enough for its event.
+ */
 const minUnreachableMs = 30_000;
 
 /**
- * Whether the host was flapping, and now stays down: on all networks for as long as any hold takes
- * to become critical, or on some for as long as a cooldown lasts.
+ * Whether the host was flapping, and now stays down: on all networks for twice `confirm`, after
+ * which a hold is critical, or on some for `timers.stormCooldown`.
  */
-export function hasStoppedFlapping(host: string, { hosts, view, world }: Plan): boolean {
+export function staysDownAfterFlapping(host: string, { hosts, view, world }: Plan): boolean {
 	const { uptime, settings } = world;
 	const [state, vector] = [view.hosts[host], hosts.get(host)?.vector];
 	if (!state || !isLastKnownFailed(state) || failuresInSeries(host, view) < flappingFailures)
@@ -42,7 +45,7 @@ export function flappingFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { settings, stored, now } = world;
 	const [failures, state] = [failuresInSeries(host, view), view.hosts[host]];
 	if (failures < flappingFailures || !state || maintenance || incident) return null;
-	if (hasStoppedFlapping(host, plan)) return null;
+	if (staysDownAfterFlapping(host, plan)) return null;
 	const isPaused = Object.values(stored.paused?.value.pauses ?? {}).some((pause) =>
 		isInForce(pause, now),
 	);

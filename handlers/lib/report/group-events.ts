@@ -50,8 +50,8 @@ export function coversAny(event: GroupEvent, trigger: EventTrigger): boolean {
 }
 
 /**
- * Adds the hosts that have failed together with covered ones. A dead host joins only if the event
- * has named it before, because every dead host must be named in some event.
+ * Adds the hosts that have failed together with covered ones. An unreachable host joins only if the
+ * event has named it before, because every unreachable host must be named in some event.
  */
 export function withJoinedHosts(
 	event: GroupEvent,
@@ -83,18 +83,18 @@ export function uncoveredTriggers(
 			hosts.some((h) => each.hosts.has(h) || each.ended.has(h)),
 		);
 		if (related.length === 0) return [trigger];
-		const telling = related.filter(({ event }) => wasAlreadyAnnounced(event, trigger));
+		const matchingEvents = related.filter(({ event }) => wasAlreadyAnnounced(event, trigger));
 		const uncovered = hosts.filter(
 			(host) =>
-				!telling.some(
+				!matchingEvents.some(
 					(each) => each.hosts.has(host) || (each.event.group.is_cut && !each.ended.has(host)),
 				),
 		);
 		if (uncovered.length === 0) return [];
 		const rest = uncovered.length < hosts.length ? trigger.group?.narrowTo?.(uncovered) : [trigger];
-		// A running host of a group has died, which must not wait.
-		const isDeath = trigger.isUnreachable && telling.length === 0;
-		if (isDeath || trigger.level === 'info' || trigger.kind === 'recovery-failed')
+		// A partly reachable host of a group has become unreachable. That event is not delayed.
+		const isNewlyUnreachable = trigger.isUnreachable && matchingEvents.length === 0;
+		if (isNewlyUnreachable || trigger.level === 'info' || trigger.kind === 'recovery-failed')
 			return rest ?? [];
 		return (rest ?? []).map((each) => ({
 			...each,

@@ -3,11 +3,11 @@
  * use these groups. Hosts form a group if
  *
  * - they have the same problem, or the storm gate holds them;
- * - all of them are unreachable, or none is, so that a dead host never hides among running ones;
+ * - all of them are unreachable, or none is, so that no unreachable host is listed as running;
  * - each failed within `timers.stormWindow` of another.
  */
 
-import { mayLackSeries } from '../decide/host/flapping.ts';
+import { mayOmitFlappingHosts } from '../decide/host/flapping.ts';
 import { failedAt, unknownSince } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
@@ -26,7 +26,7 @@ export type Members = readonly [Finding, ...Finding[]];
 /** Whether the finding's host is up on no network. */
 export function isAboutUnreachableHost({ host, code, group }: Finding, { hosts }: Plan): boolean {
 	if (group) return group.unreachable;
-	// A flapping host is reachable again and again.
+	// A flapping host never counts as unreachable, because it keeps coming back.
 	const vector = host === null || code === 'host-flapping' ? undefined : hosts.get(host)?.vector;
 	return vector !== undefined && isUpNowhere(vector);
 }
@@ -55,18 +55,24 @@ function causeOf(found: Finding, plan: Plan): string | null {
 	return isHeldInStorm || isUnevaluated(found, plan) ? 'storm' : problemKey(found);
 }
 
-/** Returns when the host failed, in seconds on a clock that is the same for one cause. */
+/**
+ * Returns when the host failed, in seconds: wall time for `vms-stopped`, and otherwise since boot.
+ * So only the times of findings with the same cause can be compared.
+ */
 function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): number | null {
 	if (code === 'vms-stopped') return (facts.since ?? 0) / 1000;
 	const state = view.hosts[host ?? ''];
-	// A host that is not probed cannot be dated: it counts as failed only when its turn comes.
+	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
 	return unknownSince(state) ?? failedAt(state);
 }
 
 type FailureTime = (found: Finding) => number | null;
 
-/** Splits findings wherever no host failed for a while. One without a time keeps them together. */
+/**
+ * Splits findings wherever no host failed for longer than `timers.stormWindow`. If any finding has
+ * no failure time, they are not split at all.
+ */
 function splitByTime(findings: readonly Finding[], secondsOf: FailureTime): Finding[][] {
 	const dated = findings.flatMap((found) => {
 		const at = secondsOf(found);
@@ -116,7 +122,7 @@ export function partitionFindings(findings: readonly Finding[], plan: Plan): Mem
 
 /**
  * Returns the groups and single hosts that have failed and are not being recovered, for alerts. A
- * flapping host counts as that also while it is briefly down, so that its alert does not change.
+ * flapping host keeps `host-flapping` while it is briefly down, so that its alert does not change.
  */
 export function unrecoveredGroups(findings: readonly Finding[], plan: Plan): Members[] {
 	const unrecovered = findings.filter(isAboutUnrecoveredHost).map((found) => {
@@ -162,7 +168,7 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 		networks: lostNetworksOf(members, plan),
 		unreachable: isAboutUnreachableHost(worst, plan),
 		racks: racksOf(members, plan),
-		...(worst.code === 'host-flapping' && mayLackSeries(plan.view) && { incomplete: true }),
+		...(worst.code === 'host-flapping' && mayOmitFlappingHosts(plan.view) && { incomplete: true }),
 	};
 	const readings = members.flatMap((found) => {
 		const isBlockable = 'blockable' in found.why && found.why.blockable === true;
@@ -170,7 +176,7 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 			hold.kind === 'fell-together' && hold.power ? [{ power: hold.power, isBlockable }] : [],
 		);
 	});
-	// In `mode: observe` nothing is evacuated afterwards, which only the host's own message says.
+	// The storm message warns of a later evacuation, which would be wrong with `mode: observe`.
 	const holds = holdsOf(worst);
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
 	const message = isStorm ? stormMessage(group, worst, readings) : sameFindingMessage(group, worst);

@@ -10,14 +10,14 @@ import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
 type EventQueue = readonly QueuedEvent[];
 
-/** When the queue takes no further event about one host, a group, or unreachable hosts. */
+/** The queue sizes at which new events are refused: about one host, a group, unreachable hosts. */
 const admissionLimits = {
 	single: { eventsPerKind: 100, bytes: 250 * 1024 },
 	group: { eventsPerKind: 150, bytes: 300 * 1024 },
 	unreachable: { eventsPerKind: 200, bytes: 350 * 1024 },
 };
 
-/** Beyond this size the lists of hosts are cut. The rest is for the errors of deliveries. */
+/** Beyond this size the lists of hosts are cut. The rest of the 512 KiB is for delivery errors. */
 const maxQueueBytes = 420 * 1024;
 
 /** The size of a queued event without its message and its hosts. */
@@ -85,7 +85,8 @@ const minListLength = 64;
 
 /**
  * Halves the longest lists of hosts until the queue fits. A group's message still has its full
- * number of hosts, and an event whose lists are cut covers all hosts that fail with its own.
+ * number of hosts. An event whose lists are cut also covers the unlisted hosts of a trigger that
+ * has one of its listed hosts.
  */
 export function withListsCut(queue: EventQueue): EventQueue {
 	const lengthOf = ({ group }: QueuedEvent) =>

@@ -112,7 +112,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 		if (readError) findings.push(finding('network-unreadable', 2, { network, error: readError }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
-		for (const nodes of reading.ok ? reading.twins : []) {
+		for (const nodes of reading.ok ? reading.nameCollisions : []) {
 			findings.push(finding('twin-nodes', 1, { network, nodes }));
 		}
 	}

@@ -8,7 +8,7 @@ import { liveViews } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import { vectorsOf } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
-import { blockForecast } from '../decide/recovery/block-address.ts';
+import { reasonNotBlockable } from '../decide/recovery/block-address.ts';
 import { asActingController, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
 import type { Finding } from '../model/finding.ts';
 import type { GateName } from '../model/hold.ts';
@@ -127,7 +127,7 @@ function runningHostReason(
 	if (fault === null) return null;
 	if (context.settings.fencing.block === undefined || fault === foreignBmcFault)
 		return { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };
-	const obstacle = blockForecast(host, context);
+	const obstacle = reasonNotBlockable(host, context);
 	return obstacle === null
 		? null
 		: { reason: 'bmc', ...bmcFaultFinding(name, `${fault}, and ${obstacle}`, 1) };

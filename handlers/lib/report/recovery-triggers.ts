@@ -11,7 +11,7 @@ import { groupFinding, groupsByTime, type Members } from './host-groups.ts';
 import {
 	type EventTrigger,
 	followUpDelayMs,
-	maxSingleVmEvents,
+	maxHostsWithOwnVmEvents,
 	triggerGroupOf,
 	triggerOf,
 } from './trigger.ts';
@@ -19,7 +19,10 @@ import {
 /** Hosts that failed together share an event for these. */
 const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled'];
 
-/** Each of these needs an action on one host at once, so they are never grouped or delayed. */
+/**
+ * Findings about a host that may run old copies of its VMs, or that is blocked in Ceph. Each needs
+ * an action on one host at once, so they are never grouped or delayed.
+ */
 const oldCopyCodes: readonly Code[] = ['vms-run-twice', 'host-blocked', 'block-missing'];
 
 /** The findings that cause a `recovery-failed` event. */
@@ -37,7 +40,7 @@ const failureTimeMs = ({ fell_at, opened_at }: Incident): number => fell_at ?? o
 const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
 	Object.values(incidents).filter(
 		({ value }) => Math.abs(failureTimeMs(value) - failureTimeMs(incident)) <= timersMs.stormWindow,
-	).length > maxSingleVmEvents;
+	).length > maxHostsWithOwnVmEvents;
 
 function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
 	const { host, code } = found;
@@ -47,9 +50,9 @@ function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
 		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),
 		actor: incident.attempt.controller,
 	};
-	// After a power-off that did not last, the summary would contradict the alert.
+	// No summary: it could say that the host is off, while the alert says that it runs again.
 	if (oldCopyCodes.includes(code)) return [trigger];
-	// Hosts are reported one at a time, so the evacuations of a rack also fail one after the other.
+	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	return [{ ...trigger, ...delay, text: `${failureSummaryText(incident)} ${trigger.text}` }];
 }
@@ -58,7 +61,7 @@ function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
 export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
 	const { stored } = plan.world;
 	const triggersOf = (members: Members): EventTrigger[] => {
-		if (members.length <= maxSingleVmEvents)
+		if (members.length <= maxHostsWithOwnVmEvents)
 			return members.flatMap((found) => singleTriggers(found, stored));
 		const trigger = triggerOf('recovery-failed', [], groupFinding(members, plan));
 		const group = triggerGroupOf(members, triggersOf);

@@ -69,7 +69,7 @@ export const triggerGroupOf = (
 });
 
 /** Up to this many hosts with an alert about their VMs have their own events, which list the VMs. */
-export const maxSingleVmEvents = 2;
+export const maxHostsWithOwnVmEvents = 2;
 
 /**
  * How long a failure must last for an event if it follows a group's event: other hosts may be about

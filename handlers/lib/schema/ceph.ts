@@ -41,7 +41,7 @@ export const parseCephResult = parserOf(
 	shape.object({ addresses: shape.listOf(shape.string), error: shape.optional(shape.string) }),
 );
 
-/** `osd dump`. By entry, `blocklist` has the end of its block. */
+/** `osd dump`. `blocklist` maps each blocked address to the time at which its block expires. */
 export const parseOsdDump = parserOf(
 	'ceph-osd-dump',
 	shape.object({ blocklist: shape.recordOf(shape.string) }),

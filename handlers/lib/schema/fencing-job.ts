@@ -8,7 +8,10 @@ import { parserOf } from './parse.ts';
 export type FencingJob = shape.TypeOf<typeof jobShape>;
 
 const jobShape = shape.object({
-	/** `refence`: the host has booted during its evacuation, and the round is in that annotation. */
+	/**
+	 * `refence`: the host has booted during its evacuation. That round is stored in the annotation
+	 * `early-return`.
+	 */
 	kind: shape.oneOf('fence', 'refence', 'block'),
 	host: shape.name,
 	next: shape.oneOf('off', 'read'),

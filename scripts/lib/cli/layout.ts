@@ -1,6 +1,6 @@
 /**
  * Lays a command's output out for a terminal: wraps sentences and table cells, and colours levels.
- * The input is the text that a pipe gets, so the commands need not know about terminals.
+ * The input is the text that a pipe gets, so the commands need no code for terminals.
  */
 
 export interface Terminal {

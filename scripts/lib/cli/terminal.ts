@@ -30,7 +30,7 @@ export const printToStdout = (line: string): void =>
 
 export const printToStderr = (line: string): void => console.error(textFor(process.stderr, line));
 
-/** What a command needs to know about the terminal. */
+/** A command's access to the terminal: its width, and a progress line. */
 export interface Screen {
 	/** The width to which the command's result will be wrapped. Undefined for a pipe or a file. */
 	readonly columns: number | undefined;

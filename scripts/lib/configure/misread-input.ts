@@ -18,13 +18,13 @@ import { configYamlOptions } from '../../../handlers/lib/schema/files/config-fil
 import { configError, pathText } from '../../../handlers/lib/schema/files/operator-file.ts';
 import { pointerTo, quote, valueAt } from '../../../handlers/lib/schema/validate.ts';
 
-const parseConfig = (file: string) => parseYaml(file, readOperatorText(file), configYamlOptions);
+const readConfigYaml = (file: string) => parseYaml(file, readOperatorText(file), configYamlOptions);
 
 /** Throws a ConfigError with the position of each entry of `hosts` that can match no host. */
 export function rejectFaultyHostEntries({ file, settings }: Config): void {
 	const faulty = faultyHostEntries(settings.hosts);
 	if (faulty.length === 0) return;
-	const source = parseConfig(file);
+	const source = readConfigYaml(file);
 	const diagnostics = faulty.map(({ list, index, entry, fault }) => {
 		const path = pointerTo('hosts', list, index);
 		const message = `${pathText(path)}: ${quote(entry)} can match no host. ${entryFaultText(fault)}`;
@@ -34,7 +34,7 @@ export function rejectFaultyHostEntries({ file, settings }: Config): void {
 }
 
 function matrixFileOf(file: string): string | undefined {
-	const name = valueAt(parseConfig(file).value, '/matrix_file');
+	const name = valueAt(readConfigYaml(file).value, '/matrix_file');
 	return typeof name === 'string' ? resolve(dirname(file), name) : undefined;
 }
 

@@ -49,7 +49,7 @@ export async function checkForceDownPermission(
 	return { passed: [], findings: refusals.map((refusal) => finding('nova-refuses', 1, refusal)) };
 }
 
-const maxListedHosts = 5;
+const maxHostsToQuery = 5;
 
 /**
  * Lists VMs as `vm_disks: ask` does for a failed host. It looks for a host that has VMs, because
@@ -60,7 +60,7 @@ export async function checkVmList(
 	services: readonly Pick<ComputeService, 'host' | 'isEnabled'>[],
 ): Promise<CheckResult> {
 	const enabledFirst = services.toSorted((a, b) => Number(b.isEnabled) - Number(a.isEnabled));
-	const hosts = enabledFirst.slice(0, maxListedHosts).map(({ host }) => host);
+	const hosts = enabledFirst.slice(0, maxHostsToQuery).map(({ host }) => host);
 	// Without any known host, the request still tests the endpoint and the permission.
 	for (const host of hosts.length > 0 ? hosts : [nonexistentService.host]) {
 		const vms = await nova.readVms(host);

@@ -65,7 +65,7 @@ import {
 	findMissingReachChecks,
 	findUnansweredAddresses,
 } from './preflight.ts';
-import { checkBlock, checkKdumpPort } from './proof-checks.ts';
+import { checkCephBlocklist, checkKdumpPort } from './proof-checks.ts';
 
 /**
  * How far back Masakari's notifications are read. Another monitor can only be detected by its
@@ -321,7 +321,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 			checkBmcs(config, { reads, stored: kvState }, { kv, self: self ?? 'validate', signal }),
 		),
 		storedOrEmpty.then((kvState) => checkKdumpPort(config, { reads, stored: kvState })),
-		checkBlock(config, kv, signal).catch(() => emptyResult),
+		checkCephBlocklist(config, kv, signal).catch(() => emptyResult),
 		checkNova(config, nova.services, run).catch(criticalOnError('nova-unreadable')),
 	]);
 	const agentResult = checkAgentNetworks(reads, config.settings.networks);

@@ -1,4 +1,4 @@
-/** The part of `validate --online` that tests the proofs which need no BMC. */
+/** The part of `validate --online` that tests fencing without a BMC: kdump and Ceph's blocklist. */
 
 import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
 import { currentSnapshots } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -26,7 +26,7 @@ export async function checkKdumpPort(
 }
 
 /** Tests that Ceph can be queried, and sees the hosts at their own addresses. It blocks nothing. */
-export async function checkBlock(
+export async function checkCephBlocklist(
 	{ settings, fencingFile }: Config,
 	kv: Kv,
 	signal: AbortSignal,

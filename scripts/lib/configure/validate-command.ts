@@ -25,7 +25,7 @@ import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
 import { runOnlineChecks } from './online-checks.ts';
-import { gracePeriodMsIfUpOn, invalidJson, validJson } from './validate-json.ts';
+import { gracePeriodMsIfUpOn, invalidConfigJson, validConfigJson } from './validate-json.ts';
 
 type Row = readonly [label: string, text: string];
 
@@ -230,7 +230,7 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
 	];
 	if (!values.online)
-		return { text: values.json ? validJson(config, warnings, null) : offline.join('\n\n') };
+		return { text: values.json ? validConfigJson(config, warnings, null) : offline.join('\n\n') };
 	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
@@ -238,7 +238,7 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
 	return {
 		text: values.json
-			? validJson(config, warnings, online)
+			? validConfigJson(config, warnings, online)
 			: [...offline, ...onlineSection].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
@@ -267,7 +267,7 @@ async function run(call: Call): Promise<CommandResult> {
 		return await validateFile(file, values, call);
 	} catch (error) {
 		if (!values.json || !(error instanceof ConfigError)) throw error;
-		return { text: invalidJson(file, error), error };
+		return { text: invalidConfigJson(file, error), error };
 	}
 }
 

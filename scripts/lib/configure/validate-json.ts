@@ -75,7 +75,7 @@ function settingsOf(config: Config) {
 }
 
 /** Describes a valid configuration. `online` is null without `--online`. */
-export const validJson = (
+export const validConfigJson = (
 	config: Config,
 	warnings: readonly string[],
 	online: OnlineResult | null,
@@ -91,7 +91,7 @@ export const validJson = (
 	});
 
 /** Describes an invalid configuration, with the same keys. */
-export const invalidJson = (file: string, { message }: ConfigError): string =>
+export const invalidConfigJson = (file: string, { message }: ConfigError): string =>
 	jsonText({
 		file,
 		valid: false,

@@ -1,4 +1,7 @@
-/** Verifies that a step of a rotation has reached all hosts, before the next one cuts them off. */
+/**
+ * Verifies that a step of a key or certificate rotation has reached all hosts. The next step would
+ * cut a host that missed it off from the cluster.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { includedHosts } from '../../../handlers/lib/decide/network/host-match.ts';

@@ -39,7 +39,10 @@ interface GateState {
 	readonly gate: GateName;
 	readonly holds: boolean;
 	readonly text: string;
-	/** What the operator can do. `fix` is the command in it, which needs the advice's condition. */
+	/**
+	 * What the operator can do. `fix` is the bare command from this text, and is safe only under the
+	 * condition that the text states.
+	 */
 	readonly advice: string | null;
 	readonly fix: string | null;
 }

@@ -39,7 +39,7 @@ export function parseTimeOption(option: string, value: string, now: number): num
 }
 
 /** Formats a duration in at most two units: `45 s`, `12 min`, `3 h 5 min`, `2 d 4 h`. */
-function lengthText(seconds: number): string {
+function compactDurationText(seconds: number): string {
 	if (seconds < 120) return `${seconds} s`;
 	const minutes = Math.round(seconds / 60);
 	if (minutes < 60) return `${minutes} min`;
@@ -73,7 +73,7 @@ function vmsText({ vms, notification }: Outage): string {
 	if (vms === null) return notification === null ? '-' : 'unknown';
 	if (vms.total === 0) return 'no VMs';
 	const after = vms.running_after_seconds;
-	return `${vms.running} of ${vms.total}${after === null ? '' : ` after ${lengthText(after)}`}`;
+	return `${vms.running} of ${vms.total}${after === null ? '' : ` after ${compactDurationText(after)}`}`;
 }
 
 const byTimeText = (outages: readonly Outage[]): string =>
@@ -83,7 +83,7 @@ const byTimeText = (outages: readonly Outage[]): string =>
 			...outages.map((outage) => [
 				outage.began_at,
 				outage.host,
-				lengthText(outage.duration_seconds),
+				compactDurationText(outage.duration_seconds),
 				vmsText(outage),
 				outcomeText(outage),
 			]),
@@ -120,7 +120,7 @@ const byHostText = (outages: readonly Outage[]): string =>
 			...totalsByHost(outages).map((total) => [
 				total.host,
 				`${total.outages}`,
-				lengthText(total.duration_seconds),
+				compactDurationText(total.duration_seconds),
 				`${total.evacuations}`,
 				total.vms.total > 0 ? `${total.vms.running} of ${total.vms.total}` : '-',
 				total.last_began_at,
@@ -130,7 +130,7 @@ const byHostText = (outages: readonly Outage[]): string =>
 	);
 
 /**
- * Returns how far back KV remembers: when the oldest record ended, and after which time no record
+ * Returns the extent of the history: when the oldest record ended, and after which time no record
  * can have been deleted. The latter is null if there are too few for any to have been deleted.
  */
 function retentionOf({ history, held }: Stored) {
@@ -140,10 +140,11 @@ function retentionOf({ history, held }: Stored) {
 			.sort((a, b) => b - a),
 	);
 	const oldest = endsByKind.flatMap((ends) => ends.at(-1) ?? []);
-	const lastCertain = endsByKind.flatMap((ends) => ends[historyLimits.minCount - 1] ?? []);
+	const oldestGuaranteedEnds = endsByKind.flatMap((ends) => ends[historyLimits.minCount - 1] ?? []);
 	return {
 		oldest_record_at: oldest.length > 0 ? timeText(Math.min(...oldest)) : null,
-		complete_after: lastCertain.length > 0 ? timeText(Math.max(...lastCertain)) : null,
+		complete_after:
+			oldestGuaranteedEnds.length > 0 ? timeText(Math.max(...oldestGuaranteedEnds)) : null,
 	};
 }
 

@@ -66,7 +66,7 @@ export interface Outage {
 		/** From the start of the outage until the last of the `running` VMs ran again. */
 		readonly running_after_seconds: number | null;
 	} | null;
-	/** `seconds` count from the first event, which may be the last sign of life before the outage. */
+	/** `seconds` count from the first event, which may be "last seen up", before the outage. */
 	readonly timeline: readonly {
 		readonly at: string;
 		readonly seconds: number;
@@ -78,7 +78,10 @@ export interface Outage {
 
 type TimelineEvent = readonly [at: number | undefined, text: string];
 
-const statementEvent = (action: string, statement: CommandRecord | undefined): TimelineEvent => [
+const operatorCommandEvent = (
+	action: string,
+	statement: CommandRecord | undefined,
+): TimelineEvent => [
 	statement?.at,
 	`${action} by ${statement?.who}${statement?.why ? `: ${statement.why}` : ''}`,
 ];
@@ -112,7 +115,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 		[record.seen_at, 'last seen up'],
 		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
 		[record.opened_at, `failure confirmed: ${healthText(record.vector)}`],
-		statementEvent('recovery requested', record.recover),
+		operatorCommandEvent('recovery requested', record.recover),
 		// The force-down step starts only after a proof of power-off, so its start dates an earlier
 		// proof. The time of that proof is otherwise lost, because an expired proof is replaced by a
 		// new power-off.
@@ -132,8 +135,8 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 		[vms?.first_at, 'the first VM runs again'],
 		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
 		[record.status_at, `evacuation status: ${masakari_status}`],
-		statementEvent('acknowledged', record.acknowledged),
-		statementEvent('forgotten', record.forgotten),
+		operatorCommandEvent('acknowledged', record.acknowledged),
+		operatorCommandEvent('forgotten', record.forgotten),
 		'closed_at' in record
 			? [record.closed_at, record.reason === 'returned' ? 'up again' : 'incident closed']
 			: [undefined, ''],

@@ -6,7 +6,10 @@ import { alertName, alertOf, decideAlerts, type Labels, ownLabels } from './aler
 import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 
-/** Both requests fit into the program's time if one Alertmanager hangs, or two are unreachable. */
+/**
+ * In seconds. The GET and the POST together end before `eventLimits.programTimeoutMs` even if one
+ * Alertmanager hangs, or two are unreachable.
+ */
 const timeouts = { connect: 4, total: 8 };
 
 function parseLabels(args: readonly string[]): Labels {
@@ -33,7 +36,7 @@ export const alertmanager: Receiver = {
 			`filter=${name}="${value}"`,
 		]);
 		const listed = await requestEachUrl(file, { args: ['--get', ...filters], timeouts });
-		// A failed read does not hold an alarm back. It is thrown afterwards, so that the event is sent
+		// The alert is posted even if the GET fails. The error is thrown later, so the event is sent
 		// again: it may be an all-clear, and Alertmanager ignores a repeat.
 		const errors: unknown[] = [];
 		const firing = listed.answers.flatMap(({ status, body }) => {

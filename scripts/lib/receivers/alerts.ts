@@ -17,7 +17,8 @@ export const ownLabels = ['alertname', 'event', 'kind', 'severity', 'host', 'gro
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
 /**
- * How long an alert fires without an all-clear. Only `host-waits` gets one as a rule. The shortest
+ * How long an alert fires without an all-clear, which is usual only after `host-waits` (a host may
+ * have failed, and is not being evacuated). Other kinds normally just expire. The shortest
  * time exceeds Alertmanager's default `group_interval`, so that each alert causes a notification.
  */
 function lifetimeMs({ kind, level }: ReceivedEvent): number {
@@ -73,7 +74,10 @@ function resolves(later: Alert, earlier: Alert): boolean {
 	);
 }
 
-/** If its clock had the new end in the future, Alertmanager would keep the old one. */
+/**
+ * A resolved alert's `endsAt` is backdated by this much. Alertmanager keeps the old `endsAt` if the
+ * new one is in the future by its own clock.
+ */
 const clockSkewMs = minuteMs;
 
 const asResolved = ({ labels, annotations, startsAt }: Alert, now: number): Alert => ({

@@ -72,7 +72,7 @@ export const apprise: Receiver = {
 	async deliver({ file, args, subject, readStdin }) {
 		const unknown = args.find((arg) => arg !== '--by-level');
 		if (unknown !== undefined) throw new UsageError(`unexpected argument "${unknown}"`);
-		// Apprise would only say that it has no URL.
+		// For an unreadable file, Apprise's own error is only that it has no URL.
 		await access(file, constants.R_OK).catch((error: unknown) => {
 			throw new ConfigError(`${file}: cannot be read: ${codeOf(error)}`);
 		});
@@ -80,11 +80,14 @@ export const apprise: Receiver = {
 		const { title, body } = shortForm(event, subject);
 		const isByLevel = args.length > 0;
 		const isTest = event.kind === 'test';
-		const noPager = new DeliveryError(`no URL in ${file} has the tag critical`, noUrlHasTag);
-		// The test goes to the URLs of all levels, so by itself it would not show that.
+		const noCriticalUrlError = new DeliveryError(
+			`no URL in ${file} has the tag critical`,
+			noUrlHasTag,
+		);
+		// A test event goes to the URLs of all levels, so it would succeed without a critical URL.
 		if (isByLevel && isTest) {
 			const { exitCode } = await runApprise(file, ['--dry-run', '--tag=critical']);
-			if (exitCode === noUrlHasTag) throw noPager;
+			if (exitCode === noUrlHasTag) throw noCriticalUrlError;
 		}
 		const levels = isTest ? ['critical', 'warning', 'info'] : [event.level];
 		const options = [
@@ -99,6 +102,6 @@ export const apprise: Receiver = {
 		if (exitCode !== noUrlHasTag)
 			throw new DeliveryError(`the event did not reach every URL. Check ${file}`, exitCode);
 		// An operator may want no events of a lower level, but a critical one must reach somebody.
-		if (event.level === 'critical') throw noPager;
+		if (event.level === 'critical') throw noCriticalUrlError;
 	},
 };

@@ -50,8 +50,8 @@ export const mail: Receiver = {
 			return (await runCurl(file, { args, input })).exitCode;
 		};
 		let exitCode = await sendTo(to);
-		// curl sends to nobody if one recipient is refused. Its option against that is missing before
-		// 7.69, which RHEL 8 and Ubuntu 20.04 have, and does not tell who was refused.
+		// curl sends to nobody if one recipient is refused. `--mail-rcpt-allowfails` does not report
+		// who was refused, and needs curl 7.69. RHEL 8 and Ubuntu 20.04 have older versions.
 		if (exitCode === addressRefused && to.length > 1) {
 			for (const recipient of to) {
 				if ((await sendTo([recipient])) === 0) exitCode = 0;

@@ -23,7 +23,7 @@ export class VirtualCrashKernels {
 		this.#networks = networks;
 	}
 
-	/** Boots the crash kernel of a host that panics then. It brings up only this network. */
+	/** Boots the crash kernel of a host that panics at `panicAt`. It brings up only `network`. */
 	boot(host: string, panicAt: number, network: string, until = panicAt + dumpSeconds): void {
 		const from = panicAt + bootSeconds;
 		this.#networks.setProbeResult(host, from, 'refused', [network]);

@@ -3,7 +3,7 @@
  * as the previous one. Running the product's `plan` with a later clock shows for how long.
  */
 
-import { crashSuspects } from '../../../handlers/lib/decide/host/crash-kernel.ts';
+import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
@@ -45,6 +45,6 @@ export function idleSeconds(current: Plan): number {
 		isSameJson(future.view, view) &&
 		findingLevels(future) === findingLevels(current);
 	// Only a cycle starts the listener for crash kernels again.
-	const spans = crashSuspects(world).size > 0 ? [40] : [280, 40];
+	const spans = kdumpCandidatesByAddress(world).size > 0 ? [40] : [280, 40];
 	return spans.find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
 }

@@ -107,7 +107,11 @@ test('a host whose BMC stops answering after a failed power-off is blocked', asy
 test('a BMC that is only busy is no reason for a block', async () => {
 	const sandbox = createCephSandbox();
 	sandbox.bmcs['n1'] = { power: 'on' };
-	sandbox.open().fence.readPower = async () => ({ kind: 'error', error: 'busy', isUnread: true });
+	sandbox.open().fence.readPower = async () => ({
+		kind: 'error',
+		error: 'busy',
+		isDeviceBusy: true,
+	});
 	await assertNeverBlocked(sandbox);
 });
 

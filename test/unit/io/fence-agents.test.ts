@@ -150,7 +150,7 @@ test('a short name in the file is used only if it matches exactly one host', asy
 function fenceWithFallback(
 	first: string,
 	second: string,
-	{ readsBoth = false, otherHosts = {} } = {},
+	{ readsAllOutlets = false, otherHosts = {} } = {},
 ) {
 	rmSync(record, { force: true });
 	const defaults = {
@@ -161,7 +161,9 @@ function fenceWithFallback(
 	const n1 = { options: { behave: first }, fallback: { options: { behave: second, plug: 7 } } };
 	const file = inDirectory('two-agents.yaml');
 	writeFileSync(file, JSON.stringify({ defaults, hosts: { n1, ...otherHosts } }), { mode: 0o600 });
-	return openFence(file, { timeoutMs: 40_000, signal: neverAborted }, undefined, { readsBoth });
+	return openFence(file, { timeoutMs: 40_000, signal: neverAborted }, undefined, {
+		readsAllOutlets,
+	});
 }
 
 for (const [first, second, expectedKind, expectedCheckKind] of [
@@ -173,7 +175,7 @@ for (const [first, second, expectedKind, expectedCheckKind] of [
 	test(`the fallback is used only if the first agent fails, but the check reads both: ${first}, ${second}`, async () => {
 		assert.equal((await fenceWithFallback(first, second).readPower('n1')).kind, expectedKind);
 		assert.equal(
-			(await fenceWithFallback(first, second, { readsBoth: true }).readPower('n1')).kind,
+			(await fenceWithFallback(first, second, { readsAllOutlets: true }).readPower('n1')).kind,
 			expectedCheckKind,
 		);
 	});

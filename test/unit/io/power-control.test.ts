@@ -13,7 +13,7 @@ type State = 'on' | 'off' | 'dead' | 'stuck' | 'shared';
 function fenceOf(
 	primary: readonly State[],
 	fallback: readonly State[] = [],
-	options: { readonly readsBoth?: boolean; readonly locks?: DeviceLocks } = {},
+	options: { readonly readsAllOutlets?: boolean; readonly locks?: DeviceLocks } = {},
 ) {
 	const calls: string[] = [];
 	const outletOf = (name: string, initial: State): Outlet => {
@@ -56,8 +56,8 @@ const readings: readonly (readonly [State[], State[], proof: string, check: stri
 ];
 for (const [primary, fallback, proof, check] of readings) {
 	test(`outlets [${primary}] with the fallback [${fallback}] read as ${proof}, in the check as ${check} (I10)`, async () => {
-		const kindOf = async (readsBoth: boolean) =>
-			(await fenceOf(primary, fallback, { readsBoth }).fence.readPower('n1')).kind;
+		const kindOf = async (readsAllOutlets: boolean) =>
+			(await fenceOf(primary, fallback, { readsAllOutlets }).fence.readPower('n1')).kind;
 		assert.deepEqual([await kindOf(false), await kindOf(true)], [proof, check]);
 	});
 }
@@ -113,7 +113,7 @@ test('a device that stays locked is not read by a routine, but delays a fencing 
 	};
 	const { fence, calls } = fenceOf(['on'], [], { locks });
 	const routine = await fence.readPower('n1', 20_000, { isRoutine: true });
-	assert.deepEqual([routine.kind === 'error' && routine.isUnread, calls], [true, []]);
+	assert.deepEqual([routine.kind === 'error' && routine.isDeviceBusy, calls], [true, []]);
 	assert.deepEqual(await fence.powerOff('n1'), { ok: true });
 	assert.deepEqual(await fence.readPower('n1'), { kind: 'off' });
 	assert.deepEqual(waits, [17, 135, 0]);

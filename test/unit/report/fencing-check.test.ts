@@ -166,7 +166,7 @@ async function pollSlowPdu(outletsOf: (host: string) => readonly PowerReading[],
 			return reading;
 		},
 	});
-	const setup = { clock, timeoutMs: 10_000, readsBoth: true };
+	const setup = { clock, timeoutMs: 10_000, readsAllOutlets: true };
 	const fence = powerControl(
 		(host) => ({ primary: outletsOf(host).map(outletOf), fallback: [] }),
 		setup,

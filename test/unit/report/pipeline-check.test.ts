@@ -356,7 +356,7 @@ test('two Consul members that are the same host are reported', () => {
 	const reads = readsOf(healthyHosts);
 	const { storage: read } = reads;
 	assert.ok(read?.ok);
-	const spec = { reads: { ...reads, storage: { ...read, twins: [['N1', 'n1']] } } };
+	const spec = { reads: { ...reads, storage: { ...read, nameCollisions: [['N1', 'n1']] } } };
 	assert.deepEqual(summaries(plan(worldOf(spec))), ['1 twin-nodes']);
 });
 test('a value of a later release holds a host, and no command that would delete it is suggested', () => {

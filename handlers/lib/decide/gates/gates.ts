@@ -234,7 +234,7 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
 
 /**
  * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
- * host or of any other. A server that is already down on the hub costs nothing.
+ * host or of any other. Powering off a server that is already down on the hub loses no voter.
  */
 function quorumHold({ host, vector }: HostFacts, { settings, reads }: PlanContext): Cause | null {
 	const { hub, fencing } = settings;

@@ -18,7 +18,7 @@ const maxQueriedHosts = 16;
  * Returns the wall time after which a heartbeat contradicts Consul. Null if none would: the host is
  * up somewhere, or is not known to have lost the network that carries the heartbeats.
  */
-function silenceExpectedFrom(
+function heartbeatCutoffMs(
 	{ vector }: HostFacts,
 	state: HostState | undefined,
 	{ settings, uptime, now }: World,
@@ -39,7 +39,7 @@ export function hostsNeedingHeartbeat(hosts: ReadonlyMap<string, HostFacts>, wor
 		!world.stored.recover[host] && (maintenance || last?.held['together']) ? 1 : 0;
 	return [...hosts.values()]
 		.filter(({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified')
-		.filter((facts) => (silenceExpectedFrom(facts, facts.last, world) ?? Infinity) < world.now)
+		.filter((facts) => (heartbeatCutoffMs(facts, facts.last, world) ?? Infinity) < world.now)
 		.sort((a, b) => rank(a) - rank(b))
 		.slice(0, maxQueriedHosts)
 		.map(({ host }) => host);
@@ -51,7 +51,7 @@ export function hostsNeedingHeartbeat(hosts: ReadonlyMap<string, HostFacts>, wor
  */
 export function heartbeatHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const heartbeatAt = context.heartbeats?.get(facts.host);
-	const silentFrom = silenceExpectedFrom(facts, context.states.get(facts.host), context);
-	const isRunning = heartbeatAt !== undefined && silentFrom !== null && heartbeatAt > silentFrom;
+	const cutoffMs = heartbeatCutoffMs(facts, context.states.get(facts.host), context);
+	const isRunning = heartbeatAt !== undefined && cutoffMs !== null && heartbeatAt > cutoffMs;
 	return isRunning ? { kind: 'sends-heartbeats' } : null;
 }

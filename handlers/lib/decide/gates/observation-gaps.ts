@@ -45,7 +45,8 @@ function storedGap(
 /** Returns the gap in which no cycle ran, if this is the first cycle after it. */
 function gapWithoutCycles(world: World): ObservationGap | null {
 	const { stored, self, bootId, uptime, hubOutage } = world;
-	// The view of the last boot is gone if it has expired, and that needs a hub that kept running.
+	// If the view of the previous boot is still in KV, the hub may have been down too. If it is gone,
+	// the hub was running to expire its session, so the reboot does not count as a gap.
 	const view = stored.views[self]?.value;
 	if (view !== undefined && view.boot_id !== bootId) return { began: 0, ended: uptime };
 	if (hubOutage === null) return null;

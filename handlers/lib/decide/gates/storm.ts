@@ -30,7 +30,7 @@ import { hasCatalogOutageOn } from '../host/outage.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	firstOutageStart,
-	hasLongRunWithoutNetwork,
+	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	lastOutageStart,
@@ -50,7 +50,7 @@ interface FailureStarts {
 interface Candidate extends FailureStarts {
 	/** It lost all networks, and none of them long before the others. */
 	readonly hasLostAllNetworks: boolean;
-	/** For how long the passing reach checks of other hosts are not believed. */
+	/** For how long a masked neighbour counts as failed, although its reach checks pass. */
 	readonly distrustSeconds: number;
 }
 
@@ -99,9 +99,9 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 		// all. The exception is a simultaneous failure: one switch may carry all networks of the
 		// candidate, and only some of the neighbour's.
-		const isOtherFault =
+		const mayBeOtherFault =
 			candidate.hasLostAllNetworks && !failedSimultaneously(neighbour, candidate);
-		if (isOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
+		if (mayBeOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
 		correlated.push(name);
 		if (correlated.length === limit) break;
 	}
@@ -114,7 +114,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const hasLostAllNetworks =
 		state !== undefined &&
 		settings.networks.every(
-			(n) => hasCatalogOutageOn(n, state) && !hasLongRunWithoutNetwork(state, n, uptime),
+			(n) => hasCatalogOutageOn(n, state) && !hasLongBeenUpElsewhere(state, n, uptime),
 		);
 	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
@@ -163,7 +163,7 @@ function recordedFailures(
 
 /**
  * Whether both latest failures were simultaneous. A flapping port can match by chance, so a
- * neighbour that is up again counts only if it was down for as long as a switch is, and its first
+ * neighbour that is up again counts only if it was down for `minSwitchOutage`, and its first
  * failure matches too.
  */
 function failedSimultaneously(neighbour: OtherHost, candidate: Candidate): boolean {
@@ -220,11 +220,12 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 	return [...new Set(counted.map(([name]) => name))];
 }
 
-/** Whether the host was reported or powered off within the period. `now` is wall time in ms. */
+/** Whether the notification or the power-off was within the period. `now` is wall time in ms. */
 function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
 	// A power-off counts from its commit, until it turns out to have failed.
-	const hasFailed = fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
-	const at = notified_at ?? (hasFailed ? undefined : fencing?.off_at);
+	const hasPowerOffFailed =
+		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
+	const at = notified_at ?? (hasPowerOffFailed ? undefined : fencing?.off_at);
 	// The absolute value drops a record from the far future, dated before the clock was set back.
 	return at !== undefined && Math.abs(now - at) < timersMs.rateLimitPeriod;
 }
@@ -232,11 +233,13 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
 /**
  * Whether a host that was found off is exempt from the rate limit.
  *
- * - Hosts that lost their power together are exempt, or a power outage would block the next crash.
+ * - Hosts that lost their power together are exempt. Otherwise a power outage would use up the
+ *   limit, and the next host to crash would not be recovered.
  * - A single host is not, because a VM may be switching off every host that it is moved to. It is
  *   recognised by a BMC reading that came soon after its failure.
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
- * - A host that runs its crash kernel never is: a VM may be crashing one host after the other.
+ * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
+ *   other. Neither is a host whose proof is a block in Ceph.
  */
 function isExemptPowerLoss(incident: Incident): boolean {
 	const { fencing, fell_at = -Infinity } = incident;

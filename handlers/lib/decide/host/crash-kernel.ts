@@ -13,11 +13,14 @@ import { addressChanges } from './address.ts';
 import { failedAt } from './state.ts';
 
 /** A failed host, and what is stored if a message comes from one of its addresses. */
-export interface CrashSuspect extends Pick<CrashKernelMessage, 'network' | 'outage'> {
+export interface KdumpCandidate extends Pick<CrashKernelMessage, 'network' | 'outage'> {
 	readonly host: string;
 }
 
-/** Returns the host's outage, or null unless gossip and the catalog have it down on all networks. */
+/**
+ * Returns the catalog index of the host's `serfHealth` check by network, which identifies its
+ * outage. Null unless gossip and the catalog have the host down on all networks.
+ */
 function outageOnAllNetworks(host: string, { settings, reads }: World) {
 	const outage: Record<string, number> = {};
 	for (const network of settings.networks) {
@@ -46,9 +49,9 @@ export function sharedAddresses({ snapshots }: Pick<World, 'snapshots'>): Readon
  * Returns the hosts whose message would count now, by each IP address at which they were last up.
  * An address that may be another machine's is left out.
  */
-export function crashSuspects(world: World): ReadonlyMap<string, CrashSuspect> {
+export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, KdumpCandidate> {
 	const { settings, snapshots, stored } = world;
-	const suspects = new Map<string, CrashSuspect>();
+	const suspects = new Map<string, KdumpCandidate>();
 	const down = settings.fencing.kdump ? Object.keys(snapshots[settings.hub]?.down ?? {}) : [];
 	for (const host of down) {
 		const outage = outageOnAllNetworks(host, world);

@@ -20,7 +20,7 @@ import { hasRecoverOverride } from './recover-override.ts';
 import {
 	awaitsNotification,
 	hasLongBeenOff,
-	hasLongRunWithoutNetwork,
+	hasLongBeenUpElsewhere,
 	isLastKnownFailed,
 	isSeenAlive,
 	lastState,
@@ -113,7 +113,7 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	// If gossip has the host alive and the catalog does not, the catalog is late or wrong.
 	if (node?.health === 'up' || node?.alive) return 'up';
 	if (snapshot?.left[host] !== undefined) {
-		return hasLongRunWithoutNetwork(last, network, uptime) ? 'unknown' : 'left';
+		return hasLongBeenUpElsewhere(last, network, uptime) ? 'unknown' : 'left';
 	}
 	// `none`: no valid probe was possible. Such a host is not taken for down (I5).
 	if (probes[network]?.get(host) === 'none') return 'unknown';

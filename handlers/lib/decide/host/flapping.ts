@@ -25,11 +25,11 @@ const maxBytes = 16 * 1024;
 const bytesOf = (entry: unknown): number => Buffer.byteLength(JSON.stringify(entry));
 
 /** Whether the space for series is so full that those of further hosts may have been left out. */
-export function mayLackSeries({ watches }: View): boolean {
+export function mayOmitFlappingHosts({ watches }: View): boolean {
 	const sizes = Object.entries(watches).flatMap((entry) =>
 		isFlapsKey(entry[0]) ? [bytesOf(entry)] : [],
 	);
-	// No entry is twice as long as the longest name.
+	// An entry takes less than `2 * maxNameLength` bytes. With that much free, none was left out.
 	return sizes.reduce((sum, size) => sum + size, 0) > maxBytes - 2 * maxNameLength;
 }
 

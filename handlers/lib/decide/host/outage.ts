@@ -43,7 +43,7 @@ export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
 
 /**
  * Whether the controllers' agents that we install are tuned to detect a failure in half the usual
- * time, so that a host without power is reported sooner. A `confirm` that an operator has set
+ * time, so that a host without power is recovered sooner. A `confirm` that an operator has set
  * assumes Consul's default timing.
  */
 export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolean =>

@@ -6,7 +6,7 @@
  * cut off. To detect that, it also probes two "reference hosts" that are up on each network.
  *
  * A controller that is also a compute host never probes itself, because it reaches its own address
- * without a cable.
+ * over loopback, even if the link is down.
  */
 
 import { reasons } from '../../messages/reasons.ts';

@@ -86,7 +86,7 @@ export function reachCheckPasses(
 	{ reachChecks, snapshots }: World,
 ): boolean | null {
 	const catalogs = Object.keys(reachChecks).filter((other) => consulVector[other] === 'up');
-	// A host that is also a controller reaches its own address without a cable.
+	// A host that is also a controller passes the check of its own address even if the link is down.
 	const minPassing = snapshots[network]?.servers.includes(host) ? 2 : 1;
 	const isCheckOfNetwork = (id: string) => id.replace(/\d+$/, '1') === reachCheckId(network, 1);
 	const countPassing = (catalog: string) =>

@@ -108,15 +108,15 @@ export function lastState(world: World, host: string): HostState | undefined {
 }
 
 /**
- * Whether the host has been up elsewhere for `timers.runWithoutNetwork` since it lost or left this
+ * Whether the host has been up elsewhere for `timers.upElsewhereThreshold` since it lost or left this
  * network. `lives_on` is keyed by the lost networks.
  */
-export function hasLongRunWithoutNetwork(
+export function hasLongBeenUpElsewhere(
 	last: HostState | undefined,
 	network: string,
 	uptime: number,
 ): boolean {
-	return uptime - (last?.lives_on[network] ?? uptime) >= timers.runWithoutNetwork;
+	return uptime - (last?.lives_on[network] ?? uptime) >= timers.upElsewhereThreshold;
 }
 
 /** Returns the host's last power reading, or null if there is none or it has expired. */
@@ -127,7 +127,8 @@ export function unexpiredPowerReading(last: HostState | undefined, uptime: numbe
 
 /**
  * Returns the reading that the host's next state keeps. In a storm an expired one stays, because a
- * slow device may still continue its series. It is no proof until then: the series is cut short.
+ * slow BMC or PDU may still continue its series of equal readings. `since` is moved forward until
+ * the series is shorter than `timers.stormPowerOffProof`, so only a new reading makes it a proof.
  */
 export function keptPowerReading(last: HostState | undefined, uptime: number): Power | null {
 	const unexpired = unexpiredPowerReading(last, uptime);

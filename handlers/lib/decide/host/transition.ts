@@ -41,7 +41,7 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	hasLongRunWithoutNetwork,
+	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	isSeenAlive,
@@ -221,7 +221,7 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 
 /**
  * Computes `lives_on`: for each network that the host left or lost, since when it has been up on
- * another. An entry that has lasted `timers.runWithoutNetwork` stays even if the host then goes
+ * another. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host then goes
  * down.
  */
 function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, world: World) {
@@ -235,7 +235,7 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	// A host that would be failed even if the agents that left were up is shutting down.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
-		(network) => isRunning || hasLongRunWithoutNetwork(last, network, uptime),
+		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),
 	);
 	return Object.fromEntries(lost.map((network) => [network, last?.lives_on[network] ?? uptime]));
 }

@@ -133,14 +133,14 @@ function indexMembers(
 		return failedAtLastAddress ? 1 : inCatalog.has(member.Name) ? 2 : 3;
 	};
 	const members = new Map<string, Member>();
-	const twins: string[][] = [];
+	const nameCollisions: string[][] = [];
 	for (const member of responses.members) {
 		const host = hostIdOf(nameOf(member.Name));
 		const other = members.get(host);
-		if (other) twins.push([other.Name, member.Name]);
+		if (other) nameCollisions.push([other.Name, member.Name]);
 		if (!other || rank(host, member) < rank(host, other)) members.set(host, member);
 	}
-	return { members, twins };
+	return { members, nameCollisions };
 }
 
 /**
@@ -191,7 +191,7 @@ export function decideReading(
 ): Reading {
 	const nameOf = (node: string) => hostNameOfNode(node, rule);
 	const { serfHealth, indexes, spellings, maintenance } = indexCatalog(responses.checks, nameOf);
-	const { members, twins } = indexMembers(responses, nameOf, previous);
+	const { members, nameCollisions } = indexMembers(responses, nameOf, previous);
 	const isFiltered =
 		responses.filtered || !serfHealth.has(hostIdOf(self)) || !members.has(hostIdOf(self));
 	if (isFiltered) return { ok: false, error: reasons.trimmedByAcl };
@@ -247,7 +247,7 @@ export function decideReading(
 		voterCount: responses.peers.length,
 		liveVoters: new Map(liveVoters),
 		liveAddresses,
-		twins,
+		nameCollisions,
 		...(agent && { agent }),
 	};
 }
@@ -275,8 +275,9 @@ export function rejectMisplacedAgents(
 	const agentError = (network: string): string | null => {
 		const agent = agentOf(network);
 		const others = networks.filter((other) => other !== network);
-		const twin = others.find((other) => isSameAgent(agent, agentOf(other)));
-		if (twin !== undefined) return reasons.sharedAgent(network, twin);
+		const networkWithSameAgent = others.find((other) => isSameAgent(agent, agentOf(other)));
+		if (networkWithSameAgent !== undefined)
+			return reasons.sharedAgent(network, networkWithSameAgent);
 		const owner = others.find((other) => other.toLowerCase() === agent.dc?.toLowerCase());
 		return owner === undefined ? null : reasons.foreignAgent(owner);
 	};

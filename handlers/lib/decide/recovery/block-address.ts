@@ -2,7 +2,8 @@
  * Decides whether a block of a host's address would stop its VMs. Ceph accepts any address. If it
  * sees the host at another one, behind NAT or on a second interface, the block is a false proof.
  *
- * So Ceph must have a VM's client at the host's own address, and none at an address of no host.
+ * So a VM must be connected to Ceph from the host's own address, and no VM may be connected from an
+ * address that belongs to no monitored host.
  */
 
 import { reasons } from '../../messages/reasons.ts';
@@ -28,7 +29,7 @@ export function unknownClients(
 	clients: readonly string[],
 	snapshot: Snapshot | undefined,
 ): string[] {
-	// The forecast asks this for every host, and has no clients.
+	// A fast path: the protection report calls this for every host, with an empty list.
 	if (clients.length === 0) return [];
 	const lists = snapshot ? snapshotLists.map((list) => Object.values(snapshot[list])) : [];
 	const known = new Set(lists.flat().map(ipOf));
@@ -56,7 +57,7 @@ export function withCephClients(
 
 /**
  * Returns why a block of the host's address would prove nothing, or null if it would. `clients` are
- * those that Ceph has now. Without them only the last check counts.
+ * those that Ceph has now. Without them only what the last fencing check stored is used.
  */
 export function addressObjection(
 	host: string,
@@ -73,7 +74,7 @@ export function addressObjection(
 }
 
 /** Returns why a running host would not be blocked, by the last checks, or null if it would. */
-export function blockForecast(host: string, world: World): string | null {
+export function reasonNotBlockable(host: string, world: World): string | null {
 	const { block: network = '' } = world.settings.fencing;
 	const { errors } = world.stored.annotations['ceph-clients'][network]?.value ?? noCephClients;
 	const found = liveViews(world).map(([controller]) => errors[controller]);
@@ -84,4 +85,4 @@ export function blockForecast(host: string, world: World): string | null {
 }
 
 export const isBlockable = (host: string, world: World): boolean =>
-	world.settings.fencing.block !== undefined && blockForecast(host, world) === null;
+	world.settings.fencing.block !== undefined && reasonNotBlockable(host, world) === null;

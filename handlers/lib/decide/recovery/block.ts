@@ -55,7 +55,10 @@ export function isBlockCandidate(facts: HostFacts, world: World): boolean {
 	return isWaitingForBlock(facts, world) || blockOfIncident(facts, world.stored) !== undefined;
 }
 
-/** Returns the address that may be blocked now, or null. A Nova that cannot be read does not object. */
+/**
+ * Returns the address that may be blocked now, or null. If Nova cannot be read, the check for
+ * heartbeats is skipped.
+ */
 export function addressToBlock(facts: HostFacts, world: World): string | null {
 	const { settings, snapshots, stored, novaHeartbeatsForProofs, now } = world;
 	const { host } = facts;
@@ -67,18 +70,20 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 		addressChanges(host, world).length > 0 || sharedAddresses(world).has(address ?? '');
 	// The annotation holds one address. Overwriting it would leave the old entry in Ceph's blocklist.
 	const last = stored.annotations.blocked[host]?.value;
-	const isInUse = last !== undefined && (last.address !== address || isBeingLifted(last, now));
-	return mayBeAnothers || isInUse ? null : address;
+	const conflictsWithLastBlock =
+		last !== undefined && (last.address !== address || isBeingLifted(last, now));
+	return mayBeAnothers || conflictsWithLastBlock ? null : address;
 }
 
 /**
  * Whether a block is next because the BMC has just answered no reading. It need not wait for the
- * back-off, which spares only the BMC. Each round removes the sentinel, so while both fail, the BMC
- * and Ceph take turns. A BMC that answers, and only fails to power the host off, is tried again.
+ * back-off, which only limits the load on the BMC. Each round clears `unansweredSentinel`, so while
+ * both fail, rounds alternate between the BMC and Ceph. A BMC that answers, and only fails to power
+ * the host off, is tried again.
  */
-export function isBlockDue(facts: HostFacts, world: World): boolean {
+export function isNewBlockDue(facts: HostFacts, world: World): boolean {
 	const { read_at, next_try = 0 } = facts.incident?.fencing ?? {};
-	// After a hold, the BMC may work again.
+	// An old failure does not count: the BMC may have recovered while a gate held the host.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
 	return read_at === unansweredSentinel && isRecent && addressToBlock(facts, world) !== null;
 }
@@ -86,11 +91,11 @@ export function isBlockDue(facts: HostFacts, world: World): boolean {
 /** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
 export function isBlockNext(facts: HostFacts, world: World): boolean {
 	const wasProof = nonPowerProofOf(facts.incident ?? {}) === 'block';
-	return wasProof ? addressToBlock(facts, world) !== null : isBlockDue(facts, world);
+	return wasProof ? addressToBlock(facts, world) !== null : isNewBlockDue(facts, world);
 }
 
 /** Whether the host's block is a proof: Ceph has just listed it, and the host is still down. */
-export function isBlocked(facts: HostFacts, { stored, now }: World): boolean {
+export function hasBlockProof(facts: HostFacts, { stored, now }: World): boolean {
 	const confirmedAt = blockOfIncident(facts, stored)?.confirmed_at ?? -Infinity;
 	return isDownEverywhere(facts) && Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime;
 }
@@ -123,7 +128,10 @@ export function wasMasakariNeverNotified(host: string, block: Block, stored: Sto
 	return hasFirst && records.every(({ state }) => state !== 'notified');
 }
 
-/** Returns the blocked hosts that are back before Masakari was notified. They need no `return`. */
+/**
+ * Returns the blocked hosts that are back before Masakari was notified. Their blocks are lifted
+ * without the operator's command `return`.
+ */
 export function hostsToUnblock(world: World): string[] {
 	const { settings, stored, now } = world;
 	if (settings.mode === 'observe') return [];

@@ -37,7 +37,7 @@ export const historyLimits = {
 	maxCount: { incidents: 300, held: 1000 },
 };
 /**
- * A closed incident of this age is never deleted. The `masakari` gate needs it to recognise
+ * An incident is kept for this long after it is closed. The `masakari` gate needs it to recognise
  * the notifications of the last hour, and those whose status is still `new`.
  */
 const neededByGatesMs = 7_200_000;
@@ -49,9 +49,9 @@ const sameReturnWindowMs = 120_000;
 
 /**
  * Returns why an open incident may be closed now, or null if it must stay open. A host has returned
- * once its verdict has been `none` for `confirm` on this controller, and most other controllers
- * agree. Closed incidents are not looked up in Masakari, so one with pending look-ups stays open.
- * So does that of a fenced host until its evacuation is over.
+ * once its verdict has been `none` for `confirm` on this controller, and a majority, counting this
+ * one, agrees. Closed incidents are not looked up in Masakari, so one with pending look-ups stays
+ * open. So does that of a fenced host until its evacuation is over.
  */
 export function reasonToClose(
 	incident: Incident,

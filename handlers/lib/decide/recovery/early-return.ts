@@ -4,8 +4,8 @@
  * This file detects such an early return, and records what is done about it in the annotation
  * `early-return`. `decide/refence.ts` decides whether the host may be powered off again.
  *
- * `forced_down` is never withdrawn instead. Nova refuses that once a VM has moved, and before that
- * it makes the evacuation fail for good. All times are wall ms.
+ * Clearing `forced_down` is no alternative to that power-off. Nova refuses it once a VM has moved,
+ * and before that it makes the evacuation fail for good. All times are wall ms.
  */
 
 import { reasons } from '../../messages/reasons.ts';
@@ -26,7 +26,7 @@ import { lastClosedIncident } from './return-to-service.ts';
 import { followAfterReturnMs } from './vms.ts';
 
 /** Whether the host was proven off, and Masakari may still move its VMs. */
-export function isProofNeeded(incident: Incident, now: number): boolean {
+export function mustStayOff(incident: Incident, now: number): boolean {
 	const { state, fencing, forgotten, masakari_status = 'new', notified_at = 0, vms } = incident;
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
 	// A block holds while the host runs.
@@ -42,7 +42,7 @@ export function isRunningAgain(
 	incident: Incident,
 	now: number,
 ): boolean {
-	// Right after the proof, this controller's gossip may only be late.
+	// Right after the proof, `up` may mean that gossip has not detected the power-off yet.
 	const isSettled = Math.abs(now - (incident.fencing?.proven_at ?? now)) >= timersMs.detectionSkew;
 	return (isSettled && !isUpNowhere(vector)) || stillSendsHeartbeats(incident);
 }
@@ -73,7 +73,7 @@ export const newEarlyReturn = ({ opened_at }: Incident, now: number): EarlyRetur
 export function keepsIncidentOpen(host: string, incident: Incident, stored: Stored, now: number) {
 	const { off_at = -Infinity, acknowledged } = earlyReturnOf(host, incident, stored) ?? {};
 	if (Math.abs(now - off_at) < timersMs.powerOffDetection) return true;
-	return isProofNeeded(incident, now) && !acknowledged && !incident.acknowledged;
+	return mustStayOff(incident, now) && !acknowledged && !incident.acknowledged;
 }
 
 /**
@@ -99,8 +99,8 @@ export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored' | 'now'>)
 
 /**
  * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
- * Either is null if it could not be read. The evacuation must be unfinished, and the host must get
- * no VMs, because new ones would be killed.
+ * Either is null if it could not be read. The evacuation must be unfinished, and the host must be
+ * disabled or forced down in Nova. Otherwise it may have new VMs, which the power-off would kill.
  */
 export function powerOffObjection(
 	{ nova }: Incident,
@@ -133,8 +133,8 @@ export function withRefenceBegun(
 }
 
 /**
- * Returns the incident without what would misread our own power-off: its new outage as a second
- * failure, and the heartbeats before it as a host that still runs.
+ * Returns the incident without its recorded outages and heartbeats. Otherwise our own power-off
+ * would count as a second failure, and the heartbeats before it as a sign that the host still runs.
  */
 export function withoutSignsOfReturn(incident: Incident): Incident {
 	const { outages: _, ...rest } = incident;

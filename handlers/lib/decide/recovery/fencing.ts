@@ -26,8 +26,8 @@ import { backOffMs } from './attempts.ts';
 export type PowerReading =
 	| { readonly kind: 'on' }
 	| { readonly kind: 'off' }
-	/** `isUnread`: the device was in use until the time was up, so this says nothing about it. */
-	| { readonly kind: 'error'; readonly error: string; readonly isUnread?: true };
+	/** `isDeviceBusy`: the BMC or PDU was in use until the timeout, so it was not queried. */
+	| { readonly kind: 'error'; readonly error: string; readonly isDeviceBusy?: true };
 
 /**
  * The result of a power-off command. Success is no proof that the host is off: only readings are.
@@ -51,7 +51,10 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
 
-/** Returns the fencing state without a sentinel in `read_at`, or the proof that it stood for. */
+/**
+ * Returns the fencing state without `read_at` if that holds a sentinel instead of a time (see
+ * `model/incident.ts`). If the sentinel marked a proof, `proven_at` is removed too.
+ */
 function fencingWithoutSentinel(incident: Incident | undefined): typeof initialFencing {
 	if (!incident?.fencing) return initialFencing;
 	const { read_at, ...withoutReadAt } = incident.fencing;
@@ -275,7 +278,7 @@ export function withPowerOffResult(
 
 /**
  * Returns the incident after a round in which the BMC answered no reading. Only that allows a block
- * in Ceph, and only if it has answered no other reading of late.
+ * in Ceph, and only if the BMC has answered none within `timers.fencingProofLifetime` either.
  */
 export function withUnansweredBmc(
 	incident: Incident,
@@ -338,6 +341,6 @@ export function withBmcReading(
 		if (readings < settings.readings) return { ...afterReading, readings };
 		return { ...afterReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
-	const isUnanswered = reading.kind === 'error' && !reading.isUnread;
+	const isUnanswered = reading.kind === 'error' && !reading.isDeviceBusy;
 	return isUnanswered ? withUnansweredBmc(updated, progress, settings) : updated;
 }

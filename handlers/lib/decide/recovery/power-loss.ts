@@ -36,8 +36,8 @@ import type { PowerReading } from './fencing.ts';
 const isFailedOrUnknown = (state: HostState): boolean =>
 	['failed', 'unknown'].includes(phaseOf(state));
 
-/** Whether Consul has forgotten a host that is up nowhere, and no recovery of it has begun. */
-const isMissing = (host: string, world: World): boolean =>
+/** Whether a vanished host is nowhere up or left, and has no incident and no maintenance. */
+const isVanishedAndUnhandled = (host: string, world: World): boolean =>
 	hasVanished(host, world) &&
 	!world.stored.incidents[host] &&
 	!world.stored.maintenance[host] &&
@@ -45,9 +45,10 @@ const isMissing = (host: string, world: World): boolean =>
 
 /**
  * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
- * until they were proven off, and those that have vanished from Consul. Series of `off` that are
- * due come first, because a gap restarts their five minutes. Then the oldest reading does. Each
- * controller begins elsewhere, so that all hosts on one PDU are read soon.
+ * until they were proven off, and those that have vanished from Consul. Hosts whose series of
+ * `off` readings needs its next one come first, because a gap restarts the wait for
+ * `timers.stormPowerOffProof`. The others follow, oldest reading first. Each controller starts at
+ * a different position in the list, so that all hosts on one PDU are read soon.
  */
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
@@ -59,24 +60,27 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
 		const needsReading = 'together' in state.held || hasStormReading;
-		// Skip a host that an operator has declared off, or wants blocked. Its dead BMC would delay every
-		// check while a rack is being recovered.
+		// Skip a host with a `recover` override if it is declared off, or can be blocked in Ceph. Its
+		// dead BMC would delay every check while a rack is being recovered.
 		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
 		if (needsNoBmc && hasRecoverOverride(world, host)) return false;
 		if (!isFailedOrUnknown(state)) return false;
-		return isMissing(host, world) || (needsReading && awaitsNotification(world, host));
+		return isVanishedAndUnhandled(host, world) || (needsReading && awaitsNotification(world, host));
 	});
 	const lastReadAt = ({ power }: HostState) => power?.read ?? 0;
 	const peers = otherViews(world);
 	const rank = peers.filter(([name]) => name < world.self).length;
 	const start = Math.floor((polled.length * rank) / (peers.length + 1));
 	const rotated = [...polled.slice(start), ...polled.slice(0, start)];
-	const isDue = ({ power }: HostState) =>
+	const offSeriesPriority = ({ power }: HostState) =>
 		Number(
 			power?.says === 'off' && world.uptime - power.read >= timers.sharedDeviceReadingInterval,
 		);
 	return rotated
-		.sort(([, a], [, b]) => isDue(b) - isDue(a) || lastReadAt(a) - lastReadAt(b))
+		.sort(
+			([, a], [, b]) =>
+				offSeriesPriority(b) - offSeriesPriority(a) || lastReadAt(a) - lastReadAt(b),
+		)
 		.map(([host]) => host);
 }
 
@@ -89,8 +93,9 @@ const secondsOff = (power: Power | null | undefined): number =>
  * device takes one login at a time, and a series breaks if its readings are too far apart.
  *
  * If `isDeviceShared` with other failed hosts, only the controller with the longest series goes on.
- * The others read once in its second minute, and then abstain, unless they have read `on`. A BMC
- * that does not answer this controller is left to one that it answers: each try blocks it for long.
+ * The others read once, when that series is 60 to 120 s long, and continue only if they read `on`.
+ * If the BMC does not answer this controller and another has read it as off, this one stops
+ * reading, because each unanswered try occupies the BMC until the timeout.
  */
 export function skipsStormReading(
 	host: string,
@@ -99,8 +104,8 @@ export function skipsStormReading(
 	world: World,
 ): boolean {
 	const own = hosts[host]?.power ?? null;
-	// For a missing host each controller needs a proof of its own.
-	if (own?.says === 'on' || isMissing(host, world)) return false;
+	// For a vanished host each controller needs a proof of its own.
+	if (own?.says === 'on' || isVanishedAndUnhandled(host, world)) return false;
 	const longerSeries = otherViews(world).flatMap(([, view]) => {
 		const seconds = secondsOff(view.hosts[host]?.power);
 		return seconds > secondsOff(own) ? [seconds] : [];
@@ -115,12 +120,16 @@ export function skipsStormReading(
 	return !completesProof && world.uptime - own.read < timers.sharedDeviceReadingInterval;
 }
 
-/** A device has to serve other controllers too, and a check reads only for part of its time. */
+/**
+ * A pass reads all hosts on one device once. Two readings of a host may be this many passes apart,
+ * because other controllers use the device too, and `checks/pipeline` does not read continuously.
+ */
 const passesPerGap = 4;
 
 /**
- * Returns the view with these readings, which were taken between `from` and `to`. A series goes on
- * after a longer gap only as far as the `hostsOnDevice` need that long to be read in turn.
+ * Returns the view with these readings, which were taken between `from` and `to`. A series restarts
+ * after a gap of more than `timers.powerReadingLifetime`. If reading all `hostsOnDevice` in turn is
+ * slow, a longer gap is allowed, up to `timers.maxPowerReadingGap`.
  */
 export function withStormPowerReadings(
 	view: View,
@@ -161,8 +170,8 @@ function votesOff(state: HostState | undefined): boolean | null {
  * Whether a majority of the controllers that vote has read the host as off for
  * `timers.stormPowerOffProof`. If a network has the host up, that BMC is another machine's (I10).
  *
- * A controller that reads the host as on leaves it to the others. Its last reading before the
- * notification would fail in every cycle, and keep the lock from them meanwhile.
+ * Always false on a controller that reads the host as on, so that another one recovers it. This one
+ * would take the lock in every cycle, read `on` again just before the notification, and give up.
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
 	if (context.states.get(host)?.power?.says === 'on') return false;
@@ -202,11 +211,14 @@ export function bmcsToReadEarly(
 }
 
 /**
- * Decides for a process that has waited for another's early readings. It needs none if that was a
- * process of this controller, or has had the host reported. Otherwise it reads too, to go on if the
- * other controller cannot, but `later` than that one's last reading before the notification.
+ * Decides whether a process reads a BMC after it has waited for another process to read it.
+ *
+ * - `is-off`: this controller has read the host as off since it failed.
+ * - `needless`: it has another result, the host is not failed, or Masakari is already notified.
+ * - `later`: another controller has read `off`, and needs the BMC once more before it notifies.
+ * - `now`: this controller reads too, so that it can take over if the other one cannot notify.
  */
-export function earlySeriesTurn(
+export function decideReadingAfterWait(
 	host: string,
 	stored: Stored,
 	self: string,

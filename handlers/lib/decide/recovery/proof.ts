@@ -14,7 +14,7 @@ import { powerOffMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
-import { isBlockCandidate, isBlocked } from './block.ts';
+import { hasBlockProof, isBlockCandidate } from './block.ts';
 import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
 import { hasFreshPowerLossProof, isProvenOffInStorm } from './power-loss.ts';
 
@@ -28,7 +28,7 @@ const hasFreshOffReadings: Source = (facts, context) => {
 	return state !== undefined && hasFreshPowerLossProof(facts, state, context);
 };
 
-/** Whether each source proves the host now. The first that does is recorded. */
+/** For each source, whether it provides a proof now. The first that does is recorded. */
 const sources: Readonly<Record<Proof, Source>> = {
 	// Its BMC reports it off, and no power-off was ever committed (`offs`).
 	'power-loss': (facts, context) =>
@@ -37,7 +37,7 @@ const sources: Readonly<Record<Proof, Source>> = {
 	'crash-kernel': runsCrashKernel,
 	// `recover --is-off`
 	operator: isDeclaredOff,
-	block: isBlocked,
+	block: hasBlockProof,
 	// Rounds of fencing have read its BMC as off, in mode `power-off` after a power-off.
 	'fencing-round': (facts, { settings: { fencing }, now }) =>
 		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'notify',
@@ -49,7 +49,7 @@ export function proofOf(facts: HostFacts, context: PlanContext): Proof | null {
 }
 
 /** Whether the host is known to have stopped by itself, so that it needs no full grace period. */
-export const skipsGracePeriod: Source = (facts, context) =>
+export const hasShortGracePeriod: Source = (facts, context) =>
 	hasFreshOffReadings(facts, context) || runsCrashKernel(facts, context);
 
 /** Whether a proof does not depend on the host's BMC, which may well report power on. */
@@ -61,7 +61,7 @@ export const needsNovaHeartbeatForProof = (facts: HostFacts, world: World): bool
 	isBlockCandidate(facts, world) ||
 	(facts.incident?.state !== 'notified' && crashKernelNetwork(facts.host, world) !== null);
 
-/** Returns the incident with a proof that says nothing about the power. */
+/** Returns the incident with a proof that is independent of the host's power state. */
 export function withNonPowerProof<T extends Incident>(
 	incident: T,
 	proof: NonPowerProof,
@@ -74,7 +74,7 @@ export function withNonPowerProof<T extends Incident>(
 		controller,
 		...last,
 		readings: 0,
-		// Not a time: this value says which proof it is.
+		// Not a time: this value identifies the kind of proof.
 		read_at: proofSentinels[proof],
 		failures: 0,
 		next_try: now,

@@ -56,7 +56,7 @@ export interface VmWatchTask {
 }
 
 /** Whether Masakari was notified of the current or a recent outage. `vms.ts` counts those VMs. */
-function isEvacuated(host: string, { stored, now }: World): boolean {
+function wasRecentlyNotified(host: string, { stored, now }: World): boolean {
 	if (stored.incidents[host]) return stored.incidents[host].value.state === 'notified';
 	const record = lastClosedIncident(host, stored)?.record;
 	return record?.state === 'notified' && now - record.closed_at < timersMs.stormCooldown;
@@ -89,7 +89,7 @@ function taskKindOf(
 	if (verdict !== 'none') return null;
 	// Nova was not read during the outage. It may not have corrected the statuses yet.
 	if (!watch)
-		return phaseOf(state, world.uptime) === 'cooldown' && !isEvacuated(host, world)
+		return phaseOf(state, world.uptime) === 'cooldown' && !wasRecentlyNotified(host, world)
 			? 'begin'
 			: null;
 	// Controllers that disagree about the host would begin and check in turns.
@@ -162,7 +162,10 @@ export const hostsWithStoppedVms = ({ stored }: Pick<World, 'stored'>) =>
 			: [],
 	);
 
-/** A watch that is over outlasts the host's cooldown, in which a missing one would begin anew. */
+/**
+ * Whether the watch must stay in KV. A finished watch is kept beyond the host's cooldown, because a
+ * host in cooldown that has no watch would get a new one.
+ */
 export function isVmWatchNeeded(watch: VmWatch, host: string, world: World): boolean {
 	const { stored, snapshots, now } = world;
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);

@@ -23,7 +23,7 @@ import { durationText, tableText } from '../../cli/tables.ts';
 import { type FenceTestHolds, maintenanceMs, openFenceTestHolds, pauseName } from './holds.ts';
 import {
 	awaitReturn,
-	bootSeconds,
+	bootTimeoutSeconds,
 	othersStillDown,
 	type PowerCycleResult,
 	type PowerTest,
@@ -80,7 +80,7 @@ function problemLines(host: string, result: PowerCycleResult): string[] {
 }
 
 /** Returns what to do about other hosts that the power-on has not brought back. */
-function realFailureLines(stillDown: readonly string[]): string[] {
+function stillDownLines(stillDown: readonly string[]): string[] {
 	if (stillDown.length === 0) return [];
 	const recover = `hostmonitor recover ${stillDown.map(shellQuote).join(' ')} --reason 'failed during a fencing test'`;
 	return [
@@ -96,15 +96,15 @@ async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToSt
 	for (const other of result.othersDown) await holds.startMaintenance(other);
 	await holds.resume();
 	// VMs may be down, so this cannot wait for the boot of the tested host.
-	for (const line of realFailureLines(await othersStillDown(test, result))) printToStderr(line);
+	for (const line of stillDownLines(await othersStillDown(test, result))) printToStderr(line);
 	const isLeftOff = result.wentDown && result.onError !== null;
 	const isBack = !isLeftOff && (await holds.renewDuring(host, awaitReturn(test, result)));
 	const problems = [
 		...problemLines(host, result),
-		...realFailureLines(await othersStillDown(test, result)),
+		...stillDownLines(await othersStillDown(test, result)),
 	];
 	if (!isBack) {
-		const late = `${host} is not back ${bootSeconds / 60} minutes after the power-on. Check its console.`;
+		const late = `${host} is not back ${bootTimeoutSeconds / 60} minutes after the power-on. Check its console.`;
 		const held = `${host} stays in maintenance. If it is down when that expires, the check becomes critical. Once it is back, run: ${clearCommand([host])}`;
 		return { problems: [...problems, ...(result.onError === null ? [late] : [])], notes: [held] };
 	}
@@ -176,7 +176,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const warning = warningLines(host, world).join('\n');
 	const refusal = `${warning}\nNothing was changed. To run the test, add --yes`;
 	if (values['dry-run']) {
-		// The pause stays in memory, but is refused if the token may not write.
+		// A dry run does not store the pause. This only tests that the ACL token may write it.
 		await openFenceTestHolds(operator, call).pause();
 		return { text: values.yes ? warning : refusal };
 	}

@@ -15,9 +15,9 @@ import type { OperatorContext } from '../../cli/operator.ts';
 import { isUpEverywhere } from './refusals.ts';
 
 /** Consul detects a power-off within this time, even with default gossip in a large cluster. */
-const detectionSeconds = 120;
-export const bootSeconds = 900;
-/** Shorter than the time that a run has to end after a signal. */
+const detectionTimeoutSeconds = 120;
+export const bootTimeoutSeconds = 900;
+/** Below `shutdownGraceMs`, so that the command can end in time after SIGINT or SIGTERM. */
 const pollIntervalMs = 2000;
 /** A BMC can refuse commands for some seconds after its host has lost power. */
 const [powerOnAttempts, powerOnIntervalMs] = [3, pollIntervalMs];
@@ -144,8 +144,9 @@ export async function powerOffAndOn(test: PowerTest): Promise<PowerCycleResult> 
 
 	const proofError = await powerOffAndProve(test);
 	if (proofError === null) onStep('proven off, in total', clock.uptime() - startedAt);
-	const detectionDeadline = clock.uptime() + detectionSeconds;
-	// Another machine may have lost its power then, and must get it back without waiting for gossip.
+	const detectionDeadline = clock.uptime() + detectionTimeoutSeconds;
+	// If the host still answers, the BMC may have switched off another machine. That one must be
+	// powered on at once, without waiting for gossip.
 	const isStillRunning = proofError === null && (await answersProbe(test));
 	const wentDown = !isStillRunning && (await watchUntil(detectionDeadline, () => down.has(host)));
 	if (wentDown) onStep('down in Consul, in total', clock.uptime() - startedAt);
@@ -157,14 +158,16 @@ export async function powerOffAndOn(test: PowerTest): Promise<PowerCycleResult> 
 	if (wentDown) await watchUntil(skewDeadline, () => false);
 	else await watchUntil(detectionDeadline, () => down.size > 0);
 	const othersDown = [...down].filter((name) => name !== host);
-	const isEarlyProof = isStillRunning && down.has(host);
-	const offError = isEarlyProof ? 'the BMC reported off while the host still ran' : proofError;
+	const isOffReportedTooEarly = isStillRunning && down.has(host);
+	const offError = isOffReportedTooEarly
+		? 'the BMC reported off while the host still ran'
+		: proofError;
 	return { offError, onError, poweredOnAt, wentDown: down.has(host), othersDown };
 }
 
 /**
- * Waits until the host is up, and failed for no controller: ending its maintenance any sooner
- * would start its recovery. Returns false after `bootSeconds`.
+ * Waits until the host is up, and no controller has it as failed: ending its maintenance sooner
+ * would start its recovery. Returns false after `bootTimeoutSeconds`.
  */
 export async function awaitReturn(
 	test: PowerTest,
@@ -173,7 +176,7 @@ export async function awaitReturn(
 	const { host, operator, onStep } = test;
 	const isBack = await observeUntil(
 		test,
-		poweredOnAt + bootSeconds,
+		poweredOnAt + bootTimeoutSeconds,
 		(world) => isUpEverywhere(host, world) && !awaitsNotification(world, host),
 	);
 	if (isBack && wentDown) onStep('boot, until up in Consul', operator.clock.uptime() - poweredOnAt);

@@ -64,7 +64,10 @@ function* novaRefusals({ nova }: TestFacts): Generator<string> {
 		yield `it has ${countText(vms.length, 'VM')}: ${nameListText(vms.map(({ name }) => name))}. Migrate all VMs first`;
 }
 
-/** The rule of I11, for every network: without a quorum on one, no host can fail there. */
+/**
+ * Refuses a power-off that would cost any network its Consul quorum, because no host failure could
+ * be detected there. A recovery applies this rule only to the hub (I11).
+ */
 function* quorumRefusals({ host, world }: TestFacts): Generator<string> {
 	for (const network of world.settings.networks) {
 		const loss = quorumLossWithout(host, world.reads[network]);

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { crashSuspects } from '../../../../handlers/lib/decide/host/crash-kernel.ts';
+import { kdumpCandidatesByAddress } from '../../../../handlers/lib/decide/host/crash-kernel.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { withNonPowerProof } from '../../../../handlers/lib/decide/recovery/proof.ts';
 import { recoveryStepIn } from '../../../../handlers/lib/decide/steps.ts';
@@ -94,7 +94,8 @@ test('hosts that were reported for their crash kernels count towards the hourly 
 	assert.deepEqual(closedGatesOf(planOf({ kv: { incidents } })), ['together']);
 });
 
-const suspectsOf = (world: World) => [...crashSuspects(world)].map(([ip, { host }]) => [ip, host]);
+const suspectsOf = (world: World) =>
+	[...kdumpCandidatesByAddress(world)].map(([ip, { host }]) => [ip, host]);
 
 test('messages are taken only from the address of a host that is down on all networks', () => {
 	const hosts = healthyExcept({ n1: 'down/down/down', n2: 'down/up/down' });

@@ -69,7 +69,7 @@ for (const [node, twin, status, rule] of [
 			);
 			const { health, alive: isAlive } = reading.nodes.get('n1') ?? {};
 			assert.deepEqual([health, isAlive], status === alive ? ['unknown', true] : ['down', false]);
-			assert.equal(reading.twins.length, 1);
+			assert.equal(reading.nameCollisions.length, 1);
 		}
 	});
 }
