@@ -14,6 +14,7 @@ import { execa } from 'execa';
 import type { Member } from '../../handlers/lib/decide/network/reading.ts';
 import { failed } from '../../handlers/lib/decide/network/reading.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import type { HostState } from '../../handlers/lib/model/kv.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import {
 	notifiedIncident,
@@ -90,6 +91,28 @@ const untilMemberStatus = (name: string, status: number) =>
 		},
 		{ timeoutMs: 60_000, what: `${name} ${status} in the gossip of storage` },
 	);
+/** Waits until every controller's view of this host satisfies `matches`. */
+const untilAllViews = (name: string, what: string, matches: (state: HostState) => boolean) =>
+	cloud.until(`${name} ${what} in every view`, ({ views }) =>
+		cloud.controllers.every((controller) => {
+			const state = views[controller.name]?.value.hosts[name];
+			return state !== undefined && matches(state);
+		}),
+	);
+/**
+ * Powers a host off, and runs `forge` once every controller has it down. Masakari is away meanwhile,
+ * so that the host cannot be reported first, however late the forgery is.
+ */
+const powerOffAndForge = async (name: string, forge: () => Promise<unknown>) => {
+	await cloud.masakari.stopListening();
+	try {
+		await cloud.powerOff(name);
+		await untilAllViews(name, 'down', ({ outage }) => Boolean(outage['storage']));
+		await forge();
+	} finally {
+		await cloud.masakari.listenAgain();
+	}
+};
 const untilReportedOnce = async (name: string) => {
 	await cloud.until(`${name} reported`, notifiedIncident(name));
 	assert.equal(stoppedPostTimes(cloud.masakari, name).length, 1);
@@ -242,11 +265,10 @@ test('a compute host that is forged into a Raft peer is still monitored', async 
 });
 
 test('a forged leave for a dead host is critical at once, and an operator can have the host recovered', async () => {
-	await cloud.powerOff('compute-5');
-	await cloud.until('compute-5 seen dead by all', ({ views }) =>
-		Object.values(views).every(({ value }) => value.hosts['compute-5']?.outage['storage']),
-	);
-	for (const network of networks) forgeGossip(network, () => [leaveMessage('compute-5')]);
+	await powerOffAndForge('compute-5', async () => {
+		for (const network of networks) forgeGossip(network, () => [leaveMessage('compute-5')]);
+		await untilAllViews('compute-5', 'held', ({ held }) => 'leaving' in held);
+	});
 	await cloud.untilAllChecksMatch(
 		findingLinePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'),
 	);
@@ -301,8 +323,10 @@ test('the check detects an incident that was forged with a stolen controller tok
 	const forged = JSON.stringify(
 		notifiedIncidentOf('compute-6', -60, { masakari_status: 'finished' }),
 	);
-	await sendAsController('PUT /v1/kv/hostmonitor/hosts/compute-6', forged);
-	await cloud.powerOff('compute-6');
+	// The incident of a host that is still up would be closed after `confirm`.
+	await powerOffAndForge('compute-6', () =>
+		sendAsController('PUT /v1/kv/hostmonitor/hosts/compute-6', forged),
+	);
 	const { config } = cloud.host('controller-1');
 	const { stdout } = await runBundle('checks/masakari', ['--config', config]);
 	const fixCommand = 'consul kv delete hostmonitor/hosts/compute-6';
