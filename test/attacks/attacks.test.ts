@@ -16,6 +16,7 @@ import { failed } from '../../handlers/lib/decide/network/reading.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { HostState } from '../../handlers/lib/model/kv.ts';
 import { runBundle } from '../fixtures/bundle.ts';
+import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import {
 	notifiedIncident,
 	stoppedPosts,
@@ -81,16 +82,24 @@ const fakeTags = (dc: string) => {
 const storageAddress = (name: string) =>
 	cloud.gossipAddresses('storage')[cloud.host(name).number - 1] ?? assert.fail();
 
-/** Waits until the storage network's gossip has this member with this status. */
+/**
+ * Waits until every controller's gossip on storage has this member, and it satisfies `matches`. A
+ * controller that has missed a forged message may never get it from the others.
+ */
+const untilMember = async (name: string, what: string, matches: (member: Member) => boolean) => {
+	for (const controller of cloud.controllers) {
+		const hasMember = async () => {
+			const { text } = await cloud.send(controller.name, 'storage', 'GET /v1/agent/members');
+			return (JSON.parse(text) as Member[]).some((each) => each.Name === name && matches(each));
+		};
+		await eventually(hasMember, {
+			timeoutMs: waitTimeoutMs,
+			what: `${name} ${what} in the gossip of ${controller.name}`,
+		});
+	}
+};
 const untilMemberStatus = (name: string, status: number) =>
-	eventually(
-		async () => {
-			const { text } = await cloud.send('controller-1', 'storage', 'GET /v1/agent/members');
-			const members = JSON.parse(text) as Member[];
-			return members.some(({ Name, Status }) => Name === name && Status === status);
-		},
-		{ timeoutMs: 60_000, what: `${name} ${status} in the gossip of storage` },
-	);
+	untilMember(name, `with status ${status}`, ({ Status }) => Status === status);
 /** Waits until every controller's view of this host satisfies `matches`. */
 const untilAllViews = (name: string, what: string, matches: (state: HostState) => boolean) =>
 	cloud.until(`${name} ${what} in every view`, ({ views }) =>
@@ -205,11 +214,7 @@ test('a host whose address is claimed by a fake member is not reported, and the 
 });
 
 test('a host whose name is moved to an unused address is not reported, and the check says address-changed', async () => {
-	const hasMoved = async () => {
-		const { text } = await cloud.send('controller-1', 'storage', 'GET /v1/agent/members');
-		return text.includes(`"${unusedAddress().address}"`);
-	};
-	await eventually(hasMoved, { timeoutMs: 60_000, what: 'compute-3 at its new address' });
+	await untilMember('compute-3', 'moved', ({ Addr }) => Addr === unusedAddress().address);
 	stopNameMove();
 	await untilMemberStatus('compute-3', failed);
 	await assertNotReported('compute-3', findingLinePattern('address-changed', 2, 'compute-3'));
