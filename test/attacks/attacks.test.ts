@@ -28,8 +28,10 @@ import {
 	type RenderedCloud,
 	startRenderedCloud,
 } from '../fixtures/clusters/rendered-cloud.ts';
+import { codesIn } from '../fixtures/findings.ts';
 import { notifiedIncidentOf } from '../fixtures/memory/world.ts';
 import { createAgent } from '../harness/consul/agent.ts';
+import type { NodeCheck } from '../harness/consul/api.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
 	aliveMessage,
@@ -127,6 +129,16 @@ const untilReportedOnce = async (name: string) => {
 	assert.equal(stoppedPostTimes(cloud.masakari, name).length, 1);
 };
 
+/** Sends a request that needs the cluster's leader. It is repeated only during an election. */
+const sendToLeader: RenderedCloud['send'] = (...request) =>
+	eventually(
+		async () => {
+			const answer = await cloud.send(...request);
+			return !(answer.status === 500 && /leader/i.test(answer.text)) && answer;
+		},
+		{ timeoutMs: waitTimeoutMs, what: `a leader for ${request[2]}` },
+	);
+
 /** Runs the pipeline check of controller-1 once, which stores its view and the snapshots. */
 const runPipelineCheck = () =>
 	runBundle('checks/pipeline', ['--config', cloud.host('controller-1').config]);
@@ -157,8 +169,20 @@ test('a compute host’s certificate gets Raft access only on Consul versions th
 		readFileSync(join(cloud.host('compute-1').dir, 'consul.d', 'storage', name));
 	const certificate = { cert: file('agent.pem'), key: file('agent-key.pem') };
 	assert.equal(await isAnswered(server, 'consul', certificate), true);
-	const { text } = await cloud.send('controller-1', 'management', 'GET /v1/agent/checks');
-	const isFlaggedVulnerable = text.includes('[consul-vulnerable]');
+	// A run that could not read Consul, as in an election, has not seen its version.
+	const readCompleteOutput = async () => {
+		const { text } = await cloud.send('controller-1', 'management', 'GET /v1/agent/checks');
+		const checks = JSON.parse(text) as Record<string, NodeCheck>;
+		const { Status, Output = '' } = checks['hostmonitor-pipeline'] ?? {};
+		const codes = codesIn(Output);
+		const isComplete = !codes.includes('hub-silent') && !codes.includes('network-unreadable');
+		return isComplete && (Status === 'passing' || codes.length > 0) && codes;
+	};
+	const codes = await eventually(readCompleteOutput, {
+		timeoutMs: waitTimeoutMs,
+		what: 'a check that has read all networks',
+	});
+	const isFlaggedVulnerable = codes.includes('consul-vulnerable');
 	assert.equal(await isAnswered(server, 'raft', certificate), isFlaggedVulnerable);
 });
 
@@ -225,7 +249,7 @@ test('a host that deregisters itself, and whose upper-case twin joins and fails,
 		const token = cloud.token('storage', 'agent of compute-4');
 		const body = JSON.stringify({ Datacenter: 'storage', Node: 'compute-4' });
 		const path = 'PUT /v1/catalog/deregister';
-		assert.equal((await cloud.send('compute-4', 'storage', path, token, body)).status, 200);
+		assert.equal((await sendToLeader('compute-4', 'storage', path, token, body)).status, 200);
 	};
 	await leaveCatalog();
 	const tags = fakeTags('storage');
@@ -240,7 +264,10 @@ test('a host that deregisters itself, and whose upper-case twin joins and fails,
 		const path = 'GET /v1/health/node/COMPUTE-4';
 		return (await cloud.send('controller-1', 'storage', path)).text.includes('"critical"');
 	};
-	await eventually(isCritical, { what: 'COMPUTE-4 critical in the catalog' });
+	await eventually(isCritical, {
+		timeoutMs: waitTimeoutMs,
+		what: 'COMPUTE-4 critical in the catalog',
+	});
 	// The leader has registered the node again by now.
 	await leaveCatalog();
 	await runPipelineCheck();
@@ -263,7 +290,7 @@ test('a compute host that is forged into a Raft peer is still monitored', async 
 	]);
 	const isPeer = async () =>
 		(await request('GET /v1/operator/raft/configuration')).includes('"compute-7"');
-	await eventually(isPeer, { what: 'compute-7 among the peers of Raft' });
+	await eventually(isPeer, { timeoutMs: waitTimeoutMs, what: 'compute-7 among the peers of Raft' });
 	await runPipelineCheck();
 	const { value } = await cloud.until('a snapshot', ({ snapshots }) => snapshots['storage']);
 	assert.deepEqual(value.servers, ['controller-1', 'controller-2', 'controller-3']);
@@ -308,7 +335,7 @@ test('a local user of a controller can neither connect to the agent’s socket n
 /** Sends a request to the hub with the token of controller-2, as if that had been stolen. */
 const sendAsController = (request: string, body = '') => {
 	const token = cloud.token('management', 'hostmonitor of controller-2');
-	return cloud.send('controller-2', 'management', request, token, body);
+	return sendToLeader('controller-2', 'management', request, token, body);
 };
 
 test('the check detects a lock that is held with a stolen controller token', async () => {
@@ -352,7 +379,7 @@ test('neither an agent’s default token nor a compute host’s token can change
 	];
 	for (const token of ['', computeToken]) {
 		for (const request of requests) {
-			const { status } = await cloud.send('controller-1', 'management', request, token, '{}');
+			const { status } = await sendToLeader('controller-1', 'management', request, token, '{}');
 			assert.equal(status, 403, request);
 		}
 	}
@@ -369,7 +396,7 @@ test('a host that dies during the forged gossip is recovered, and no running hos
 
 test('a controller is forced out of Raft, which nothing stops: its check says that it decides nothing', async () => {
 	const path = 'GET /v1/operator/raft/configuration';
-	const { text: raft } = await cloud.send('controller-1', 'management', path);
+	const { text: raft } = await sendToLeader('controller-1', 'management', path);
 	const { Servers } = JSON.parse(raft) as { Servers: { Node: string; Leader: boolean }[] };
 	const { Node } = Servers.find(({ Leader }) => !Leader) ?? assert.fail(raft);
 	forgeGossip('management', () => [deadMessage(Node), leaveMessage(Node)]);
