@@ -16,7 +16,7 @@ import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { observeCloud, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { notifiedIncident, stoppedPostTimes } from '../fixtures/clusters/notifications.ts';
-import { codesIn, healthyPipelinePattern } from '../fixtures/findings.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { startCeph } from '../harness/ceph/ceph.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { startCloud } from '../harness/consul/cloud.ts';
@@ -88,6 +88,19 @@ after(async () => {
 	for (const close of closers.toReversed()) await close();
 });
 
+/**
+ * Runs the fencing check until its output matches. While Ceph's monitors hold an election, the check
+ * gets no answer, or misses a VM that is looking for another monitor.
+ */
+const untilFencingCheckMatches = (pattern: RegExp) =>
+	eventually(
+		async () => {
+			assert.match((await testbed.run('checks/fencing')).stdout, pattern);
+			return true;
+		},
+		{ timeoutMs: waitTimeoutMs, what: `${pattern} in the fencing check` },
+	);
+
 test('the check needs the capability to block, and changes no OSD map', async () => {
 	const { access, readOnlyAccess, readEpoch } = testbed.ceph;
 	const testRights = (user: typeof access) =>
@@ -107,8 +120,7 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 	await ceph.createDisk('first');
 	const oldCopy = startVm(silentHost, 'first');
 	assert.equal((await oldCopy.writeAfter()).errno, 0);
-	const check = await run('checks/fencing');
-	assert.match(check.stdout, /Ceph has clients on 1 of 3 hosts/);
+	await untilFencingCheckMatches(/Ceph has clients on 1 of 3 hosts/);
 
 	await testbed.bmc.close();
 	const failedAt = Date.now();
@@ -150,7 +162,7 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 });
 
 test('behind NAT nothing is blocked or reported, and the check says so beforehand', async () => {
-	const { ceph, nets, openstack, run, startVm } = testbed;
+	const { ceph, nets, openstack, startVm } = testbed;
 	const [enter, natAddress] = [nets.enter(testbed.numberOf(hostBehindNat)), nets.address(2, 200)];
 	const onHost = (...argv: string[]) => execa(enter[0] ?? '', [...enter.slice(1), ...argv]);
 	await onHost('ip', 'address', 'add', `${natAddress}/24`, 'dev', 'net2');
@@ -161,7 +173,7 @@ test('behind NAT nothing is blocked or reported, and the check says so beforehan
 	);
 	await ceph.createDisk('second');
 	assert.equal((await startVm(hostBehindNat, 'second').writeAfter()).errno, 0);
-	assert.ok(codesIn((await run('checks/fencing')).stdout).includes('block-unsafe'));
+	await untilFencingCheckMatches(findingLinePattern('block-unsafe', 2));
 
 	await testbed.isolate(hostBehindNat);
 	await testbed.until(
