@@ -11,10 +11,12 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
+import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import {
 	type InstalledCloud,
 	runningHubUrl,
 	startInstalledCloud,
+	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import {
 	assertNotifiedOnce,
@@ -22,6 +24,7 @@ import {
 	stoppedPostTimes,
 } from '../fixtures/clusters/notifications.ts';
 import { codesIn } from '../fixtures/findings.ts';
+import { consulGet } from '../harness/consul/api.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Bmc, bmcPassword, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 
@@ -32,6 +35,7 @@ const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-fencing-'));
 const fencingFile = join(dir, 'fencing.yaml');
 let cloud: InstalledCloud;
 
+const leaderWait = { timeoutMs: waitTimeoutMs, what: 'a leader of the hub' };
 const bmcOf = (host: string): Bmc => bmcs.get(host) ?? assert.fail(host);
 
 before(async () => {
@@ -61,6 +65,9 @@ test('checks/fencing detects a BMC that cannot be read, and one that belongs to 
 	const config = join(cloud.host('controller-1').dir, 'hostmonitor.yaml');
 	const { exitCode, stdout, all } = await runBundle('checks/fencing', ['--config', config], '');
 	bmcOf(switchedOnHost).setPower('on');
+	// The stored fault would keep a controller from fencing this host until its next check, in 5 min.
+	const removeFaults = () => openHubKv(runningHubUrl(cloud)).remove('bmcs/?recurse');
+	await eventually(() => removeFaults().then(() => true), leaderWait);
 	assert.equal(exitCode, 2, all);
 	assert.deepEqual(codesIn(stdout), ['bmc-unreadable', 'bmc-foreign']);
 	assert.match(stdout, findingLinePattern('bmc-unreadable', 2, wrongPasswordHost));
@@ -133,8 +140,8 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 });
 
 test('no value of a fence agent option is in KV (I7)', async () => {
-	const response = await fetch(`${runningHubUrl(cloud)}/v1/kv/?recurse`);
-	const entries = (await response.json()) as { Value: string | null }[];
+	const readKv = () => consulGet(runningHubUrl(cloud), '/v1/kv/?recurse');
+	const entries = (await eventually(readKv, leaderWait)) as { Value: string | null }[];
 	const values = entries.map(({ Value }) => Buffer.from(Value ?? '', 'base64').toString());
 	assert.ok(values.length > 0, 'KV is not empty');
 	assert.ok(!values.some((value) => value.includes(bmcPassword)), 'a password is in KV');
