@@ -10,7 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { HostState } from '../../handlers/lib/model/kv.ts';
+import type { Stored } from '../../handlers/lib/model/world.ts';
 import { heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
+import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { type Bmc, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 import { type PartitionCloud, startPartitionCloud } from '../partition/partition.ts';
 
@@ -44,17 +46,16 @@ test('of four hosts that fail together, exactly the two without power are report
 		...unreachable.map((host) => cloud.nets.cut(host)),
 	]);
 	const hasPower = (power: string) => (state: HostState) => state.power?.says === power;
-	await cloud.until('all held for three minutes', (stored) => {
-		const areUnpoweredHeld = unpowered.every((host) =>
-			heldWithFailureOlderThan(180, host, 'together', hasPower('off'))(stored),
+	const heldSeconds = 180;
+	const areHeld = (names: readonly string[], power: string, stored: Stored) =>
+		names.every((host) =>
+			heldWithFailureOlderThan(heldSeconds, host, 'together', hasPower(power))(stored),
 		);
-		return (
-			areUnpoweredHeld &&
-			unreachable.every((host) =>
-				heldWithFailureOlderThan(180, host, 'together', hasPower('on'))(stored),
-			)
-		);
-	});
+	await cloud.until(
+		'all held for three minutes',
+		(stored) => areHeld(unpowered, 'off', stored) && areHeld(unreachable, 'on', stored),
+		heldSeconds * 1000 + waitTimeoutMs,
+	);
 	cloud.assertNoneReported();
 	for (const host of unpowered) await cloud.untilReportedOnce(host);
 	cloud.assertReportedExactly(...unpowered);
