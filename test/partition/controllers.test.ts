@@ -87,7 +87,12 @@ async function untilReportedAfterOutage(host: string): Promise<Incident> {
 	};
 	await eventually(releaseIfHeld, { timeoutMs: waitTimeoutMs, what: `${host} held or reported` });
 	const incident = await cloud.untilReportedOnce(host);
-	await openHubKv(runningHubUrl(await throughLeader())).remove('controllers/?recurse');
+	// Two servers are enough to report the host. The third may cause an election when it rejoins.
+	const removeViews = async () => {
+		await openHubKv(runningHubUrl(await throughLeader())).remove('controllers/?recurse');
+		return true;
+	};
+	await eventually(removeViews, { timeoutMs: waitTimeoutMs, what: 'a leader removes the views' });
 	return incident;
 }
 
