@@ -82,7 +82,7 @@ test(
 		const [late = '', ...others] = [...cloud.computes, ...cloud.controllers].map(
 			({ name }) => name,
 		);
-		for (const name of [late, ...others]) await cloud.nets.cut(name);
+		await Promise.all([late, ...others].map((name) => cloud.nets.cut(name)));
 		await sleep(60_000);
 		for (const name of others) await cloud.nets.reconnect(name);
 		await cloud.until('held', heldWithFailureOlderThan(30, late, 'together'));
@@ -95,7 +95,7 @@ test(
 test('two hosts that lose power are held until an operator runs `recover`', async () => {
 	const dead = ['compute-7', 'compute-8'];
 	await cloud.resetHistory();
-	for (const host of dead) await cloud.powerOff(host);
+	await Promise.all(dead.map((host) => cloud.powerOff(host)));
 	await cloud.until('held', (stored) =>
 		dead.every((host) => heldWithFailureOlderThan(30, host, 'together')(stored)),
 	);
