@@ -170,12 +170,13 @@ test('a compute host’s certificate gets Raft access only on Consul versions th
 	const certificate = { cert: file('agent.pem'), key: file('agent-key.pem') };
 	assert.equal(await isAnswered(server, 'consul', certificate), true);
 	// A run that could not read Consul, as in an election, has not seen its version.
+	const incompleteCodes = ['hub-silent', 'network-unreadable', 'check-late', 'check-failed'];
 	const readCompleteOutput = async () => {
 		const { text } = await cloud.send('controller-1', 'management', 'GET /v1/agent/checks');
 		const checks = JSON.parse(text) as Record<string, NodeCheck>;
 		const { Status, Output = '' } = checks['hostmonitor-pipeline'] ?? {};
 		const codes = codesIn(Output);
-		const isComplete = !codes.includes('hub-silent') && !codes.includes('network-unreadable');
+		const isComplete = !codes.some((code) => incompleteCodes.includes(code));
 		return isComplete && (Status === 'passing' || codes.length > 0) && codes;
 	};
 	const codes = await eventually(readCompleteOutput, {
