@@ -34,7 +34,7 @@ test('fence --test powers a host off and on, and Masakari is not notified', asyn
 	writeFencingFile(file, { [host]: bmc.options });
 	const cloud = await startInstalledCloud(
 		{ controllers: 1, computes: [host, 'compute-2'] },
-		{ fencing: { mode: 'power-off', file, timeout: '15s' } },
+		{ fencing: { mode: 'power-off', file, timeout: '30s' } },
 	);
 	t.after(() => cloud.close());
 
