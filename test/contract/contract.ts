@@ -55,8 +55,13 @@ export interface Contract {
 	/** Sends a request to a path below `url`, with the client's headers. */
 	request(path: string, options?: SendOptions): Promise<Reply>;
 	postNotification(notification: unknown): Promise<Reply>;
-	/** Builds a valid notification whose `generated_time` is `offsetSeconds` from now. */
-	notificationFor(hostname: string, payload?: Payload, offsetSeconds?: number): NotificationBody;
+	/** Builds a valid notification whose `generated_time` is `offsetSeconds` from `now`. */
+	notificationFor(
+		hostname: string,
+		payload?: Payload,
+		offsetSeconds?: number,
+		now?: number,
+	): NotificationBody;
 	/** Posts a notification, asserts that it is accepted, and returns its uuid. */
 	postAccepted(notification: NotificationBody): Promise<string>;
 	readStatus(uuid: string): Promise<unknown>;
@@ -104,8 +109,8 @@ function openContract(server: () => ContractServer): Contract {
 		},
 		postNotification: (notification) =>
 			contract.request('/notifications', { method: 'POST', body: { notification } }),
-		notificationFor: (hostname, payload = ignoredPayload, offsetSeconds = 0) => {
-			const time = new Date(Date.now() + offsetSeconds * 1000).toISOString();
+		notificationFor: (hostname, payload = ignoredPayload, offsetSeconds = 0, now = Date.now()) => {
+			const time = new Date(now + offsetSeconds * 1000).toISOString();
 			const generated_time = `${time.slice(0, 19)}Z`;
 			return { type: 'COMPUTE_HOST', hostname, generated_time, payload };
 		},

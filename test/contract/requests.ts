@@ -79,9 +79,9 @@ export function registerRequestTests(contract: Contract): void {
 	for (const [name, offsetSeconds, payload, status] of secondNotifications) {
 		test(`a second notification ${name}`, async () => {
 			const hostname = takeUnusedHost();
-			// Both are dated before the first POST, which may last into the next second.
-			const first = notificationFor(hostname, ignoredPayload, -7200);
-			const second = notificationFor(hostname, payload, -7200 + offsetSeconds);
+			const now = Date.now();
+			const first = notificationFor(hostname, ignoredPayload, -7200, now);
+			const second = notificationFor(hostname, payload, -7200 + offsetSeconds, now);
 			await postAccepted(first);
 			assert.equal((await postNotification(second)).status, status);
 		});
@@ -136,14 +136,15 @@ export function registerRequestTests(contract: Contract): void {
 			const { notifications } = JSON.parse(reply.text);
 			return notifications.map((row: Payload) => row['notification_uuid']);
 		};
-		const earlier = notificationFor(hostname, ignoredPayload, -20);
+		const now = Date.now();
+		const earlier = notificationFor(hostname, ignoredPayload, -20, now);
 		const first = await postAccepted(earlier);
-		const second = await postAccepted(notificationFor(hostname, startedPayload, -10));
+		const second = await postAccepted(notificationFor(hostname, startedPayload, -10, now));
 		const since = (time: string) => `&generated-since=${encodeURIComponent(time)}`;
 		assert.deepEqual(await listUuids(''), [second, first]);
 		assert.deepEqual(await listUuids('&limit=1'), [second]);
 		assert.deepEqual(await listUuids(since(earlier.generated_time)), [second, first]);
-		assert.deepEqual(await listUuids(since(notificationFor('x', {}, -15).generated_time)), [
+		assert.deepEqual(await listUuids(since(notificationFor('x', {}, -15, now).generated_time)), [
 			second,
 		]);
 		const newest = JSON.parse((await request('/notifications?limit=1')).text).notifications[0];
