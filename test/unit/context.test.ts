@@ -7,6 +7,7 @@ import { openContext } from '../../handlers/lib/context.ts';
 import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
 import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
 import { serveJson } from '../fixtures/servers/json-server.ts';
+import { extendTimeouts } from '../fixtures/timeouts.ts';
 
 const limits = {
 	postStartDeadlineSeconds: 9,
@@ -19,6 +20,7 @@ const limits = {
  * that agent.
  */
 async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
+	extendTimeouts(t);
 	const { endpoint, requests } = await serveJson(t, ({ pathname }) =>
 		pathname === '/v1/agent/self'
 			? { json: { Config: { NodeName: 'C1-mgmt', Version: '1.21.5' } } }

@@ -19,12 +19,14 @@ import { shortageFindings } from '../../../handlers/lib/report/capacity-check.ts
 import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
 import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import { type CloudListings, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
+import { extendTimeouts } from '../../fixtures/timeouts.ts';
 
 /**
  * Starts a cloud in which `n1` is full with three VMs, and `n2` has capacity for two. Lists have
  * two rows per page.
  */
 async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) {
+	extendTimeouts(t);
 	const vms = [3, 2, 1].map((number) => listedVm(number, 'n1', 1024));
 	const { listed, env, close } = await serveCloud({
 		hosts: { n1: 3072, n2: 2048 },

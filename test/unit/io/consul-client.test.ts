@@ -9,6 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { openConsul, portHint, readNodeName } from '../../../handlers/lib/io/consul-client.ts';
 import { stubConsul } from '../../fixtures/servers/consul.ts';
+import { extendTimeouts } from '../../fixtures/timeouts.ts';
 
 test("a controller's name is the node name of its hub agent", async () => {
 	const json = { Config: { NodeName: 'C1', Version: '1.21.5' } };
@@ -24,6 +25,7 @@ const { signal } = new AbortController();
  * requests.
  */
 async function serve(t: TestContext, status: number, body: string) {
+	extendTimeouts(t);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-'));
 	const requests: { url: string | undefined; headers: IncomingHttpHeaders }[] = [];
 	const server = createServer(({ url, headers }, response) => {

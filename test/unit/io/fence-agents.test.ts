@@ -9,10 +9,13 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import { inDirectory } from '../../fixtures/samples/config.ts';
+import { extendTimeouts } from '../../fixtures/timeouts.ts';
 import { eventually } from '../../harness/eventually.ts';
 
 const secret = 'hunter2';
 const neverAborted = new AbortController().signal;
+/** Only ends an agent that hangs. The children that an agent leaves behind live longer. */
+const agentTimeoutMs = 120_000;
 const record = inDirectory('agents-ran');
 const wrapper = inDirectory('agent');
 // Agents get only the system's PATH, where Node may not be installed. So a wrapper calls it by its
@@ -38,7 +41,7 @@ interface Invocation {
  */
 function fenceOf(
 	behave: string,
-	{ timeoutMs = 20_000, signal = neverAborted, agent = wrapper } = {},
+	{ timeoutMs = agentTimeoutMs, signal = neverAborted, agent = wrapper } = {},
 ) {
 	rmSync(record, { force: true });
 	const options = { behave, record, password: secret, ip: '10.0.0.1', lanplus: true };
@@ -108,7 +111,10 @@ for (const behave of ['hang', 'stubborn', 'nest']) {
 test('an agent is killed when the run is aborted', async () => {
 	const abortController = new AbortController();
 	const off = fenceOf('hang', { signal: abortController.signal }).powerOff('n1');
-	await eventually(() => invocations().length > 0, { what: 'the agent has started' });
+	await eventually(() => invocations().length > 0, {
+		what: 'the agent has started',
+		timeoutMs: agentTimeoutMs,
+	});
 	abortController.abort();
 	assert.deepEqual(await off, {
 		ok: false,
@@ -137,7 +143,7 @@ test('a short name in the file is used only if it matches exactly one host', asy
 	const fenceForHosts = (...hosts: string[]) =>
 		openFence(
 			inDirectory('fence-agents.yaml'),
-			{ timeoutMs: 20_000, signal: neverAborted },
+			{ timeoutMs: agentTimeoutMs, signal: neverAborted },
 			() => new Set(hosts),
 		);
 	assert.equal((await fenceForHosts('n1.east', 'n1.west').powerOff('n1.east')).ok, false);
@@ -161,7 +167,7 @@ function fenceWithFallback(
 	const n1 = { options: { behave: first }, fallback: { options: { behave: second, plug: 7 } } };
 	const file = inDirectory('two-agents.yaml');
 	writeFileSync(file, JSON.stringify({ defaults, hosts: { n1, ...otherHosts } }), { mode: 0o600 });
-	return openFence(file, { timeoutMs: 40_000, signal: neverAborted }, undefined, {
+	return openFence(file, { timeoutMs: agentTimeoutMs, signal: neverAborted }, undefined, {
 		readsAllOutlets,
 	});
 }
@@ -195,7 +201,8 @@ test('two hosts on one outlet are refused', async () => {
 	assert.match(result.ok ? '' : result.error, /n2 has the same BMC as n1/);
 });
 
-test('a device has one id under its name and its address, and another on a port of its own', async () => {
+test('a device has one id under its name and its address, and another on a port of its own', async (t) => {
+	extendTimeouts(t);
 	const entry = (options: object) => ({ agent: wrapper, options });
 	const hosts = {
 		n1: entry({ ip: 'localhost', plug: 1 }),

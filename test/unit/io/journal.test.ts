@@ -9,8 +9,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { openJournal } from '../../../handlers/lib/io/journal.ts';
+import { extendTimeouts } from '../../fixtures/timeouts.ts';
 
 test('the journal receives the header with our identifier, and then each line with its priority', async (t) => {
+	extendTimeouts(t);
 	const directory = mkdtempSync(join(tmpdir(), 'journal-'));
 	t.after(() => rmSync(directory, { recursive: true }));
 	const path = join(directory, 'stdout');

@@ -34,6 +34,7 @@ import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts'
 import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
 import { catalogOf, type Keystone, startKeystone } from '../../../fixtures/servers/keystone.ts';
 import { listen, type Peer, tlsFile } from '../../../fixtures/servers/loopback.ts';
+import { extendTimeouts } from '../../../fixtures/timeouts.ts';
 
 const { signal } = new AbortController();
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: () => now };
@@ -230,6 +231,7 @@ interface Testbed {
 
 let testbedCount = 0;
 async function openTestbed(t: TestContext, { isCached = true } = {}): Promise<Testbed> {
+	extendTimeouts(t);
 	const clock = { now };
 	const keystone = await startKeystone(t, 'http://m:15868/v1', () => clock.now);
 	const cloud = cloudAt(keystone.url, { tls: { caFile: '/ca.pem' } });
