@@ -8,6 +8,7 @@ import {
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
+import { send } from '../../fixtures/servers/raw-request.ts';
 import { trackNotifications } from '../../harness/demo/expected-notifications.ts';
 import { startMasakariApi } from '../../harness/masakari/api.ts';
 
@@ -35,9 +36,8 @@ async function postAndCompare(
 		const [event, host = ''] = text.split(' ');
 		const kind = event === 'STARTED' ? 'STARTED' : 'STOPPED';
 		const body = buildNotification(host, kind, generatedTimeAt(Date.now()), 'NORMAL');
-		const headers = { 'Content-Type': 'application/json' };
-		const url = `${masakari.url}/notifications`;
-		await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+		// `fetch` would reuse its connection, which the server closes after a stall of 5 s.
+		await send(`${masakari.url}/notifications`, { method: 'POST', body });
 		const areAllFinal = () =>
 			masakari.notifications.every((row) => finalStatuses.includes(row.status));
 		await masakari.waitFor(areAllFinal, 60_000);
