@@ -4,12 +4,14 @@
  */
 
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
+import { loadCloud } from '../../handlers/lib/io/openstack/credentials.ts';
 import { openConfiguredAuthorize } from '../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../handlers/lib/io/openstack/masakari-client.ts';
+import { openTokenFile } from '../../handlers/lib/io/openstack/token-file.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
 import { heldBy } from '../fixtures/clusters/holds.ts';
@@ -47,19 +49,20 @@ describe('the client of the real Masakari', () => {
 		const authorize = openConfiguredAuthorize(
 			config,
 			{ OS_CLIENT_CONFIG_FILE },
-			{ signal, timeoutMs },
+			{ signal, timeoutMs, connectTimeoutMs: timeoutMs },
 		);
 		const masakari = openMasakari(config.masakari, {
 			signal,
 			authorize,
 			getTimeoutMs: timeoutMs,
+			connectTimeoutMs: timeoutMs,
 		});
 		const facts = await masakari.readFacts(Date.now);
 		assert.ok(facts.ok, `${name}: ${facts.ok || facts.error}`);
 		assert.deepEqual(await masakari.testNotifyPermission(Date.now), { ok: true }, name);
-		const tokenFile = readdirSync(join(dir, 'cache')).find((name) => name.startsWith('token-'));
-		const file = tokenFile ?? assert.fail('no token is cached');
-		return String(JSON.parse(readFileSync(join(dir, 'cache', file), 'utf8')).token);
+		// The controller's checks use the same directory, perhaps with other credentials.
+		const { cloud } = loadCloud('monitor', { OS_CLIENT_CONFIG_FILE }, config.file);
+		return openTokenFile(config.cacheDir, cloud).read()?.token ?? assert.fail('no token is cached');
 	}
 	const queryFromAll = (cloudsFile = testbed.openstack.cloudsFile) =>
 		Promise.all(
@@ -69,7 +72,11 @@ describe('the client of the real Masakari', () => {
 	/** Gets a new token for each controller, and has Masakari cache it. */
 	async function renewTokens(cloudsFile?: string): Promise<readonly string[]> {
 		const { controllers } = testbed.cloud;
-		for (const { dir } of controllers) rmSync(join(dir, 'cache'), { recursive: true, force: true });
+		// The directory stays: it cannot be removed while a check writes to it.
+		for (const cacheDir of controllers.map(({ dir }) => join(dir, 'cache'))) {
+			const tokenFiles = readdirSync(cacheDir).filter((name) => name.startsWith('token-'));
+			for (const name of tokenFiles) rmSync(join(cacheDir, name), { force: true });
+		}
 		const tokens = await queryFromAll(cloudsFile);
 		assert.equal(new Set(tokens).size, controllers.length, 'a token of its own for each');
 		for (const token of tokens) await cacheTokenInMasakari(testbed.openstack, token);
