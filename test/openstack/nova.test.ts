@@ -5,6 +5,9 @@ import { before, describe, test } from 'node:test';
 import { type Nova, openNova } from '../../handlers/lib/io/openstack/nova-client.ts';
 import { journalTexts } from '../../handlers/lib/report/journal.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
+import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
+import { eventually } from '../harness/eventually.ts';
+import { listAt } from '../harness/openstack/real-keystone.ts';
 import { computeHosts } from '../harness/openstack/with-consul.ts';
 import { hostsWithoutConsul, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
@@ -26,6 +29,28 @@ describe('the client of the real Nova', () => {
 	async function serviceOf(host: string) {
 		const found = await nova.readService(host);
 		return found.ok ? found.value : assert.fail(found.error);
+	}
+
+	/** Nova shows a VM on its new host, which is enough for Masakari, before it ends the migration. */
+	async function untilEvacuationsEnded(host: string): Promise<void> {
+		const query = `select id from migrations
+			where source_compute = '${host}' and status in ('accepted', 'pre-migrating')`;
+		const haveEnded = async () => (await testbed.openstack.sql('nova', query)).length === 0;
+		await eventually(haveEnded, { timeoutMs: waitTimeoutMs, what: `evacuations of ${host} ended` });
+	}
+
+	/**
+	 * Waits until the scheduler accepts the host. If a service is enabled while it is down, Placement
+	 * keeps it disabled until nova-compute's next periodic update.
+	 */
+	async function untilSchedulable(host: string): Promise<void> {
+		const { rest, placementUrl } = testbed.openstack;
+		const url = `${placementUrl}/resource_providers?name=${host}&required=!COMPUTE_STATUS_DISABLED`;
+		const version = { 'openstack-api-version': 'placement 1.29' };
+		const isEnabled = async () =>
+			listAt(await rest('GET', url, undefined, version), 'resource_providers').length > 0;
+		await eventually(isEnabled, { timeoutMs: waitTimeoutMs, what: `${host} enabled in Placement` });
+		await testbed.nova.untilService(host, 'enabled', 'up');
 	}
 
 	test('a host is forced down, also twice, and comes back into service', async () => {
@@ -55,6 +80,7 @@ describe('the client of the real Nova', () => {
 
 	test('it lists the VMs of a host, and those that were evacuated from it', async () => {
 		const [, , fenced] = computeHosts;
+		await untilEvacuationsEnded(fenced);
 		const moved = await nova.readEvacuations(fenced);
 		const evacuations = moved.ok ? moved.value : assert.fail(moved.error);
 		assert.ok(evacuations.length > 0);
@@ -91,6 +117,7 @@ describe('the client of the real Nova', () => {
 		);
 		const service = await serviceOf(fenced);
 		assert.deepEqual([service?.isForcedDown, service?.isEnabled], [false, true]);
+		await untilSchedulable(fenced);
 		const vm = await testbed.nova.bootVm('new', fenced);
 		assert.equal((await testbed.nova.readVm(vm)).host, fenced);
 	});
