@@ -100,7 +100,12 @@ function masakariConfig(site: Site, masakariWaitSeconds: number, pasteFile: stri
 		// SQLite, because Debian's package lacks what is needed to create these tables in another
 		// database.
 		taskflow: { connection: `sqlite:///${site.path('state', 'taskflow.db')}` },
-		...authtokenSection(site, 'masakari', 'instance-ha'),
+		keystone_authtoken: {
+			...authtokenSection(site, 'masakari', 'instance-ha')['keystone_authtoken'],
+			// Tests rely on a cached token while Keystone is down. Using it does not extend the default
+			// of 300 s.
+			token_cache_time: 3600,
+		},
 		...commonSections(site),
 	};
 }
