@@ -120,8 +120,10 @@ for (const [width, colorScheme] of [
 			colorScheme,
 			hasTouch: true,
 		});
-		await failureButton(page, 'a rack loses power').tap();
-		const { y } = (await page.locator('#name').boundingBox()) ?? assert.fail();
+		const name = 'a rack loses power';
+		await failureButton(page, name).tap();
+		// `tap` returns after the touch. The click that follows sets the heading, and scrolls to it.
+		const { y } = (await page.locator('#name', { hasText: name }).boundingBox()) ?? assert.fail();
 		assert.ok(y > -1 && y < 350, `${y}`);
 		assert.equal(await page.evaluate('document.documentElement.scrollWidth'), width);
 	});
