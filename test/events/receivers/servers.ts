@@ -29,12 +29,18 @@ export function fileWith(text: string): string {
 	return file;
 }
 
-/** Returns a port on which nothing listens. */
+/**
+ * Returns a port on which nothing listens. An open connection keeps the kernel from giving it to
+ * another suite, but a server that asks for this port can bind it.
+ */
 export async function freePort(): Promise<number> {
 	const server = createServer();
 	await once(server.listen(0, '127.0.0.1'), 'listening');
 	const { port } = server.address() as AddressInfo;
-	await once(server.close(), 'close');
+	connect(port, '127.0.0.1').unref();
+	const [accepted] = await once(server, 'connection');
+	accepted.unref();
+	server.close();
 	return port;
 }
 
