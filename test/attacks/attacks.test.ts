@@ -215,7 +215,7 @@ test('a compute host that poses as a server gets no replicated data', async () =
 		const wasRefused = () =>
 			logs().some((text) => /failed to (appendEntries|heartbeat).*8400/.test(text)) && 'refused';
 		const outcome = async () => (await gotCatalog()) || wasRefused();
-		assert.equal(await eventually(outcome, { timeoutMs: 60_000 }), 'refused');
+		assert.equal(await eventually(outcome), 'refused');
 		assert.equal(await gotCatalog(), false);
 	} finally {
 		await server.kill();
@@ -405,8 +405,5 @@ test('a controller is forced out of Raft, which nothing stops: its check says th
 		const { text } = await cloud.send(Node, 'management', 'GET /v1/agent/checks');
 		return text.includes('[hub-silent]');
 	};
-	await eventually(isReportedByCheck, {
-		timeoutMs: 90_000,
-		what: `hub-silent in the check of ${Node}`,
-	});
+	await eventually(isReportedByCheck, { what: `hub-silent in the check of ${Node}` });
 });

@@ -34,7 +34,7 @@ export async function openRealContractServer(): Promise<ContractServer> {
 				const found = await rest('GET', `${masakariUrl}/notifications/${uuid}`);
 				return finalStatuses.includes(textAt(found, 'notification', 'status'));
 			};
-			await eventually(isFinal, { timeoutMs: 60_000, what: `the end of ${uuid}` });
+			await eventually(isFinal, { what: `the end of ${uuid}` });
 		},
 		tokens: await createContractTokens(openstack),
 		outages: {

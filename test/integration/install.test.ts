@@ -19,9 +19,6 @@ import { type Agent, consulBinary, createAgent } from '../harness/consul/agent.t
 import { eventually } from '../harness/eventually.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '../harness/processes.ts';
 
-/** An agent starts a check up to 10 s after a reload, and the machine may stall on top of that. */
-const waitOptions = { timeoutMs: 120_000 };
-
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
 	const node = 'controller-1.example.org';
@@ -95,7 +92,7 @@ describe('an installation by hostmonitor render', () => {
 				([, id = '', description = '']) => [description, id],
 			);
 		const [[, root = ''] = []] = parseSecrets(
-			await eventually(() => agent.runConsul('acl', 'bootstrap'), waitOptions),
+			await eventually(() => agent.runConsul('acl', 'bootstrap')),
 		);
 		const env = {
 			PATH: `${dirname(consulBinary())}:/usr/bin:/bin`,
@@ -177,7 +174,7 @@ describe('an installation by hostmonitor render', () => {
 		const { ran: runs } = await eventually(async () => {
 			const handlers = JSON.parse((await kv.get(`handlers/${node}`))?.text ?? '{}');
 			return Object.keys(handlers.ran ?? {}).length === networks.length + 1 && handlers;
-		}, waitOptions);
+		});
 		assert.deepEqual(Object.keys(runs).sort(), [
 			'aggregate-hosts',
 			'snapshot-network management',
@@ -189,7 +186,7 @@ describe('an installation by hostmonitor render', () => {
 			const answer = await fetch(agentOf('management').http + path, { headers });
 			const checks = (await answer.json()) as { CheckID: string; Output: string }[];
 			return checks.find(({ CheckID, Output }) => CheckID === 'hostmonitor-pipeline' && Output);
-		}, waitOptions);
+		});
 	});
 
 	test('a check with unchanged output runs for its full time, and limits its cycles if a snapshot keeps changing', async () => {
@@ -201,7 +198,7 @@ describe('an installation by hostmonitor render', () => {
 			const answer = await fetch(`${agentOf('management').http}/v1/agent/checks`, { headers });
 			const checks = (await answer.json()) as Record<string, { readonly Output: string }>;
 			return checks['hostmonitor-pipeline']?.Output === `${stdout}\n` || undefined;
-		}, waitOptions);
+		});
 		const startedAt = performance.now();
 		let hasExited = false;
 		const result = run('checks/pipeline', config, '--for', '2s').finally(() => {
@@ -234,7 +231,7 @@ describe('an installation by hostmonitor render', () => {
 		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
 		const before = readObservationTime(cacheDir);
 		const result = run('checks/pipeline', config, '--for', '100s');
-		await eventually(() => readObservationTime(cacheDir) !== before, waitOptions);
+		await eventually(() => readObservationTime(cacheDir) !== before);
 		// Only a cycle reads the configuration, and time alone starts no cycle while nothing happens.
 		// So the error proves that one ran.
 		rmSync(config);

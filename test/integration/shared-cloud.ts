@@ -72,7 +72,7 @@ async function untilAliveFor(observer: Agent, member: Agent): Promise<void> {
 		return members.some(({ Name, Status }) => Name === member.node && Status === alive);
 	};
 	const what = `${member.node} alive for ${observer.node} on ${member.network}`;
-	await eventually(isAlive, { timeoutMs: 60_000, what });
+	await eventually(isAlive, { what });
 }
 
 async function start(): Promise<SharedCloud> {
@@ -97,9 +97,7 @@ async function start(): Promise<SharedCloud> {
 		untilChecks: async (network, host, matches) => {
 			const path = `/v1/health/node/${host}?consistent`;
 			const { http } = controller.agent(network);
-			await untilConsulResponse(http, path, (body) => matches(body as NodeCheck[]), {
-				timeoutMs: 60_000,
-			});
+			await untilConsulResponse(http, path, (body) => matches(body as NodeCheck[]), {});
 		},
 	};
 }

@@ -78,11 +78,7 @@ export function createAgent(options: AgentOptions): Agent {
 		});
 		const answerOrEnded = () =>
 			child === started ? consulGet(http, '/v1/agent/members', 2_000) : 'ended';
-		const waitOptions = {
-			timeoutMs: 60_000,
-			everyMs: 50,
-			what: `an answer from ${node} at ${http}`,
-		};
+		const waitOptions = { everyMs: 50, what: `an answer from ${node} at ${http}` };
 		if ((await eventually(answerOrEnded, waitOptions)) !== 'ended') return;
 		throw new Error(`${node} ended on ${network}: ${logs().slice(-2_000)}`);
 	};

@@ -73,10 +73,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		claim.release();
 	};
 	const untilLeader = (network: string = networks[0]) =>
-		eventually(() => readRunningLeader(controllers, network), {
-			timeoutMs: 120_000,
-			what: `a leader of ${network}`,
-		});
+		eventually(() => readRunningLeader(controllers, network), { what: `a leader of ${network}` });
 	try {
 		// One host at a time. Starting all at once starves every cloud on this machine of CPU, until
 		// gossip declares hosts dead.
@@ -117,10 +114,7 @@ async function untilAllPassing(hosts: readonly Host[], network: string): Promise
 	await untilSerfHealth(
 		http,
 		(byNode) => hosts.every(({ name }) => byNode.get(name) === 'passing'),
-		{
-			timeoutMs: 60_000,
-			what: `${hosts.length} hosts passing on ${network}`,
-		},
+		{ what: `${hosts.length} hosts passing on ${network}` },
 	);
 }
 

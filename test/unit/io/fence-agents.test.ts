@@ -98,13 +98,16 @@ test('options are passed on stdin, and none in the arguments or the environment 
 	]);
 });
 
+/** The timeout is shorter than the life of an agent's child, which must not end by itself first. */
+const untilKilled = (pid: number) =>
+	eventually(() => !isAlive(pid), { timeoutMs: 60_000, what: `process ${pid} has exited` });
+
 for (const behave of ['hang', 'stubborn', 'nest']) {
 	test(`an agent that does not exit (${behave}) is killed together with its children`, async () => {
 		const result = await fenceOf(behave, { timeoutMs: 1500 }).readPower('n1');
 		assert.deepEqual(result, { kind: 'error', error: 'agent timed out after 1.5 s' });
 		const pids = existsSync(record) ? invocations().map(({ pid, child }) => pid ?? child) : [];
-		for (const pid of pids)
-			await eventually(() => !isAlive(pid), { what: `process ${pid} has exited` });
+		for (const pid of pids) await untilKilled(pid);
 	});
 }
 
@@ -121,7 +124,7 @@ test('an agent is killed when the run is aborted', async () => {
 		error: "off: agent was cancelled because hostmonitor's run was aborted",
 	});
 	const [{ pid } = assert.fail('the agent did not run')] = invocations();
-	await eventually(() => !isAlive(pid), { what: 'the agent has exited' });
+	await untilKilled(pid);
 });
 
 test('a missing agent program, a host without an agent, and an unusable fencing file are errors', async () => {
