@@ -36,7 +36,11 @@ import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.
 import type { EventTrigger } from '../handlers/lib/report/trigger.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 4000 };
+const limits = {
+	latestRequestStartSeconds: 0,
+	fenceDeadlineSeconds: 0,
+	masakariGetTimeoutMs: 4000,
+};
 /**
  * The event program is not started later than this into the run, so that the deadline never
  * interrupts it.

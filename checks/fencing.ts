@@ -32,7 +32,7 @@ import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { putAnnotation, readStored, updateBmcFaults } from '../handlers/lib/store.ts';
 
-const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
+const limits = { latestRequestStartSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
 /**
  * A BMC can report a change before the networks detect it. If they disagree, the networks are read
  * again after this time.

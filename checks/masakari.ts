@@ -38,7 +38,7 @@ import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { putNotifierFaults } from '../handlers/lib/store.ts';
 
 const limits = {
-	postStartDeadlineSeconds: 0,
+	latestRequestStartSeconds: 0,
 	fenceDeadlineSeconds: 0,
 	masakariGetTimeoutMs: 10_000,
 };

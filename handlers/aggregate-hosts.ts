@@ -19,7 +19,7 @@ import { recordHandlerRun } from './lib/store.ts';
  */
 const maxLoopSeconds = 60;
 const limits = {
-	postStartDeadlineSeconds: maxLoopSeconds,
+	latestRequestStartSeconds: maxLoopSeconds,
 	fenceDeadlineSeconds: 85,
 	masakariGetTimeoutMs: 10_000,
 };

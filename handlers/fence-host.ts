@@ -12,7 +12,7 @@ import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
 /** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */
 const limits = {
-	postStartDeadlineSeconds: 0,
+	latestRequestStartSeconds: 0,
 	fenceDeadlineSeconds: 880,
 	masakariGetTimeoutMs: 10_000,
 };

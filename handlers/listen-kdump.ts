@@ -15,7 +15,7 @@ import { runHandler } from './lib/run.ts';
 /** It ends after this time, so that it follows a change of the configuration or an upgrade. */
 const lifetimeSeconds = 120;
 const limits = {
-	postStartDeadlineSeconds: 150,
+	latestRequestStartSeconds: 150,
 	fenceDeadlineSeconds: 175,
 	masakariGetTimeoutMs: 4000,
 };

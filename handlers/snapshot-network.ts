@@ -11,7 +11,7 @@ import { UsageError } from './lib/errors.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 
-const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 0 };
+const limits = { latestRequestStartSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 0 };
 
 void runHandler('snapshot-network', 20, async (run) => {
 	// Stdin is validated, but is only a hint: the network is read below.

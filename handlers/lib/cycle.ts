@@ -1,7 +1,7 @@
 /**
  * The control loop. One cycle observes, plans, stores this controller's view, and acts.
- * `checks/pipeline` runs single cycles, and the handler `aggregate-hosts` repeats them while a
- * recovery is pending. The loop of the handler `snapshot-network` is here too.
+ * `checks/pipeline` runs one about every 10 s, and the handler `aggregate-hosts` repeats them while
+ * a recovery is pending. The loop of the handler `snapshot-network` is here too.
  */
 
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
@@ -91,8 +91,11 @@ async function hasConcurrentIncidentWrite(
  * then takes further steps in the same run. That proof comes minutes after the failure, when no
  * watch handler is running, and with one step per run a rack's last host would wait for minutes.
  */
-const hasForcedDownInStorm = ({ steps, view, world }: Plan, { attemptedFencing }: ActResult) =>
-	attemptedFencing.length > 0 &&
+const hasForcedDownInStorm = (
+	{ steps, view, world }: Plan,
+	{ attemptedFenceOrForceDown }: ActResult,
+) =>
+	attemptedFenceOrForceDown.length > 0 &&
 	stepsOf(steps, 'force-down').some(({ host }) =>
 		isProvenOffInStorm(host.host, { ...world, states: new Map(Object.entries(view.hosts)) }),
 	);
@@ -141,7 +144,7 @@ function nextCycleAt(
 	uptime: number,
 ): number | null {
 	// After a recovery step, the next step or the next host may be due at once.
-	if (result.notified.length + result.attemptedFencing.length > 0 || hasDetectedPowerLoss)
+	if (result.notified.length + result.attemptedFenceOrForceDown.length > 0 || hasDetectedPowerLoss)
 		return uptime;
 	if (recoveryStepIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
 	const fencingPollAt = isFencingInProgress(cyclePlan.world.stored)
@@ -170,13 +173,13 @@ async function takeDueSteps(context: Context, { probes }: World): Promise<boolea
 /** Notifies Masakari of the host that was just forced down, and of others while time is left. */
 async function takeDueStepsUntilDeadline(context: Context, world: World): Promise<void> {
 	await takeDueSteps(context, world);
-	const hasTime = () => context.clock.uptime() + timers.bmcResponse < context.postStartDeadline;
+	const hasTime = () => context.clock.uptime() + timers.bmcResponse < context.latestRequestStart;
 	while (hasTime() && (await takeDueSteps(context, world)));
 }
 
 /**
  * Returns the KV folder whose change ends a handler's wait. During fencing that is all of KV,
- * because the run that took one step may not take the next: `checks/pipeline` runs a single cycle.
+ * because the run that took one step may not take the next: a check's next cycle may be 10 s away.
  */
 function folderToWatch({ plan: { steps, world }, result }: Cycle): string {
 	const isFencing =
@@ -228,7 +231,11 @@ export async function runCyclesUntilIdle(
 			if (clock.uptime() < next) continue;
 		}
 		const { plan: cyclePlan, hasDetectedPowerLoss, result } = cycle;
-		if (cyclePlan.isActionScheduled || hasDetectedPowerLoss || result.attemptedFencing.length > 0) {
+		if (
+			cyclePlan.isActionScheduled ||
+			hasDetectedPowerLoss ||
+			result.attemptedFenceOrForceDown.length > 0
+		) {
 			await takeDueSteps(context, cyclePlan.world);
 		}
 	}

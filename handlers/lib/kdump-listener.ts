@@ -24,9 +24,9 @@ export async function listenForCrashKernels(
 	while (clock.uptime() < end) {
 		// Neither Masakari nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe(context, { reads: {}, masakari: null }, {});
-		const suspects = kdumpCandidatesByAddress(world);
-		if (suspects.size === 0) return;
-		const messages = await receive(suspects, timersMs.crashKernelPoll);
+		const candidates = kdumpCandidatesByAddress(world);
+		if (candidates.size === 0) return;
+		const messages = await receive(candidates, timersMs.crashKernelPoll);
 		const due = messages.filter(
 			({ sender }) =>
 				clock.uptime() - (storedAt.get(sender.host) ?? -Infinity) >= timers.crashKernelRenewal,

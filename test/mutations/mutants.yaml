@@ -818,8 +818,8 @@
 
 - name: late-write
   breaks: "A request is written however long its sender was stopped after the commit."
-  find: "Math.min(deadline, postStartDeadline))"
-  replace: "postStartDeadline)"
+  find: "Math.min(deadline, latestRequestStart))"
+  replace: "latestRequestStart)"
   test: "a process that is paused for more than 2 s after the commit sends nothing (I1)"
 
 - name: look-ups-at-once
@@ -852,13 +852,13 @@
 
 - name: post-near-the-deadline
   breaks: "A POST begins though its own deadline may cut it."
-  find: "Math.min(deadline, postStartDeadline))"
+  find: "Math.min(deadline, latestRequestStart))"
   replace: "deadline)"
   test: "a POST is not sent if the commit used up the remaining time"
 
 - name: proof-not-read-again
   breaks: "The BMC is not read again right before the POST."
-  find: "if (await recheckIsOnAndCancelDeclaredOff(step, world, context)) return notSent(`${name}:"
+  find: "if (await withdrawProofIfPowerIsOn(step, world, context)) return notSent(`${name}:"
   replace: "if (false) return notSent(`${name}:"
   test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
@@ -1322,7 +1322,7 @@
 
 - name: kdump-from-shared-address
   breaks: "One message counts for a host whose address another host has had."
-  find: "suspects.delete(address)"
+  find: "candidates.delete(address)"
   replace: "void address"
   test: "no message is taken from an address that two hosts have had"
 

@@ -10,7 +10,7 @@ import { serveJson } from '../fixtures/servers/json-server.ts';
 import { extendTimeouts } from '../fixtures/timeouts.ts';
 
 const limits = {
-	postStartDeadlineSeconds: 9,
+	latestRequestStartSeconds: 9,
 	fenceDeadlineSeconds: 22,
 	masakariGetTimeoutMs: 4000,
 };
@@ -40,9 +40,9 @@ async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
 test('a controller is named after its host, and its time limits count from the start', async (t) => {
 	const { context } = await openTestContext(t);
 	assert.equal(context.self, 'c1');
-	const { postStartDeadline, fenceEndDeadline, clock } = context;
-	assert.ok(Math.abs(fenceEndDeadline - postStartDeadline - 13) < 0.01);
-	assert.ok(postStartDeadline <= clock.uptime() + limits.postStartDeadlineSeconds);
+	const { latestRequestStart, fenceEndDeadline, clock } = context;
+	assert.ok(Math.abs(fenceEndDeadline - latestRequestStart - 13) < 0.01);
+	assert.ok(latestRequestStart <= clock.uptime() + limits.latestRequestStartSeconds);
 });
 test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);

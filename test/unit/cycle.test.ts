@@ -139,7 +139,12 @@ test('a handler reads only KV if no host could be recovered', async () => {
 	});
 	assert.deepEqual(sandbox.effects, ['readAll']);
 });
-const nothingDone = { notified: [], closed: [], attemptedFencing: [], isLeftToAnotherRun: false };
+const nothingDone = {
+	notified: [],
+	closed: [],
+	attemptedFenceOrForceDown: [],
+	isLeftToAnotherRun: false,
+};
 test('a handler reports a failed host as soon as its grace period is over, and ends', async () => {
 	const { message, observations, tookSeconds } = await runHandler(await withFailedHost());
 	// At 15 s: the plan, the revalidation before the POST, and one cycle for the next host.

@@ -23,12 +23,12 @@ import { startForceDown } from './force-down.ts';
 import { lookUpNotifications, notify } from './notify.ts';
 import { recordEarlyReturn, startRefenceRound } from './refence.ts';
 
-/** What a cycle did. `notified`, `closed` and `attemptedFencing` list hosts. */
+/** What a cycle did. `notified`, `closed` and `attemptedFenceOrForceDown` list hosts. */
 export interface ActResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
 	/** Hosts for which a fence agent ran or a force-down was attempted. They need not be off. */
-	readonly attemptedFencing: readonly string[];
+	readonly attemptedFenceOrForceDown: readonly string[];
 	/** True if a step needed the lock, but another run holds it or has already taken that step. */
 	readonly isLeftToAnotherRun: boolean;
 	/** The errors of steps that are left to the next cycle. */
@@ -59,7 +59,7 @@ async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void
 interface LockedResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
-	readonly attemptedFencing: readonly string[];
+	readonly attemptedFenceOrForceDown: readonly string[];
 	readonly failures: readonly string[];
 	/** Resolves to the errors of that fencing round or force-down, once it needs no more waiting. */
 	readonly backgroundFailures: Promise<readonly string[]>;
@@ -104,7 +104,7 @@ async function actLocked(
 	return {
 		notified: notification?.isAccepted ? recoveryHosts : [],
 		closed,
-		attemptedFencing: [
+		attemptedFenceOrForceDown: [
 			...(started?.completion ? recoveryHosts : []),
 			...(refence && refenced?.completion ? [refence.host] : []),
 		],
@@ -122,7 +122,7 @@ async function actLocked(
 const nothingDone: LockedResult = {
 	notified: [],
 	closed: [],
-	attemptedFencing: [],
+	attemptedFenceOrForceDown: [],
 	failures: [],
 	backgroundFailures: Promise.resolve([]),
 };
@@ -139,11 +139,11 @@ export async function takeRecoveryStep(
 ): Promise<boolean> {
 	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
 	const lock = await tryTakeLock(context);
-	const { backgroundFailures, attemptedFencing } = lock
+	const { backgroundFailures, attemptedFenceOrForceDown } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
 		: nothingDone;
 	const [failures] = await Promise.all([backgroundFailures, baselines]);
-	return attemptedFencing.length > 0 && failures.length === 0;
+	return attemptedFenceOrForceDown.length > 0 && failures.length === 0;
 }
 
 /**
@@ -186,11 +186,11 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	});
 	const trimFailures = await inBatches([world], (current) => deleteOutdatedKeys(current, context));
 	const backgroundFailures = [...(await locked.backgroundFailures), ...(await baselines)];
-	const { notified, closed, attemptedFencing, failures } = locked;
+	const { notified, closed, attemptedFenceOrForceDown, failures } = locked;
 	return {
 		notified,
 		closed,
-		attemptedFencing,
+		attemptedFenceOrForceDown,
 		isLeftToAnotherRun: needsLock && lock === null,
 		failures: [
 			...lookUpFailures,

@@ -15,13 +15,14 @@ import {
 	newBlock,
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
-import { isCurrentRound, withPowerOffResult } from '../decide/recovery/fencing.ts';
+import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
 import { withNonPowerProof } from '../decide/recovery/proof.ts';
 import { countOldCopies } from '../decide/recovery/return-to-service.ts';
 import { messageOf } from '../errors.ts';
 import type { Ceph } from '../io/ceph.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Block } from '../model/annotations.ts';
+import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Stored } from '../model/world.ts';
 import { observe } from '../observe.ts';
@@ -83,10 +84,10 @@ export async function runBlockRound(job: FencingJob, context: Context): Promise<
 	const attempt = setBlock(job, context).catch(messageOf);
 	const error = await whileLeased(context, makeLeaseRenewer(context, job, 'read'), attempt);
 	await recordInRound(context, job, false, (incident, progress) => {
-		if (error !== null) return withPowerOffResult(incident, { ok: false, error }, progress);
+		if (error !== null) return withRoundResult(incident, { ok: false, error }, progress);
 		const start = { controller, now: progress.now };
 		return isCurrentRound(incident, job)
-			? withNonPowerProof(incident, 'block', start, 'off')
+			? withNonPowerProof(incident, 'block', start, powerOffMode)
 			: incident;
 	});
 	if (error === null) log('info', journalTexts.blocked, { host: job.host });
@@ -118,7 +119,7 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	const markBlockInClosedIncident = async () => {
 		if (!key || record?.state === 'notified') return;
 		await updateClosedIncident(kv, key, (closed) =>
-			withNonPowerProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
+			withNonPowerProof(closed, 'block', { controller, now: closed.closed_at }, powerOffMode),
 		);
 	};
 	const found = await ceph('blocks');

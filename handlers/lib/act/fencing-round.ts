@@ -13,8 +13,8 @@ import {
 	type PowerReading,
 	type RoundProgress,
 	withBmcReading,
-	withPowerOffResult,
 	withRenewedLease,
+	withRoundResult,
 	withUnansweredBmc,
 } from '../decide/recovery/fencing.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -122,7 +122,7 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {
-		const updated = withPowerOffResult(incident, result, progress);
+		const updated = withRoundResult(incident, result, progress);
 		if (result.ok || hasAnswered) return updated;
 		return withUnansweredBmc(updated, progress, context.settings.fencing);
 	});

@@ -17,7 +17,7 @@ import type { World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { notStartedResult, recheckIsOnAndCancelDeclaredOff, type StartResult } from './fence.ts';
+import { notStartedResult, type StartResult, withdrawProofIfPowerIsOn } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -71,13 +71,13 @@ export async function startForceDown(
 	context: Context,
 ): Promise<StartResult> {
 	const { fencing: settings } = context.settings;
-	if (settings.mode === 'none' || context.clock.uptime() > context.postStartDeadline)
+	if (settings.mode === 'none' || context.clock.uptime() > context.latestRequestStart)
 		return notStartedResult(null);
 	const revalidated = await revalidate(plannedStep, previous, context);
 	if (revalidated.step === null) return notStartedResult(revalidated.failure);
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
+	if (await withdrawProofIfPowerIsOn(step, world, context))
 		return notStartedResult(`${name}: its BMC reports that the power is on`);
 	const incident = withForceDownBegun(step, world, newAttemptStart(world, context));
 	const committed = await commitIntent(incident, revalidated, lock, context);

@@ -22,7 +22,7 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putYield, recordAttemptOutcome, yieldToPeers } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { recheckIsOnAndCancelDeclaredOff } from './fence.ts';
+import { withdrawProofIfPowerIsOn } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<ConnectResult, { ok: true }>;
@@ -38,8 +38,8 @@ interface NotifyResult {
 
 const notSent = (failure: string | null): NotifyResult => ({ isAccepted: false, failure });
 
-const isTooLate = ({ clock, postStartDeadline }: Context): boolean =>
-	clock.uptime() > postStartDeadline;
+const isTooLate = ({ clock, latestRequestStart }: Context): boolean =>
+	clock.uptime() > latestRequestStart;
 const outOfTimeError = (name: string) =>
 	`${name}: this run has no time left to notify Masakari; the next run does`;
 
@@ -76,9 +76,9 @@ async function postUnlessExpired(
 	{ name, attempt }: Incident,
 	connection: Connection,
 	deadline: number,
-	{ clock, postStartDeadline }: Context,
+	{ clock, latestRequestStart }: Context,
 ): Promise<PostAnswer> {
-	if (clock.uptime() > Math.min(deadline, postStartDeadline)) {
+	if (clock.uptime() > Math.min(deadline, latestRequestStart)) {
 		connection.close();
 		return {
 			kind: 'unsent',
@@ -132,7 +132,7 @@ async function commitAndPost(
 ): Promise<NotifyResult> {
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
+	if (await withdrawProofIfPowerIsOn(step, world, context))
 		return notSent(`${name}: its BMC reports that the power is on`);
 	const incident = incidentForAttempt(step, world, context);
 	if (isTooLate(context)) return notSent(outOfTimeError(name));

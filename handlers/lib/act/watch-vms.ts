@@ -48,7 +48,7 @@ async function acknowledgePowerOff(host: string, watch: VmWatch, world: World, {
 export async function watchVms({ hosts, view, world }: Plan, context: Context): Promise<void> {
 	const { nova, masakari, clock } = context;
 	// A slow Nova must not make the check miss its deadline.
-	const hasTime = () => clock.uptime() <= context.postStartDeadline;
+	const hasTime = () => clock.uptime() <= context.latestRequestStart;
 	if (nova === null || !hasTime()) return;
 	const due = dueVmWatchTasks(hosts, view, world);
 	const first = due.length > maxHostsPerCycle ? Math.floor(clock.random() * due.length) : 0;

@@ -75,8 +75,8 @@ export interface Causes {
 	/** Masakari already has our notification, and the incident has yet to record that. */
 	'told-already': unknown;
 	/**
-	 * Masakari has a notification that none of our records accounts for. `well`: the host is actually
-	 * up on at least one network.
+	 * Masakari has a notification that none of our records accounts for. `well`: the host is up on at
+	 * least one network. Like `alive` below, it is about the real host, also in a what-if.
 	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
 	/** The host is `on_maintenance` in Masakari. `alive`: its actual verdict is `none`. */

@@ -54,8 +54,8 @@ const attemptShape = shape.object({
 export type Fencing = shape.TypeOf<typeof fencingShape>;
 const fencingShape = shape.object({
 	/**
-	 * The setting `fencing.mode`. `off` means "power the host off, then verify that", and not that
-	 * fencing is disabled. `verify` only reads the BMC: the host must be off already.
+	 * The setting `fencing.mode`. `power-off` is stored as `off`, which does not mean that fencing is
+	 * disabled. `verify` only reads the BMC: the host must be off already.
 	 */
 	mode: shape.oneOf('verify', 'off'),
 	/** Counts the rounds. Each round is committed to KV before its first fence agent runs. */

@@ -2,7 +2,9 @@
  * Every fixed duration that can delay or allow a recovery, in seconds, with its reason.
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
- * and Nova's heartbeat timeout if those are configured. The other timers apply to special cases.
+ * if that is configured. A force-down also waits until Nova's last heartbeat is `heartbeatTimeout`
+ * old, which it usually is by then. The other timers apply to special cases.
+ *
  * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. Gates
  * add their own waits: those of the storm gate, and Masakari's `duplicateWindow`. An entry
  * called `…Lifetime` is no wait, but the age at which something expires.
@@ -71,7 +73,7 @@ export const timers = {
 	stormWindow: 120,
 	/**
 	 * A host that is back still counts as failed for this long, because the ports of a repaired
-	 * switch come back one by one.
+	 * switch come back one by one. An observation gap holds hosts for as long after its end.
 	 */
 	stormCooldown: 300,
 	/**

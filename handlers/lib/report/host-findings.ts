@@ -23,7 +23,7 @@ import {
 	keepsIncidentOpen,
 	unacknowledgedEarlyReturns,
 } from '../decide/recovery/early-return.ts';
-import { needsOperatorProof } from '../decide/recovery/fencing.ts';
+import { isDownWithBmcUnanswered } from '../decide/recovery/fencing.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
 import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/vms.ts';
@@ -192,7 +192,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 				: 1;
 	const holds = holdsOn(host, plan);
 	const needsPowerOffConfirmation =
-		facts && holds.length === 0 && needsOperatorProof(facts, incident, world.now);
+		facts && holds.length === 0 && isDownWithBmcUnanswered(facts, incident, world.now);
 	const details = {
 		...(facts && holds.length > 0 && remedyFactsOf(facts, world)),
 		name,

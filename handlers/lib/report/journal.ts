@@ -70,7 +70,7 @@ export function cycleText(
 	result: {
 		readonly notified: readonly string[];
 		readonly closed: readonly string[];
-		readonly attemptedFencing: readonly string[];
+		readonly attemptedFenceOrForceDown: readonly string[];
 		readonly isLeftToAnotherRun: boolean;
 	},
 ): string {
@@ -79,7 +79,7 @@ export function cycleText(
 	return [
 		`hosts: ${failed} failed, ${held} held`,
 		...action('notified Masakari of', result.notified),
-		...action('attempted to fence', result.attemptedFencing),
+		...action('attempted to fence', result.attemptedFenceOrForceDown),
 		...action('closed the incident of', result.closed),
 		...(result.isLeftToAnotherRun ? ['another run holds the lock'] : []),
 	].join('; ');

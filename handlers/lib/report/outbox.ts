@@ -68,6 +68,7 @@ const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':
 export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp): QueuedEvent {
 	const { kind, host, level, code, fix, minDurationMs, actor = self, group } = trigger;
 	const key = keyOfTrigger(trigger);
+	// `ends` is the id of the event that an all-clear closes.
 	const isGrowing = group !== undefined && group.ends === undefined;
 	const maxLength = group
 		? maxGroupMessageLength
@@ -75,8 +76,8 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 			? 800
 			: maxMessageLength;
 	return {
-		// `host-waits`, `controller-fails` and groups can recur with the same key, so their ids include
-		// the time. The other keys are already unique to their outage.
+		// `host-waits` (a failed host is not evacuated), `controller-fails` and groups can recur with
+		// the same key, so their ids include the time. The other keys are unique to their outage.
 		id: kind === 'host-waits' || kind === 'controller-fails' || isGrowing ? `${key}:${now}` : key,
 		key,
 		kind,
@@ -155,7 +156,7 @@ function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 	return { ...trigger, about };
 }
 
-/** The end of an outage replaces its event's key by the id. */
+/** For events whose id includes the time. The end of the outage sets their key to that id. */
 const isOutageOngoing = ({ key, id }: QueuedEvent): boolean => key !== id;
 
 /**

@@ -36,7 +36,7 @@ export type OperatorContext = Context & {
 
 /** A command never notifies Masakari and starts no round of fencing, so both deadlines are zero. */
 const commandTimeLimits = {
-	postStartDeadlineSeconds: 0,
+	latestRequestStartSeconds: 0,
 	fenceDeadlineSeconds: 0,
 	masakariGetTimeoutMs: 10_000,
 };

@@ -38,7 +38,7 @@ const modeTexts = {
 const fencingModeTexts = {
 	none: 'none: disabled. Masakari is notified without proof that the host is off',
 	verify: 'verify: enabled. A failed host is reported only if its BMC already reports it off',
-	off: 'power-off: enabled. A failed host is powered off before Masakari is notified',
+	[powerOffMode]: 'power-off: enabled. A failed host is powered off before Masakari is notified',
 };
 
 /** Describes the proofs that need no BMC. */

@@ -18,7 +18,7 @@ import { causeText, heldByTemplate } from '../../../handlers/lib/messages/holds.
 import { healthText, networksText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, PlanContext, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
@@ -73,7 +73,7 @@ function reasonToRefuse(
 	if (verdict === 'none') {
 		return `${name} is running: ${healthText(vector, upDespiteConsul)}. The matrix prescribes no recovery for this. ${advice}`;
 	}
-	// Not read from the view, which also stores the gate `heartbeat` under this name.
+	// The gate is evaluated here, because a view also stores the holds of `heartbeat` as `alive`.
 	const answering = gates.alive.check(facts, world);
 	if (answering) return `${name} cannot be recovered: ${causeText(answering)}. ${advice}`;
 	const addressChange = hasIsOffOption ? undefined : answeringOldAddress(facts, world);
@@ -123,7 +123,7 @@ function heartbeatWarning(facts: HostFacts, context: PlanContext): string | null
 	const effect = {
 		none: 'If its VMs are running, they would run twice. Power it off first.',
 		verify: 'It is evacuated only once its BMC reports power off.',
-		off: 'It would be powered off, which stops any VM that still runs there.',
+		[powerOffMode]: 'It would be powered off, which stops any VM that still runs there.',
 	}[context.settings.fencing.mode];
 	return `${facts.name} seems to be running: Nova has received its heartbeats since Consul lost it. ${effect}`;
 }

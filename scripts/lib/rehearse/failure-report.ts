@@ -7,7 +7,7 @@ import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import { timers } from '../../../handlers/lib/model/timers.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { problemLines } from '../operate/status.ts';
@@ -162,7 +162,7 @@ const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
 const fencingExplanations: Readonly<Record<Settings['fencing']['mode'], string>> = {
 	none: 'Fencing is disabled, so the host is not powered off first.',
 	verify: 'Its BMC must confirm that the power is off before Masakari is notified.',
-	off: 'It is powered off through its BMC before Masakari is notified.',
+	[powerOffMode]: 'It is powered off through its BMC before Masakari is notified.',
 };
 
 /** Explains how a host that no gate holds comes to be reported. */

@@ -4,6 +4,7 @@
  */
 
 import { nameListText, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
+import { powerOffMode } from '../../../handlers/lib/model/settings.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
@@ -193,7 +194,7 @@ function summaryOf({
 	const fencingTexts = {
 		none: 'disabled',
 		verify: 'power state is only verified',
-		off: 'enabled (power-off)',
+		[powerOffMode]: 'enabled (power-off)',
 	};
 	const rackSource = areRacksByName
 		? 'grouped by host name'

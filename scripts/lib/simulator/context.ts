@@ -283,7 +283,7 @@ function readNetworks(
 /** Returns the context of one run. It shares no state with earlier runs except through KV (I3). */
 export function openContext(
 	run: ProcessRun,
-	postStartDeadlineSeconds: number,
+	latestRequestStartSeconds: number,
 	fenceDeadlineSeconds: number,
 ): Context {
 	const { environment, machine, process, observer } = run;
@@ -341,7 +341,7 @@ export function openContext(
 			observer.probed?.(address, answer);
 			return answer;
 		},
-		postStartDeadline: uptime() + postStartDeadlineSeconds,
+		latestRequestStart: uptime() + latestRequestStartSeconds,
 		nova: power.hasNova ? power.openNova(process, settings) : null,
 		fence: powerControl(outletsOf, { clock, timeoutMs, locks }),
 		startFencingProcess: (job, waitMs) =>

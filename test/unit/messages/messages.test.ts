@@ -163,7 +163,7 @@ test('a handler summarises a cycle in one line', () => {
 	const result = {
 		notified: ['n1'],
 		closed: ['n2'],
-		attemptedFencing: ['n3'],
+		attemptedFenceOrForceDown: ['n3'],
 		isLeftToAnotherRun: true,
 	};
 	assert.equal(

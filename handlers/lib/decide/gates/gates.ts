@@ -278,7 +278,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
 		: rows.find((row) => !isAccountedFor(stored, host, row));
-	// In a what-if `facts` are hypothetical, so `well` and `alive` come from the real host.
+	// `facts` may be hypothetical, so `isReachable` and `isHealthy` evaluate the real host.
 	if (foreignRow) {
 		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
 		const { uuid, generated_time } = foreignRow;

@@ -7,12 +7,14 @@
  * 3. `storm.per_hour` other hosts were recovered within the last hour.
  *
  * A "neighbour" is any other host: the gate uses no topology. It is "masked" if Consul has it down,
- * and only its own reach checks keep it from failing. Rule 1 does not count planned outages. For a
- * host that lost all networks it also ignores a neighbour that kept one, unless the two failed
- * simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
- * `stormCooldown`, an operator runs `recover`, or the BMC has read as off for `stormPowerOffProof`
- * on a majority of the controllers that get an answer from it. The gate is skipped for a host whose
- * power-off is already committed.
+ * and only its reach checks keep it from failing. Those are its own TCP checks of the controllers
+ * (`host/reach-checks.ts`), which can still pass for some seconds after its link has failed.
+ *
+ * Rule 1 does not count planned outages. For a host that lost all networks it also ignores a
+ * neighbour that kept one, unless the two failed simultaneously. Rule 1 has no timeout: its hold
+ * ends once the neighbours have been back for `stormCooldown`, or the BMC has read as off for
+ * `stormPowerOffProof` on a majority of the controllers that get an answer from it. Rule 2 ends
+ * `stormCooldown` after the gap. `recover` opens the gate, and so does a committed power-off.
  *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
  * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
@@ -51,7 +53,7 @@ interface Candidate extends FailureStarts {
 	/** It lost all networks, and none of them long before the others. */
 	readonly hasLostAllNetworks: boolean;
 	/** For how long a masked neighbour counts as failed, although its reach checks pass. */
-	readonly distrustSeconds: number;
+	readonly maskedCountsAsDownSeconds: number;
 }
 
 /** Another host, which may have failed for the same reason as the candidate. */
@@ -119,26 +121,25 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (hasLiveAgentWithoutReachChecks(host, context))
-		return { ...candidate, distrustSeconds: Infinity };
-	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
-	// losing it. So the distrust ends once gossip has detected every simultaneous failure, or each
-	// repeat would delay the recovery.
+		return { ...candidate, maskedCountsAsDownSeconds: Infinity };
+	// Masked neighbours no longer count once gossip has detected every simultaneous failure. Gossip
+	// repeatedly loses an agent that has a new address, and each time would delay this recovery.
 	if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)
-		return { ...candidate, distrustSeconds: 0 };
-	return { ...candidate, distrustSeconds: timers.reachCheckLag };
+		return { ...candidate, maskedCountsAsDownSeconds: 0 };
+	return { ...candidate, maskedCountsAsDownSeconds: timers.reachCheckLag };
 }
 
 /** Returns null if the host has not failed lately. */
 function otherHostOf(
 	host: string,
 	state: HostState,
-	{ distrustSeconds }: Candidate,
+	{ maskedCountsAsDownSeconds }: Candidate,
 	context: PlanContext,
 ): OtherHost | null {
 	const { first, latest } = recordedFailures(host, state, context);
 	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
 	const maskedAt = maskedSince(host, state, context);
-	if (maskedAt !== null && context.uptime - maskedAt < distrustSeconds) {
+	if (maskedAt !== null && context.uptime - maskedAt < maskedCountsAsDownSeconds) {
 		return { first: first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
 	}
 	return first === null || latest === null
@@ -198,7 +199,8 @@ function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const isLostInGap = (network: string) => {
 		const gap = observationGap(network, context);
 		if (gap === null) return false;
-		const first = gap.began === 0 ? -Infinity : gap.began;
+		const includesBoot = gap.began === 0;
+		const first = includesBoot ? -Infinity : gap.began;
 		return isWithinStormWindow({ first, latest: gap.ended ?? context.uptime }, own);
 	};
 	if (isUpNowhere(vector))
@@ -222,7 +224,8 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 
 /** Whether the notification or the power-off was within the period. `now` is wall time in ms. */
 function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
-	// A power-off counts from its commit, until it turns out to have failed.
+	// A power-off counts from its commit, until it turns out to have failed. One that was contradicted
+	// (`doubt`) still counts, because it may have cut another host's power.
 	const hasPowerOffFailed =
 		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
 	const at = notified_at ?? (hasPowerOffFailed ? undefined : fencing?.off_at);
@@ -235,8 +238,8 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  *
  * - Hosts that lost their power together are exempt. Otherwise a power outage would use up the
  *   limit, and the next host to crash would not be recovered.
- * - A single host is not, because a VM may be switching off every host that it is moved to. It is
- *   recognised by a BMC reading that came soon after its failure.
+ * - A single host is not, because a VM may be switching off every host that it is moved to. Its
+ *   proof came within `stormWindow`, whereas a proof in a storm takes `stormPowerOffProof`.
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
  *   other. Neither is a host whose proof is a block in Ceph.
@@ -244,7 +247,9 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
 function isExemptPowerLoss(incident: Incident): boolean {
 	const { fencing, fell_at = -Infinity } = incident;
 	if (nonPowerProofOf(incident) !== null) return false;
-	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
+	if (fencing?.proven_at === undefined) return false;
+	const wasPoweredOffByUs = fencing.offs > 0;
+	if (wasPoweredOffByUs) return false;
 	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
 	const wasAlone = fencing.mode === powerOffMode && readAfterMs < timersMs.stormWindow;
 	return !wasAlone;

@@ -43,7 +43,7 @@ export const answeringOldAddress = (
  * another name has taken its address.
  */
 export function networksListing(host: string, state: 'up' | 'down', world: World): string[] {
-	const replaced = addressChanges(host, world).filter(({ moved_to }) => moved_to === null);
+	const replaced = addressChanges(host, world).filter(isAddressTaken);
 	return world.settings.networks.filter((network) => {
 		const isListed = world.snapshots[network]?.[state][host] !== undefined;
 		return isListed && !replaced.some((change) => change.network === network);
@@ -55,3 +55,7 @@ export function networksListing(host: string, state: 'up' | 'down', world: World
  */
 export const isForgettable = (host: string, world: World): boolean =>
 	networksListing(host, 'up', world).length + networksListing(host, 'down', world).length === 0;
+
+/** Whether the host has not moved, but a node of another name has taken its address. */
+export const isAddressTaken = ({ moved_to }: { readonly moved_to: string | null }): boolean =>
+	moved_to === null;

@@ -51,7 +51,7 @@ export function sharedAddresses({ snapshots }: Pick<World, 'snapshots'>): Readon
  */
 export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, KdumpCandidate> {
 	const { settings, snapshots, stored } = world;
-	const suspects = new Map<string, KdumpCandidate>();
+	const candidates = new Map<string, KdumpCandidate>();
 	const down = settings.fencing.kdump ? Object.keys(snapshots[settings.hub]?.down ?? {}) : [];
 	for (const host of down) {
 		const outage = outageOnAllNetworks(host, world);
@@ -59,11 +59,12 @@ export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, Kdum
 		if (outage === null || isNotified || addressChanges(host, world).length > 0) continue;
 		for (const network of settings.networks) {
 			const agentAddress = addressIn(snapshots[network], host);
-			if (agentAddress) suspects.set(parseAddress(agentAddress).address, { host, network, outage });
+			if (agentAddress)
+				candidates.set(parseAddress(agentAddress).address, { host, network, outage });
 		}
 	}
-	if (suspects.size > 0) for (const address of sharedAddresses(world)) suspects.delete(address);
-	return suspects;
+	if (candidates.size > 0) for (const address of sharedAddresses(world)) candidates.delete(address);
+	return candidates;
 }
 
 /**

@@ -11,7 +11,7 @@ import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
-import { addressChanges } from './address.ts';
+import { addressChanges, isAddressTaken } from './address.ts';
 import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
@@ -115,15 +115,16 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	if (snapshot?.left[host] !== undefined) {
 		return hasLongBeenUpElsewhere(last, network, uptime) ? 'unknown' : 'left';
 	}
-	// `none`: no valid probe was possible. Such a host is not taken for down (I5).
+	// The result `none` means that a probe was due, but no valid one was possible (I5). A host for
+	// which no probe was due has no result, and can be down.
 	if (probes[network]?.get(host) === 'none') return 'unknown';
 	if (node?.health === 'down') return 'down';
 
 	const isMissingFromCatalog =
 		reading?.ok && !reading.registered.has(host) && (!node || node.isFailureDisputed);
 	if (!isMissingFromCatalog) return 'unknown';
-	// The catalog drops a host whose clone has the same node id. Then gossip and an unanswered probe
-	// have to suffice.
+	// If a cloned machine registers with this host's node id, the catalog drops the host. A failure in
+	// gossip then suffices, provided that probes are on: an answer would correct it in step 2.
 	const lastAddress = snapshot?.up[host] ?? snapshot?.unknown[host];
 	if (node && lastAddress && settings.agentProbe) return 'down';
 	// Restarted Consul servers forget dead members, and never learn of a host that does not boot.
@@ -187,7 +188,7 @@ export function verdictOn(
 		verdict === 'recovery' &&
 		isUpNowhere(vector) &&
 		left.length === 0 &&
-		addressChanges(host, world).some(({ moved_to }) => moved_to === null);
+		addressChanges(host, world).some(isAddressTaken);
 	return mayBeRenamed ? 'undecided' : verdict;
 }
 

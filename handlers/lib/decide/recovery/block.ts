@@ -22,7 +22,7 @@ import { addressChanges } from '../host/address.ts';
 import { sharedAddresses } from '../host/crash-kernel.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hostIpIn } from './block-address.ts';
-import { needsOperatorProof } from './fencing.ts';
+import { isDownWithBmcUnanswered } from './fencing.ts';
 
 const isDownEverywhere = ({ vector }: HostFacts): boolean =>
 	Object.values(vector).every((health) => health === 'down');
@@ -44,7 +44,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 	const { incident } = facts;
 	if (settings.fencing.block === undefined || incident === undefined) return false;
 	const isConfirmed = blockOfIncident(facts, stored)?.confirmed_at !== undefined;
-	return needsOperatorProof(facts, incident, now) && !isConfirmed;
+	return isDownWithBmcUnanswered(facts, incident, now) && !isConfirmed;
 }
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
@@ -63,7 +63,8 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 	const { settings, snapshots, stored, novaHeartbeatsForProofs, now } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
-	// The VMs of a running host would lose their disks, and Nova would evacuate none of them.
+	// The VMs of a running host would lose their disks, and Nova would evacuate none of them. That is
+	// an outage, but no VM would run twice, so the block does not wait for a Nova that cannot be read.
 	if (now - (novaHeartbeatsForProofs?.get(host) ?? 0) < timersMs.heartbeatTimeout) return null;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
 	const mayBeAnothers =

@@ -1,7 +1,7 @@
 /**
- * Decides how a failed host is fenced, that is, proven to be off so that none of its VMs can run
- * twice (I10). In mode `power-off` the host is powered off first; in mode `verify` its BMC is only
- * read. The proof is `settings.readings` consecutive readings of `off`.
+ * Decides how a failed host is fenced through its BMC, so that none of its VMs can run twice (I10).
+ * In mode `power-off` the host is powered off first; in mode `verify` its BMC is only read. This
+ * proof is `settings.readings` consecutive readings of `off`. `proof.ts` lists the other proofs.
  *
  * Fencing proceeds in rounds. A round is committed to KV, and then one controller runs the fence
  * agent. Hosts that the storm gate holds are not powered off: see `power-loss.ts`. All times are
@@ -39,7 +39,7 @@ export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
 
 const maxErrorLength = 300;
 
-/** The fencing state before the first round. `offs` counts the power-offs. */
+/** The fencing state before the first round. `offs` counts the committed power-offs. */
 export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> &
 	Partial<Fencing> = {
 	round: 0,
@@ -87,7 +87,7 @@ export function nextFencingStep(
 	incident: Incident | undefined,
 	settings: EnabledFencing,
 	now: number,
-): 'off' | 'read' | 'notify' | null {
+): 'off' | 'read' | 'proven' | null {
 	const { fencing } = incident ?? {};
 	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
 	if (settings.mode === powerOffMode && needsPowerOff) return 'off';
@@ -98,7 +98,7 @@ export function nextFencingStep(
 	}
 	const isProven =
 		fencing && fencing.readings >= settings.readings && hasRecentReading(fencing, now);
-	return isProven ? 'notify' : 'read';
+	return isProven ? 'proven' : 'read';
 }
 
 /**
@@ -192,10 +192,14 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 }
 
 /**
- * Whether only an operator can prove the host off: no network has it up, and its BMC does not
- * answer.
+ * Whether no network has the host up, and its BMC does not answer. The proof then has to come from
+ * an operator, or from a block in Ceph.
  */
-export function needsOperatorProof(host: HostFacts, { fencing }: Incident, now: number): boolean {
+export function isDownWithBmcUnanswered(
+	host: HostFacts,
+	{ fencing }: Incident,
+	now: number,
+): boolean {
 	return !!fencing?.failures && !hasRecentReading(fencing, now) && networksUp(host).length === 0;
 }
 
@@ -266,7 +270,7 @@ function withFailure(fencing: Fencing, error: string, { now, random }: RoundProg
  * Returns the incident with the result of a power-off, or with the failure of a block. A command that
  * failed may still have worked: the next reading will show that.
  */
-export function withPowerOffResult(
+export function withRoundResult(
 	incident: Incident,
 	result: PowerOffResult,
 	progress: RoundProgress,

@@ -111,8 +111,12 @@ export function skipsStormReading(
 		return seconds > secondsOff(own) ? [seconds] : [];
 	});
 	if (!isDeviceShared) return longerSeries.length > 0 && own?.says === 'nothing';
-	if (longerSeries.length > 0)
-		return own !== null || Math.floor(Math.max(...longerSeries) / 60) !== 1;
+	if (longerSeries.length > 0) {
+		// Earlier the device is busy with the first readings, and later with those that end the proofs.
+		const longestSeconds = Math.max(...longerSeries);
+		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
+		return own !== null || !isTimeToConfirm;
+	}
 	if (own?.says !== 'off') return false;
 	// Until the proof is due, readings only have to keep the series from breaking.
 	const completesProof =

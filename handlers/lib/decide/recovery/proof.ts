@@ -40,7 +40,7 @@ const sources: Readonly<Record<Proof, Source>> = {
 	block: hasBlockProof,
 	// Rounds of fencing have read its BMC as off, in mode `power-off` after a power-off.
 	'fencing-round': (facts, { settings: { fencing }, now }) =>
-		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'notify',
+		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'proven',
 };
 
 /** Returns the proof that a failed host has now, or null if it has none. */

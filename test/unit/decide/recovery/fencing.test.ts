@@ -15,7 +15,7 @@ import {
 	type PowerReading,
 	withBmcReading,
 	withNewRound,
-	withPowerOffResult,
+	withRoundResult,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import {
 	bmcsToReadInStorm,
@@ -456,7 +456,7 @@ test('a failure is retried after a back-off that doubles up to 5 min', () => {
 });
 
 test('after a failed power-off the BMC is read first, because the power-off may have worked', () => {
-	const failed = withPowerOffResult(
+	const failed = withRoundResult(
 		deepFreeze(fencingIncidentOf('n1', -60)),
 		{ ok: false, error: 'off: it hung' },
 		progress(),
@@ -544,7 +544,7 @@ test('for any sequence of readings, a proof needs the last three to be off (prop
 				const isConsecutive = consecutive > 0 && waitMs <= timersMs.fencingProofLifetime;
 				consecutive = reading.kind === 'off' ? (isConsecutive ? consecutive + 1 : 1) : 0;
 				const next = nextFencingStep(host, incident, { ...powerOffFencing, mode: 'verify' }, at);
-				assert.equal(next, consecutive >= 3 ? 'notify' : 'read');
+				assert.equal(next, consecutive >= 3 ? 'proven' : 'read');
 				parseIncident(JSON.parse(JSON.stringify(incident)), 'hosts/n1');
 			}
 		}),
