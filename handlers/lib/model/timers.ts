@@ -6,8 +6,8 @@
  * old, which it usually is by then. The other timers apply to special cases.
  *
  * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. Gates
- * add their own waits: those of the storm gate, and Masakari's `duplicateWindow`. An entry
- * called `…Lifetime` is no wait, but the age at which something expires.
+ * add their own waits: those of the storm gate, Nova's own timeout for heartbeats, and Masakari's
+ * `duplicateWindow`. An entry called `…Lifetime` is no wait, but the age at which something expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
  * clients, the deadlines of a run with its executable, and durations that only affect findings or
@@ -51,7 +51,8 @@ export const timers = {
 	 */
 	addressChange: 300,
 	/**
-	 * The reference hosts change this often, so that one that drops probes does not distort all cycles.
+	 * Healthy reference hosts are probed too, to show that this controller's probes work. They change
+	 * this often, so that one that drops probes does not distort all cycles.
 	 */
 	referenceHostRotation: 10,
 	/**
@@ -143,9 +144,9 @@ export const timers = {
 
 	/**
 	 * Replaces the grace period of a host whose BMC reports it off, or that runs its crash kernel.
-	 * With the fast gossip that is
-	 * installed for fencing, two hosts of a rack without power are detected within 2 s of each other,
-	 * so the storm gate still holds both. `detectionSkew` is the worst case with default gossip.
+	 * With the fast gossip that is installed for fencing, two hosts of a rack without power are
+	 * detected within 2 s of each other, so the storm gate still holds both. With default gossip the
+	 * gap can reach `detectionSkew`. The first may then be recovered early, but only on its proof.
 	 */
 	powerLossGrace: 4,
 	/**

@@ -156,7 +156,10 @@ function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 	return { ...trigger, about };
 }
 
-/** For events whose id includes the time. The end of the outage sets their key to that id. */
+/**
+ * Whether the event's outage continues. When it ends, `decideQueue` sets `key` to `id`. Valid only
+ * for events whose id includes the time.
+ */
 const isOutageOngoing = ({ key, id }: QueuedEvent): boolean => key !== id;
 
 /**

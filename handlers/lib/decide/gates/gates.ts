@@ -45,10 +45,16 @@ interface Gate {
 	readonly isOpenedByRecover?: true;
 	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
 	readonly isOpenedByPowerOff?: true;
-	/** An operator asked for this hold, so the check only warns and never becomes critical. */
+	/**
+	 * An operator asked for this hold, so the check only warns. It becomes critical only if a
+	 * power-off is committed, and the host is not in maintenance.
+	 */
 	readonly isIntentional?: true;
-	/** Masakari is still read while this gate is closed: its answer, or a short wait, may open it. */
-	readonly needsMasakari?: true;
+	/**
+	 * Masakari's lists are still read while this gate is closed. Any closed gate without this flag
+	 * makes them unnecessary for that host.
+	 */
+	readonly keepsReadingMasakari?: true;
 	/** Compat 0.2.0: that release lacks this gate, so a view stores it under another gate's name. */
 	readonly storedAs?: GateName;
 }
@@ -131,7 +137,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		},
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		needsMasakari: true,
+		keepsReadingMasakari: true,
 	},
 	// The host's agent answers the probes of another controller (I1).
 	alive: {
@@ -142,8 +148,9 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
-		// Holds of the gate `heartbeat` are stored as `alive`, and need the host's name in Masakari.
-		needsMasakari: true,
+		// Set for the gate `heartbeat`, whose holds are stored as `alive`. It queries Nova with the
+		// host's name as Masakari spells it.
+		keepsReadingMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.
 	clock: {
@@ -151,25 +158,25 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (!masakari?.ok || isClockInSync(masakari)) return null;
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
-		needsMasakari: true,
+		keepsReadingMasakari: true,
 	},
 	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
 		check: ({ host }, context) => disksHold(host, context),
 		isOpenedByRecover: true,
-		needsMasakari: true,
+		keepsReadingMasakari: true,
 		storedAs: 'masakari',
 	},
 	// Masakari cannot be read, or would refuse or ignore the notification.
 	masakari: {
 		check: masakariHold,
-		needsMasakari: true,
+		keepsReadingMasakari: true,
 	},
 	// This controller runs with `mode: observe`.
 	mode: {
 		check: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
 		isIntentional: true,
-		needsMasakari: true,
+		keepsReadingMasakari: true,
 	},
 };
 
@@ -278,7 +285,8 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
 		: rows.find((row) => !isAccountedFor(stored, host, row));
-	// `facts` may be hypothetical, so `isReachable` and `isHealthy` evaluate the real host.
+	// In a what-if (`what-if.ts`) the first argument describes an imagined failure, so `isReachable`
+	// and `isHealthy` evaluate the real host.
 	if (foreignRow) {
 		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
 		const { uuid, generated_time } = foreignRow;

@@ -42,7 +42,10 @@ import {
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGap } from './observation-gaps.ts';
 
-/** When the first and the latest failure of a host began. They differ if the host flaps. */
+/**
+ * When the first and the latest failure of a host began. They differ if the host flaps, but by at
+ * most `stormCooldown`: earlier flaps are cut off.
+ */
 interface FailureStarts {
 	readonly first: number;
 	readonly latest: number;
@@ -122,8 +125,8 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, maskedCountsAsDownSeconds: Infinity };
-	// Masked neighbours no longer count once gossip has detected every simultaneous failure. Gossip
-	// repeatedly loses an agent that has a new address, and each time would delay this recovery.
+	// After `detectionSkew`, masked neighbours no longer count. Otherwise a neighbour whose agent has a
+	// new address, and so keeps failing in gossip, would delay this recovery each time.
 	if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)
 		return { ...candidate, maskedCountsAsDownSeconds: 0 };
 	return { ...candidate, maskedCountsAsDownSeconds: timers.reachCheckLag };

@@ -42,9 +42,9 @@ export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
 }
 
 /**
- * Returns the hosts that have a `recover` override, an incident or a state in a view, that a
- * snapshot lists as anything but up, or that only one of catalog and gossip reports failed, unless
- * gossip has them alive.
+ * Returns the hosts that have a `recover` override, an incident or a state in a view, or that a
+ * snapshot lists as anything but up. Also returns those that only one of catalog and gossip reports
+ * failed, unless gossip has them alive.
  */
 function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<string> {
 	const hosts = new Set([...Object.keys(stored.recover), ...Object.keys(stored.incidents)]);

@@ -62,7 +62,10 @@ export const unknownSince = (state: HostState | undefined): number | null => sta
 export const lastOutageStart = (state: HostState | undefined): number | null =>
 	state?.began ?? null;
 
-/** When the first outage of a flapping host began. Without flaps it equals `lastOutageStart`. */
+/**
+ * When the first outage of a flapping host began, but at most `timers.stormCooldown` before
+ * `lastOutageStart`. Without flaps the two are equal.
+ */
 export const firstOutageStart = (state: HostState | undefined): number | null =>
 	state?.first ?? null;
 

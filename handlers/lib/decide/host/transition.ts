@@ -232,7 +232,8 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
 	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
-	// A host that would be failed even if the agents that left were up is shutting down.
+	// A host may be shutting down if it is failed even with the networks that it left counted as up.
+	// It then does not count as running without those networks.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),

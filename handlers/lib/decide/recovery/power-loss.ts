@@ -54,8 +54,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
-		// A single failed host is read only during its grace period, and that reading expires after
-		// one lifetime. One that is present after two lifetimes must have been taken for a storm.
+		// Readings from the grace period have expired two lifetimes after the failure. A reading that
+		// is left then was taken for a storm, and that polling must go on after the gate has opened.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
