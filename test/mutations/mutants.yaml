@@ -1138,6 +1138,12 @@
   replace: "2 * remaining + 2 > voterCount"
   test: "it keeps its power for the quorum"
 
+- name: quorum-ignores-lost-voters
+  breaks: "A power-off costs the quorum, because servers that gossip has lost are not counted."
+  find: "voterCount: responses.peers.length,"
+  replace: "voterCount: peers.length,"
+  test: "voters that gossip has lost still count for the quorum (I11)"
+
 - name: failed-power-off-counts
   breaks: "Power-offs that failed use up the hourly limit."
   find: "(hasPowerOffFailed ? undefined : fencing?.off_at)"

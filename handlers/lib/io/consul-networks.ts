@@ -62,11 +62,13 @@ async function readPeersByAddress(
 	timeoutOption: Pick<ConsulCall, 'timeoutMs'>,
 ): Promise<Peer[]> {
 	const path = '/v1/status/peers';
-	return parsePeerAddresses(await readJson(consul, path, timeoutOption), path).flatMap((address) =>
-		members
+	const addresses = parsePeerAddresses(await readJson(consul, path, timeoutOption), path);
+	return addresses.flatMap((address): Peer[] => {
+		const named = members
 			.filter(({ Addr, Tags }) => Tags?.role === 'consul' && Addr === parseAddress(address).address)
-			.map(({ Name }) => ({ node: Name, address })),
-	);
+			.map(({ Name }) => ({ node: Name, address }));
+		return named.length > 0 ? named : [{ node: null, address }];
+	});
 }
 
 /**

@@ -59,7 +59,7 @@ export type Reading =
 			readonly maintenance: ReadonlySet<string>;
 			/** The Raft peers, and former peers until they are seen alive as clients. */
 			readonly servers: ReadonlySet<string>;
-			/** The number of voting Raft peers. */
+			/** The number of voting Raft peers, including those that gossip has lost. */
 			readonly voterCount: number;
 			/** The addresses of the voting peers that are up, by name. */
 			readonly liveVoters: ReadonlyMap<string, string>;

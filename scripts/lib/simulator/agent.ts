@@ -33,7 +33,7 @@ export class Agent {
 	readonly faults = { unreadable: 0, isolated: 0 };
 	/** Called when the catalog has changed, to fire a watch. */
 	onCatalogChange = () => {};
-	#peers: readonly Peer[];
+	#peers: readonly (Peer & { readonly node: string })[];
 	#cached: { readonly inputs: readonly object[]; readonly reading: Reading } | null = null;
 
 	constructor(controller: string, network: string, servers: readonly string[]) {

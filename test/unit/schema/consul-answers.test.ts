@@ -77,7 +77,7 @@ test("Consul's responses may have extra fields, and null is an empty list", () =
 	for (const parse of [parseChecks, parseMembers, parseKv]) assert.deepEqual(parse(null, key), []);
 });
 
-test("Raft's peers are the voters that gossip has not lost", () => {
+test("Raft's peers are its voters, and one that gossip has lost has no name", () => {
 	const Address = '10.0.0.1:8300';
 	const Servers = [
 		{ Node: 'c1', Address, Leader: true, Voter: true },
@@ -86,6 +86,7 @@ test("Raft's peers are the voters that gossip has not lost", () => {
 	];
 	assert.deepEqual(parseVotingPeers({ Servers, Index: 0 }, key), [
 		{ node: 'c1', address: Address },
+		{ node: null, address: Address },
 	]);
 });
 

@@ -48,9 +48,10 @@ export const memberShape = shape.object({
 
 /**
  * A Raft peer. Raft records its address, and `node` is the name that gossip has for that address.
+ * It is null if gossip has none. Such a peer still counts for Raft's quorum.
  */
 export interface Peer {
-	readonly node: string;
+	readonly node: string | null;
 	readonly address: string;
 }
 
@@ -197,6 +198,7 @@ export function decideReading(
 	if (isFiltered) return { ok: false, error: reasons.trimmedByAcl };
 
 	const peers = responses.peers.flatMap((peer) => {
+		if (peer.node === null) return [];
 		const host = hostIdOf(nameOf(peer.node));
 		return isAtLastKnownAddress(host, peer, previous) ? [host] : [];
 	});

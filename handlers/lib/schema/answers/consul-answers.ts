@@ -76,14 +76,14 @@ const server = shape.object({ Node: shape.string, Address: shape.string, Voter: 
 const parseRaft = parserOf('raft', shape.object({ Servers: shape.listOf(server) }));
 
 /**
- * Returns Raft's voting peers, except those that gossip has lost, which are named `(unknown)`.
+ * Returns Raft's voting peers. Consul gives the name `(unknown)` to those that gossip has lost.
  * Non-voters are skipped: the leader adds every member that is tagged as a server in gossip, but
  * makes it a voter only once it has responded as one.
  */
 export const parseVotingPeers: Parse<readonly Peer[]> = (value, key) =>
 	parseRaft(value, key)
-		.Servers.filter(({ Node, Voter }) => Voter && Node !== '(unknown)')
-		.map(({ Node, Address }) => ({ node: Node, address: Address }));
+		.Servers.filter(({ Voter }) => Voter)
+		.map(({ Node, Address }) => ({ node: Node === '(unknown)' ? null : Node, address: Address }));
 
 /**
  * The rows of `/v1/acl/policies`, which have an ID, or of `/v1/acl/tokens`, which have an

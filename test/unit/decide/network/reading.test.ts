@@ -4,6 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { quorumLossWithout } from '../../../../handlers/lib/decide/gates/gates.ts';
 import {
 	type AgentResponses,
 	alive,
@@ -117,6 +118,19 @@ test('a controller that failed and left Raft is not monitored until it has been 
 	assert.equal(observe(replaced, alive, 'node'), 'up');
 	assert.equal(observe(replaced, failed, 'consul'), 'down');
 });
+
+test('voters that gossip has lost still count for the quorum (I11)', () => {
+	const others = ['c2', 'c3'];
+	const lost = ['c4', 'c5'].map((name) => ({ ...peer(name), node: null }));
+	const reading = read({
+		checks: others.map((name) => check(name, 'passing')),
+		members: others.map((name) => member(name, alive, 'consul')),
+		peers: [...['c1', ...others].map((name) => peer(name)), ...lost],
+	});
+	assert.deepEqual([...reading.servers], ['c1', 'c2', 'c3']);
+	assert.deepEqual(quorumLossWithout('c3', reading), { remaining: 2, servers: 5 });
+});
+
 test('a host does not become a server because gossip gives its name to a server’s address', () => {
 	const previous = { ...emptySnapshot, up: { n1: '10.0.0.5' }, servers: ['c1'] };
 	const observe = (address: string) => {
