@@ -137,16 +137,22 @@ export const timers = {
 	commitLifetime: 2,
 	/** A controller that could not act lets the others try, for one to two times this long. */
 	yieldAfterFailure: 30,
-	/** The same after a POST without an answer. It covers the two look-ups that settle the POST. */
+	/**
+	 * After a POST without an answer, a controller lets the others try for exactly this long. That
+	 * covers the two look-ups that settle the POST.
+	 */
 	yieldAfterLostAnswer: 90,
 
 	// Fencing
 
 	/**
-	 * Replaces the grace period of a host whose BMC reports it off, or that runs its crash kernel.
+	 * A host whose BMC reports it off, or that runs its crash kernel, may be recovered this long after
+	 * its outage began, even within its grace period.
+	 *
 	 * With the fast gossip that is installed for fencing, two hosts of a rack without power are
 	 * detected within 2 s of each other, so the storm gate still holds both. With default gossip the
-	 * gap can reach `detectionSkew`. The first may then be recovered early, but only on its proof.
+	 * gap can reach `detectionSkew`. The first host may then be recovered before the second is
+	 * detected. That is safe, because it runs no VMs.
 	 */
 	powerLossGrace: 4,
 	/**
@@ -290,7 +296,9 @@ export const timers = {
 
 	/**
 	 * The first pause after a refused notification, and after a failed round of fencing. It doubles
-	 * each time, to spare Masakari and the BMC. Jitter shortens each pause by up to half.
+	 * each time, to spare Masakari and the BMC. Jitter shortens each pause by up to half. A refusal
+	 * that no retry can change waits `maxRetry` at once. If only this controller was refused, the
+	 * others need not wait.
 	 */
 	firstRetry: 10,
 	/** The longest such pause, which bounds the delay after Masakari is repaired. */
@@ -337,7 +345,10 @@ export const timers = {
 
 	// Clocks
 
-	/** Our wall clock may be this far behind Masakari's. Beyond that, the `clock` gate closes. */
+	/**
+	 * Our wall clock may be this far behind Masakari's. Beyond that, the `clock` gate closes. The same
+	 * skew is allowed for the times of Nova's heartbeats.
+	 */
 	maxClockBehind: 5,
 	/** It may be one second more ahead, because Masakari's `Date` header is rounded down. */
 	maxClockAhead: 6,

@@ -46,8 +46,8 @@ interface Gate {
 	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
 	readonly isOpenedByPowerOff?: true;
 	/**
-	 * An operator asked for this hold, so the check only warns. It becomes critical only if a
-	 * power-off is committed, and the host is not in maintenance.
+	 * An operator asked for this hold, so the host's finding is only a warning, unless a
+	 * power-off is committed and the host is not in maintenance.
 	 */
 	readonly isIntentional?: true;
 	/**
@@ -148,8 +148,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
-		// Set for the gate `heartbeat`, whose holds are stored as `alive`. It queries Nova with the
-		// host's name as Masakari spells it.
+		// Holds of `heartbeat` are stored as `alive`, so this flag applies to them too. That gate needs
+		// Masakari's spelling of the host's name to query Nova.
 		keepsReadingMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.

@@ -241,8 +241,9 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  *
  * - Hosts that lost their power together are exempt. Otherwise a power outage would use up the
  *   limit, and the next host to crash would not be recovered.
- * - A single host is not, because a VM may be switching off every host that it is moved to. Its
- *   proof came within `stormWindow`, whereas a proof in a storm takes `stormPowerOffProof`.
+ * - A single host is not, because a VM may be switching off every host that it is moved to. A
+ *   host counts as single if it was read as off within `stormWindow` of its failure. A proof in a
+ *   storm takes longer (`stormPowerOffProof`).
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
  *   other. Neither is a host whose proof is a block in Ceph.

@@ -232,8 +232,8 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
 	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
-	// A host may be shutting down if it is failed even with the networks that it left counted as up.
-	// It then does not count as running without those networks.
+	// If the networks that are down would fail the host by themselves, it may be halfway through a
+	// shutdown. It then does not count as running, so no new entry begins.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),

@@ -157,7 +157,8 @@ function isAtLastKnownAddress(host: string, { address }: Peer, previous: Snapsho
 /**
  * Returns the Raft peers, and former peers until they are seen alive as clients. The `role` tag
  * alone makes no server, because an agent can set it freely. A former peer that gossip has lost
- * counts as replaced once there is again an odd number of peers, at least three.
+ * counts as replaced once there is again an odd number of peers, at least three. Clusters have 3, 5
+ * or 7 servers, so any other number suggests that it is still missing.
  */
 function serversOf(
 	peers: readonly string[],

@@ -54,8 +54,9 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
-		// Readings from the grace period have expired two lifetimes after the failure. A reading that
-		// is left then was taken for a storm, and that polling must go on after the gate has opened.
+		// Early readings are taken in the grace period, and expire `powerReadingLifetime` later. So one
+		// that is left after twice that time was taken for a storm, whose polling must go on after the
+		// gate has opened.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;

@@ -4,8 +4,8 @@
  * stays held, and becomes critical (I4).
  *
  * - The tested host is in maintenance until it is back.
- * - All recoveries are paused until it is known which host lost its power. If two entries of
- *   fencing.yaml are swapped, the recovery of that host would take a false proof from the other BMC.
+ * - All recoveries are paused until it is known which host lost its power. If the entries of A and
+ *   B in fencing.yaml are swapped, testing A powers off B, and B's recovery would use A's BMC.
  */
 
 import { InputError } from '../../../../handlers/lib/errors.ts';
