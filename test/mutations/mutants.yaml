@@ -744,9 +744,9 @@
 
 - name: any-peer-is-a-server
   breaks: "Any peer that Raft's leader adds counts as a server and is not monitored, even as a non-voter."
-  find: "Voter }) => Voter && Node"
-  replace: "Voter }) => (Voter || Node) && Node"
-  test: "Raft's peers are the voters that gossip has not lost"
+  find: "({ Voter }) => Voter)"
+  replace: "() => true)"
+  test: "Raft's peers are its voters, and one that gossip has lost has no name"
   attack: "a compute host that is forged into a Raft peer is still monitored"
 
 - name: catalog-without-gossip
