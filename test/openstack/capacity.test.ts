@@ -8,8 +8,11 @@ import { readCapacity } from '../../handlers/lib/act/capacity.ts';
 import { forecastHost } from '../../handlers/lib/capacity/forecast.ts';
 import type { CapacityReport } from '../../handlers/lib/capacity/report.ts';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
+import { openConfiguredAuthorize } from '../../handlers/lib/io/openstack/keystone-client.ts';
+import { openNova } from '../../handlers/lib/io/openstack/nova-client.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
+import { checkVmList } from '../../scripts/lib/configure/nova-checks.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { eventually } from '../harness/eventually.ts';
 import { passwordOf } from '../harness/openstack/backends.ts';
@@ -124,7 +127,17 @@ describe('the forecast on a nearly full cloud', () => {
 	});
 
 	test("validate --online lists a host's VMs with the credential of `protect`", async () => {
-		await untilOutputMatches(['validate', '--online'], /Nova: lists \d+ VMs? on \S+ in time/);
+		// The command gives Nova as little time as a recovery does, and on a busy machine it warns.
+		await untilOutputMatches(['validate', '--online'], /Nova: lists \d+ VM|\[vms-unlisted\]/);
+		const signal = AbortSignal.timeout(waitOptions.timeoutMs);
+		const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
+		const env = { OS_CLIENT_CONFIG_FILE: clouds };
+		const authorize = openConfiguredAuthorize(await loadConfig(config), env, limits);
+		const nova = openNova(authorize ?? assert.fail('Keystone is not configured'), limits);
+		assert.deepEqual(await checkVmList(nova, [{ host: crowdedHost, isEnabled: true }]), {
+			passed: ['Nova: lists 9 VMs on crowded in time for vm_disks: ask'],
+			findings: [],
+		});
 	});
 
 	/**
