@@ -166,8 +166,8 @@ export const timers = {
 	 */
 	stormPowerOffProof: 300,
 	/**
-	 * A host's last power reading is dropped at this age. A BMC that has not answered for so long may
-	 * have lost power itself, and its host may have been on meanwhile.
+	 * An older power reading proves nothing, because the host may have been on meanwhile. In a storm
+	 * it is kept until `maxPowerReadingGap`, so that the next reading can continue its series.
 	 */
 	powerReadingLifetime: 60,
 	/**
@@ -248,7 +248,7 @@ export const timers = {
 	/** The listener reads this often which hosts are down. It ends when none is left. */
 	crashKernelPoll: 5,
 
-	// Blocks in Ceph
+	// Ceph's blocklist
 
 	/** One request to Ceph ends within this time. It consists of up to five commands. */
 	cephTimeout: 40,

@@ -184,7 +184,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,
-	// If the power-off failed and a block in Ceph may follow, all gates apply until Ceph confirms it.
+	// A failed power-off opens no gate while the host is waiting to be put on Ceph's blocklist.
 	{
 		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) &&
 			!isWaitingForBlock(facts, context),

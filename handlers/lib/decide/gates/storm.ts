@@ -122,7 +122,8 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 			(n) => hasCatalogOutageOn(n, state) && !hasLongBeenUpElsewhere(state, n, uptime),
 		);
 	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
-	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
+	// The candidate has no reach checks, so a fault that only masks its neighbours makes it look
+	// failed. Masked neighbours therefore count as down without a time limit.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, maskedCountsAsDownSeconds: Infinity };
 	// After `detectionSkew`, masked neighbours no longer count. Otherwise a neighbour whose agent has a

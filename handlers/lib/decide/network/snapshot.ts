@@ -34,7 +34,8 @@ interface OldAddressProbes {
 
 /**
  * Returns the address at which the host's agent was last up. Undefined if the snapshot does not
- * list the host, and empty if it has no address for it.
+ * list the host, and empty if it has no address for it. After a move it is the old address, until
+ * `decideAddresses` adopts the new one.
  */
 export function addressIn(snapshot: Snapshot | undefined, host: string): string | undefined {
 	const state = snapshotLists.find((list) => snapshot?.[list][host] !== undefined);

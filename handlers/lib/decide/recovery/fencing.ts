@@ -296,9 +296,9 @@ export function withUnansweredBmc(
 }
 
 /**
- * Returns the incident after the reading just before the notification has found the host on. That
- * reading has a short timeout, so a fallback PDU may have answered instead of the BMC, and its outlet
- * stays on while the host is off. The next round therefore decides whether the host is running.
+ * Withdraws the proof after the reading just before the notification has found the host on. This
+ * counts as a failure, but `power: 'on'` is not stored: that short reading may have come from a
+ * fallback PDU, whose outlet stays on while the host is off. The next round reads the BMC again.
  */
 export const withProofWithdrawn = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, ({ proven_at: _, ...fencing }) =>

@@ -54,9 +54,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
-		// Early readings are taken in the grace period, and expire `powerReadingLifetime` later. So one
-		// that is left after twice that time was taken for a storm, whose polling must go on after the
-		// gate has opened.
+		// Polling goes on after the storm gate has opened. Readings from the grace period have expired
+		// by twice `powerReadingLifetime` after the failure, so a remaining one comes from that polling.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
@@ -113,7 +112,7 @@ export function skipsStormReading(
 	});
 	if (!isDeviceShared) return longerSeries.length > 0 && own?.says === 'nothing';
 	if (longerSeries.length > 0) {
-		// Earlier the device is busy with the first readings, and later with those that end the proofs.
+		// Before this window the device is busy with each host's first reading, and later with its last.
 		const longestSeconds = Math.max(...longerSeries);
 		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
 		return own !== null || !isTimeToConfirm;
