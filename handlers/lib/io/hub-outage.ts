@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { escapeForKey } from '../model/names.ts';
 import type { Period } from '../model/world.ts';
 
+/** The period ends with the latest failed read, so the hub may still be down. */
 export interface HubOutageRecord {
 	/** Returns null if nothing was recorded since the boot, or since `clear`. */
 	read(): Period | null;

@@ -76,10 +76,11 @@ export interface Causes {
 	'told-already': unknown;
 	/**
 	 * Masakari has a notification that none of our records accounts for. `well`: the host is up on at
-	 * least one network. Like `alive` below, it is about the real host, also in a what-if.
+	 * least one network. That is its observed health, also if the gates are evaluated for an imagined
+	 * failure (`decide/what-if.ts`).
 	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
-	/** The host is `on_maintenance` in Masakari. `alive`: its actual verdict is `none`. */
+	/** The host is `on_maintenance` in Masakari. `alive`: as observed, it needs no recovery. */
 	'out-of-service': { name: string; segment: string; alive: boolean };
 	/** Masakari would refuse the notification as a duplicate before `until`, in wall ms. */
 	'too-soon': { until: number };

@@ -262,8 +262,8 @@ export const timers = {
 	// Nova
 
 	/**
-	 * A host is forced down only once Nova has had no heartbeat for this long. nova-compute sends one
-	 * every 10 s, and the rest allows for clock skew.
+	 * A host is forced down, or blocked in Ceph, only once Nova has had no heartbeat for this long.
+	 * nova-compute sends one every 10 s, and the rest allows for clock skew.
 	 */
 	heartbeatTimeout: 20,
 	/**
@@ -328,7 +328,8 @@ export const timers = {
 	 */
 	shutdownMaintenance: 7200,
 	/**
-	 * A shutdown has stopped the agents within this time, so a later cycle belongs to the next boot.
+	 * A shutdown stops the agents within this time. Until then its maintenance is kept, although the
+	 * host still looks healthy.
 	 */
 	shutdownAgentsStopped: 60,
 	/** A host returns to service only on a heartbeat newer than this: nova-compute may be dead. */

@@ -24,7 +24,7 @@ export interface ObservationGap {
 
 /**
  * Compat 0.2.0: a view stores its gaps among its `watches`, because that release refuses additional
- * keys. It does drop a watch that it does not recognise.
+ * keys. It accepts any name in `watches`, and discards unknown ones.
  */
 const gapKey = (network: string): string => `gap ${network}`;
 

@@ -61,9 +61,9 @@ interface Candidate extends FailureStarts {
 
 /** Another host, which may have failed for the same reason as the candidate. */
 interface OtherHost extends FailureStarts {
-	/** Its last known phase is `failed`, or it is masked by reach checks that are not trusted. */
+	/** Its last known phase is `failed`, or it is masked for less than `maskedCountsAsDownSeconds`. */
 	readonly isDown: boolean;
-	/** When it came back; null if it has not. */
+	/** When it last came back, if ever. If `isDown`, that may be before its latest failure. */
 	readonly backAt: number | null;
 }
 
@@ -122,8 +122,8 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 			(n) => hasCatalogOutageOn(n, state) && !hasLongBeenUpElsewhere(state, n, uptime),
 		);
 	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
-	// The candidate has no reach checks, so a fault that only masks its neighbours makes it look
-	// failed. Masked neighbours therefore count as down without a time limit.
+	// If the candidate has a live agent but no reach checks, one fault can fail it and only mask its
+	// neighbours. They then count as down without a time limit.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, maskedCountsAsDownSeconds: Infinity };
 	// After `detectionSkew`, masked neighbours no longer count. Otherwise a neighbour whose agent has a

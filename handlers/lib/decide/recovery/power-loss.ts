@@ -54,8 +54,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
-		// Polling goes on after the storm gate has opened. Readings from the grace period have expired
-		// by twice `powerReadingLifetime` after the failure, so a remaining one comes from that polling.
+		// Polling goes on after the storm gate has opened. Nothing records that it held the host, so that
+		// is inferred: a reading that is still stored this late cannot be from the grace period.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
@@ -112,7 +112,8 @@ export function skipsStormReading(
 	});
 	if (!isDeviceShared) return longerSeries.length > 0 && own?.says === 'nothing';
 	if (longerSeries.length > 0) {
-		// Before this window the device is busy with each host's first reading, and later with its last.
+		// Confirm in the middle of the series. Earlier the device is busy with each host's first
+		// reading, and later with the readings that complete the proofs.
 		const longestSeconds = Math.max(...longerSeries);
 		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
 		return own !== null || !isTimeToConfirm;
