@@ -340,9 +340,11 @@ test('one command brings bare hosts to a protected cloud, and says what it found
 
 test('each controller reads the capacity soon after the installation', async () => {
 	for (const host of controllers) {
-		// This cloud has no Placement, so a reading ends with that reason instead of a forecast.
+		// The fake Nova lists no aggregates, so a reading ends with that error instead of a forecast.
 		const hasRead = async () =>
-			JSON.parse(await hosts.sh(host, 'hostmonitor status --json')).room.doubt.kind === 'unlisted';
+			/os-aggregates/.test(
+				JSON.parse(await hosts.sh(host, 'hostmonitor status --json')).room.doubt.about,
+			);
 		await eventually(hasRead, { timeoutMs: 120_000, everyMs: 1000, what: `a reading on ${host}` });
 	}
 });
