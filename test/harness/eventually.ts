@@ -2,6 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 
+/** Allows for a busy machine. It only ends a test that has already failed. */
+export const defaultTimeoutMs = 240_000;
+
 /** The timeout, the polling interval, and the name of the condition for the error message. */
 export interface WaitOptions {
 	readonly timeoutMs?: number;
@@ -12,11 +15,10 @@ export interface WaitOptions {
 /**
  * Returns the first result of `attempt` that is not undefined, null or false. An attempt that
  * throws is retried too. Throws after the timeout, with the error of the last attempt as its cause.
- * The default timeout allows for a busy machine: it only ends a test that has already failed.
  */
 export async function eventually<T>(
 	attempt: () => T | Promise<T>,
-	{ timeoutMs = 240_000, everyMs = 100, what = 'the condition' }: WaitOptions = {},
+	{ timeoutMs = defaultTimeoutMs, everyMs = 100, what = 'the condition' }: WaitOptions = {},
 ): Promise<Exclude<T, undefined | null | false>> {
 	const deadline = performance.now() + timeoutMs;
 	let cause: unknown;

@@ -97,7 +97,7 @@ async function start(): Promise<SharedCloud> {
 		untilChecks: async (network, host, matches) => {
 			const path = `/v1/health/node/${host}?consistent`;
 			const { http } = controller.agent(network);
-			await untilConsulResponse(http, path, (body) => matches(body as NodeCheck[]), {});
+			await untilConsulResponse(http, path, (body) => matches(body as NodeCheck[]));
 		},
 	};
 }

@@ -3,7 +3,7 @@
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { parseKv } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { eventually, type WaitOptions } from '../eventually.ts';
+import { defaultTimeoutMs, eventually, type WaitOptions } from '../eventually.ts';
 
 /** One health check of a node, as Consul's API returns it. */
 export interface NodeCheck {
@@ -37,7 +37,7 @@ export async function untilConsulResponse(
 	http: string,
 	path: string,
 	isDone: (body: unknown) => boolean,
-	{ timeoutMs = 30_000, what = path }: WaitOptions,
+	{ timeoutMs = defaultTimeoutMs, what = path }: WaitOptions = {},
 ): Promise<unknown> {
 	const deadline = performance.now() + timeoutMs;
 	let index = '0';
