@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { answerCephRequest, openCephCommand } from '../../handlers/lib/io/ceph-command.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
@@ -18,7 +17,7 @@ import { observeCloud, waitTimeoutMs } from '../fixtures/clusters/installed-clou
 import { notifiedIncident, stoppedPostTimes } from '../fixtures/clusters/notifications.ts';
 import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { startCeph } from '../harness/ceph/ceph.ts';
-import { consulGet } from '../harness/consul/api.ts';
+import { untilAliveInGossip } from '../harness/consul/api.ts';
 import { startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
@@ -147,13 +146,7 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 	await testbed.until('the host is back', ({ incidents }) => !incidents[silentHost]);
 	// Other controllers can close the incident, on probes alone. The command reads its own agent, and
 	// refuses a host that is passing in the catalog but still failed in that agent's gossip.
-	const isAliveOnStorage = async () => {
-		const members = await consulGet(testbed.controller.agent('storage').http, '/v1/agent/members');
-		return (members as Member[]).some(
-			({ Name, Status }) => Name === silentHost && Status === alive,
-		);
-	};
-	await eventually(isAliveOnStorage, { timeoutMs: waitTimeoutMs, what: 'the host in gossip' });
+	await untilAliveInGossip(testbed.controller.agent('storage').http, silentHost);
 	const returned = await run('scripts/hostmonitor', 'return', silentHost);
 	assert.equal(returned.exitCode, 0, returned.all);
 	assert.deepEqual(await ceph.blocked(), []);

@@ -4,13 +4,11 @@ import assert from 'node:assert/strict';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
 import { type HubKv, openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import type { Agent } from '../harness/consul/agent.ts';
-import { consulGet, type NodeCheck, untilConsulResponse } from '../harness/consul/api.ts';
+import { type NodeCheck, untilAliveInGossip, untilConsulResponse } from '../harness/consul/api.ts';
 import { type Cloud, type Host, startCloud } from '../harness/consul/cloud.ts';
-import { eventually } from '../harness/eventually.ts';
 
 /** A Masakari address on which nothing listens, for tests that need no Masakari. */
 export const unreachableMasakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };
@@ -52,8 +50,8 @@ export async function openSharedCloud(): Promise<SharedCloud> {
 	// An agent answers before it has rejoined, and the catalog may not have noticed that it was gone.
 	for (const agent of stoppedAgents) {
 		const server = controller.agent(agent.network);
-		await untilAliveFor(agent, server);
-		await untilAliveFor(server, agent);
+		await untilAliveInGossip(agent.http, server.node);
+		await untilAliveInGossip(server.http, agent.node);
 	}
 	// `consul maint` adds a check, so a single check means that the host is not in maintenance.
 	const isHealthy = (checks: readonly NodeCheck[]) =>
@@ -63,16 +61,6 @@ export async function openSharedCloud(): Promise<SharedCloud> {
 	}
 	await kv.clear();
 	return shared;
-}
-
-/** Waits until the gossip of `observer` has `member` alive. */
-async function untilAliveFor(observer: Agent, member: Agent): Promise<void> {
-	const isAlive = async () => {
-		const members = (await consulGet(observer.http, '/v1/agent/members')) as Member[];
-		return members.some(({ Name, Status }) => Name === member.node && Status === alive);
-	};
-	const what = `${member.node} alive for ${observer.node} on ${member.network}`;
-	await eventually(isAlive, { what });
 }
 
 async function start(): Promise<SharedCloud> {

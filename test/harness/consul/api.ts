@@ -1,5 +1,6 @@
 /** Helpers with which tests and demos read Consul's HTTP API. */
 
+import { alive, type Member } from '../../../handlers/lib/decide/network/reading.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { parseKv } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -67,6 +68,15 @@ export async function untilSerfHealth(
 		);
 	const path = '/v1/health/state/any?consistent';
 	return byNode(await untilConsulResponse(http, path, (body) => isDone(byNode(body)), waitOptions));
+}
+
+/** Waits until the gossip of the agent at `http` has this node alive. */
+export async function untilAliveInGossip(http: string, node: string): Promise<void> {
+	const isAlive = async () => {
+		const members = (await consulGet(http, '/v1/agent/members')) as Member[];
+		return members.some(({ Name, Status }) => Name === node && Status === alive);
+	};
+	await eventually(isAlive, { what: `${node} alive in the gossip of ${http}` });
 }
 
 async function get(http: string, path: string, timeoutMs: number) {
