@@ -119,8 +119,8 @@ export class VirtualMasakari {
 			return errorAnswer(409, `Host ${hostname} is already under maintenance.`);
 		}
 		const isDuplicate = this.rows.some((row) => {
-			const failedSimultaneously = row.host === hostname && row.event === event;
-			return failedSimultaneously && generatedAt(row) >= Date.parse(generated_time) - 180_000;
+			const isSameEvent = row.host === hostname && row.event === event;
+			return isSameEvent && generatedAt(row) >= Date.parse(generated_time) - 180_000;
 		});
 		if (isDuplicate) return errorAnswer(409, 'Notification received is duplicate.');
 		const row: VirtualRow = {
