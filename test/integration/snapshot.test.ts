@@ -5,6 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { expectOneLogLine } from '../fixtures/bundle.ts';
 import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
+import { rejoinUntilAlive } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { hasSerfHealth, openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
@@ -67,6 +68,7 @@ describe('snapshot-network', () => {
 
 	test('of two concurrent writers one succeeds, and the other reads again', async () => {
 		await agentOf('compute-1').start();
+		await rejoinUntilAlive(agentOf('compute-1'), shared.controller.agent('storage'));
 		await shared.untilChecks('storage', 'compute-1', hasSerfHealth('passing'));
 		const proxy = await startBarrierProxy(shared.hub.http);
 		const networks = Object.fromEntries(

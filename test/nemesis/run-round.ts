@@ -5,7 +5,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLastKnownFailed } from '../../handlers/lib/decide/host/state.ts';
-import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
@@ -20,8 +19,7 @@ import {
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { acceptedUuids, notifiedIncident } from '../fixtures/clusters/notifications.ts';
-import type { Agent } from '../harness/consul/agent.ts';
-import { consulGet } from '../harness/consul/api.ts';
+import { rejoinUntilAlive } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { controllerFaults } from './controller-faults.ts';
 import { masakariFaults } from './masakari-faults.ts';
@@ -215,22 +213,6 @@ async function injectFault(
 	});
 	await sleep(durationMs);
 	await heal();
-}
-
-/**
- * Rejoins the agent until the server has it alive. A server that was restarted while a host had
- * left can keep that host as `leaving` forever, because the leave counts as no older than the new
- * join (seen on Consul 1.8.7). Another join fixes that.
- */
-async function rejoinUntilAlive(agent: Agent, server: Agent): Promise<void> {
-	const isAlive = async () => {
-		const members = (await consulGet(server.http, '/v1/agent/members')) as Member[];
-		const isUp = members.some(({ Name, Status }) => Name === agent.node && Status === alive);
-		if (!isUp) await agent.runConsul('join', server.address);
-		return isUp;
-	};
-	const what = `${agent.node} to be a member of ${agent.network} for ${server.node}`;
-	await eventually(isAlive, { timeoutMs: waitTimeoutMs, everyMs: 1000, what });
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
+import { alive, type Member } from '../../../handlers/lib/decide/network/reading.ts';
 import { eventually } from '../eventually.ts';
 import { CLOUD_MARK_VARIABLE, withParentDeathSignal } from '../processes.ts';
 import { consulGet } from './api.ts';
@@ -210,4 +211,20 @@ function isExecutable(file: string): boolean {
 	} catch {
 		return false;
 	}
+}
+
+/**
+ * Rejoins the agent until the server has it alive. A server that was restarted while a host had
+ * left can keep that host as `leaving` forever, because the leave counts as no older than the new
+ * join (seen on Consul 1.8.7). Another join fixes that.
+ */
+export async function rejoinUntilAlive(agent: Agent, server: Agent): Promise<void> {
+	const isAlive = async () => {
+		const members = (await consulGet(server.http, '/v1/agent/members')) as Member[];
+		const isUp = members.some(({ Name, Status }) => Name === agent.node && Status === alive);
+		if (!isUp) await agent.runConsul('join', server.address);
+		return isUp;
+	};
+	const what = `${agent.node} to be a member of ${agent.network} for ${server.node}`;
+	await eventually(isAlive, { everyMs: 1000, what });
 }
