@@ -32,6 +32,7 @@ export interface UpgradeSource {
 export const upgradeSources: readonly UpgradeSource[] = [
 	{ version: '0.2.0', commit: strictRelease, kvParser: 'handlers/lib/schema/stored.ts' },
 	{ version: '0.3.0', commit: '01cac0f', kvParser: 'handlers/lib/schema/kv/stored.ts' },
+	{ version: '0.4.0', commit: '13f3a11', kvParser: 'handlers/lib/schema/kv/stored.ts' },
 ];
 
 /** A line of `kv.jsonl`. */

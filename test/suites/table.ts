@@ -93,9 +93,9 @@ const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Suite => {
 	};
 };
 
-const rollingUpgradeFrom = (version: string): Suite => ({
+const rollingUpgradeFrom = (version: string, tier: Tier): Suite => ({
 	proves: `A cloud is upgraded from ${version} and rolled back while hosts fail`,
-	tier: 'ci',
+	tier,
 	setup: ['consul', 'build'],
 	command: `UPGRADE_FROM=${version} ${nodeTest('test/releases/rolling-upgrade.test.ts')}`,
 	covers: [...clusters, ...installation, 'test/releases/'],
@@ -219,8 +219,9 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 0.75,
 		exclusive: 'hosts',
 	},
-	'rolling/0.2.0': rollingUpgradeFrom('0.2.0'),
-	'rolling/0.3.0': rollingUpgradeFrom('0.3.0'),
+	'rolling/0.2.0': rollingUpgradeFrom('0.2.0', 'ci'),
+	'rolling/0.3.0': rollingUpgradeFrom('0.3.0', 'nightly'),
+	'rolling/0.4.0': rollingUpgradeFrom('0.4.0', 'ci'),
 	attacks: {
 		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
 		tier: 'ci',

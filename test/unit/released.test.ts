@@ -126,8 +126,8 @@ for (const release of readdirSync(releasedDir)) {
 			const sandbox = sandboxOf([line]);
 			const { unreadable, ...stored } = storedIn(sandbox);
 			assert.deepEqual(unreadable, [], `${line.key}: ${unreadable[0]?.error}`);
-			// The lock has no value while it is free, and an approval of 0.1.0 expired within 15 minutes.
-			if (/^(lock|approved)/.test(keyOf(line))) continue;
+			// Locks end with their sessions, and an approval of 0.1.0 expired within 15 minutes.
+			if (/^(lock|devices|approved)/.test(keyOf(line))) continue;
 			const entry = `,"index":${sandbox.kv.read(keyOf(line))?.ModifyIndex}}`;
 			assert.ok(JSON.stringify(stored).includes(entry), `${line.key} is ignored`);
 		}

@@ -53,7 +53,7 @@ test('every `test:` script is an alias for suites of the table', () => {
 
 test('a name selects one suite, or a whole family', () => {
 	assert.deepEqual(suitesNamed('model'), ['model']);
-	assert.deepEqual(suitesNamed('rolling'), ['rolling/0.2.0', 'rolling/0.3.0']);
+	assert.deepEqual(suitesNamed('rolling'), ['rolling/0.2.0', 'rolling/0.3.0', 'rolling/0.4.0']);
 });
 
 test('CI runs the default suites, and one for each real component', () => {
