@@ -19,6 +19,12 @@ const masakariReasonPattern = /^Masakari /;
  */
 const defaultReasonPattern = /^Masakari detected host fail/;
 
+/**
+ * nova-compute disables itself with such a reason when it loses libvirt, often just before its host
+ * fails. It would enable itself again, but not once Masakari has overwritten the reason.
+ */
+const isNovasOwnReason = (reason: string | null): boolean => reason?.startsWith('AUTO: ') === true;
+
 /** Nova's statuses of a VM that was running when its host failed. */
 const runningStatuses = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
 
@@ -38,7 +44,8 @@ export function disabledByOperator(
 	baseline: Baseline | undefined,
 ): Baseline['disabled'] {
 	if (isEnabled) return undefined;
-	return masakariReasonPattern.test(reason ?? '') ? baseline?.disabled : { reason };
+	const disabled = masakariReasonPattern.test(reason ?? '') ? baseline?.disabled : { reason };
+	return disabled && isNovasOwnReason(disabled.reason) ? undefined : disabled;
 }
 
 /**
@@ -60,7 +67,8 @@ export function decideBaseline(
 	at: number,
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
-	const isDisabledByOperator = !isEnabled && !defaultReasonPattern.test(reason ?? '');
+	const isDisabledByOperator =
+		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isNovasOwnReason(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
 	const running = vms?.filter(wasRunning).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };

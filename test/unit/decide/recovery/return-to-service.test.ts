@@ -157,3 +157,21 @@ test("before a recovery, a reason that merely mentions Masakari counts as an ope
 	});
 	assert.equal(disabledInBaseline(disabled.disabledReason), undefined);
 });
+
+test("nova-compute's own disabling is not an operator's, before or after a recovery", () => {
+	const reason = 'AUTO: Connection to libvirt lost: 1';
+	const selfDisabled = { ...disabled, disabledReason: reason };
+	assert.equal(decideBaseline(selfDisabled, null, undefined, now).disabled, undefined);
+	const host = {
+		uuid: 'u',
+		name: 'n1',
+		on_maintenance: false,
+		segment: 's',
+		segment_enabled: true,
+	};
+	const returning = { host, evacuations: [], backAt: 0, now };
+	assert.equal(nextReturnStep({ ...returning, service: selfDisabled }).kind, 'enable');
+	// Compat 0.4.0: that release stores the reason in the baseline.
+	const before = { version: 1, at: now, disabled: { reason } } as const;
+	assert.equal(nextReturnStep({ ...returning, service: disabled, before }).kind, 'enable');
+});
