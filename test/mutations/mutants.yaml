@@ -148,6 +148,18 @@
   replace: "return null;"
   test: "a fenced host that boots during its evacuation pages, and keeps its power, if its forced_down was withdrawn"
 
+- name: refence-without-busy-nova
+  breaks: "A host is powered off again before a busy Nova has answered."
+  find: "const deadline = awaitsNova ? 0 : committed.deadline;"
+  replace: "const { deadline } = committed;"
+  test: "a fenced host that boots during its evacuation pages, and keeps its power, if a busy Nova shows that its forced_down was withdrawn"
+
+- name: late-force-down-unobserved
+  breaks: "A host is forced down on a proof from before the wait for a busy Nova."
+  find: "if (isStillAllowed && !(await isStillAllowed()))"
+  replace: "if (false)"
+  test: "a host that is switched on while a busy Nova is awaited is not forced down (I10)"
+
 - name: refence-after-evacuation
   breaks: "A host is powered off although its evacuation has just ended."
   find: "if (finalStatuses.includes(status)) return reasons.evacuationOver;"

@@ -4,9 +4,15 @@ import type { Context } from '../context.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { runBlockRound } from './block.ts';
 import { runFencingRound } from './fencing-round.ts';
+import { runForceDownRound } from './force-down.ts';
 import { runRefenceRound } from './refence.ts';
 
-const runners = { fence: runFencingRound, refence: runRefenceRound, block: runBlockRound };
+const runners = {
+	fence: runFencingRound,
+	refence: runRefenceRound,
+	block: runBlockRound,
+	'force-down': runForceDownRound,
+};
 
 export const runFencingJob = (job: FencingJob, context: Context): Promise<void> =>
 	runners[job.kind](job, context);

@@ -70,12 +70,14 @@ export const makeLeaseRenewer =
 /**
  * Returns the check that runs right before an outlet is switched. If the device was slow or
  * busy, the commit has expired: the host may be back, or in maintenance by now (I1, I4). Everything
- * is then observed again, and `allows` decides.
+ * is then observed again, and `allows` decides. `readFirst` is for a reading that may take longer
+ * than an observation lasts.
  */
 export function makePowerOffGuard(
 	context: Context,
 	job: FencingJob,
 	allows: (current: Plan) => boolean | Promise<boolean>,
+	readFirst?: () => Promise<void>,
 ): () => Promise<boolean> {
 	const { clock } = context;
 	let { deadline } = job;
@@ -88,6 +90,7 @@ export function makePowerOffGuard(
 	};
 	return async () => {
 		if (clock.uptime() <= deadline) return true;
+		await readFirst?.();
 		if (!(await isStillPlanned().catch(() => false))) return false;
 		deadline = clock.uptime() + timers.commitLifetime;
 		return true;

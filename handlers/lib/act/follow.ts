@@ -95,12 +95,14 @@ export async function followRecovery(
 			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
 		);
 	const { status } = statusRead;
-	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
 	const needsHeartbeat =
 		isVerifyingForceDown(incident, clock.now()) ||
 		(incident.nova !== undefined &&
 			mustStayOff({ ...incident, masakari_status: status }, clock.now()));
-	const service = !historyKey && needsHeartbeat ? await nova?.readService(incident.name) : null;
+	const [vms, service] = await Promise.all([
+		readVmCount(incident, vmsRunningBefore(host, incident, stored), context),
+		!historyKey && needsHeartbeat ? nova?.readService(incident.name) : null,
+	]);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

@@ -3,61 +3,128 @@
  * be evacuated without waiting for Nova to detect the failure.
  */
 
-import type { Context } from '../context.ts';
+import { type Context, withPatientNova } from '../context.ts';
+import type { Plan } from '../decide/plan.ts';
 import {
+	awaitsForceDown,
 	type ForceDownOutcome,
 	forceDownObjection,
+	needsForceDown,
 	withForceDownBegun,
 	withForceDownOutcome,
 } from '../decide/recovery/compute-service.ts';
+import { proofOf } from '../decide/recovery/proof.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
+import { reasons } from '../messages/reasons.ts';
 import type { Incident } from '../model/incident.ts';
+import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
-import { updateIncident } from '../store.ts';
+import type { FencingJob } from '../schema/fencing-job.ts';
+import { readStored, updateIncident } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
 import { notStartedResult, type StartResult, withdrawProofIfPowerIsOn } from './fence.ts';
+import { makePowerOffGuard, whileLeased } from './fencing-round.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
+
+const afterError = ({ error, isSlow }: { readonly error: string; readonly isSlow?: true }) => ({
+	...notYet(error),
+	...(isSlow && { isSlow }),
+});
 
 /** Forces the service down, unless Nova still receives its heartbeats. */
 async function requestForceDown(
 	incident: Incident,
 	{ nova, clock }: Context,
+	isStillAllowed?: () => Promise<boolean>,
 ): Promise<ForceDownOutcome> {
 	if (nova === null)
 		return notYet("Nova's endpoint is unknown, because Keystone is not configured");
+	// The time that Nova takes to answer must not count as time without a heartbeat.
+	const askedAt = clock.now();
 	const found = await nova.readService(incident.name);
-	if (!found.ok) return notYet(found.error);
+	if (!found.ok) return afterError(found);
 	const service = found.value;
 	if (service === null) return notYet(`Nova has no nova-compute service on ${incident.name}`);
 	if (service.isForcedDown) return { kind: 'down' };
-	const objection = forceDownObjection(service, incident, clock.now());
+	const objection = forceDownObjection(service, incident, askedAt);
 	if (objection) return objection;
+	if (isStillAllowed && !(await isStillAllowed())) return notYet(reasons.powerOffWithdrawn);
 	const forced = await nova.forceDown(service);
-	return forced.ok || !service.isUp ? { kind: 'down' } : notYet(forced.error);
+	return forced.ok || !service.isUp ? { kind: 'down' } : afterError(forced);
 }
 
-/** Sends the committed force-down, without the lock, and stores the result. */
+async function recordOutcome(
+	{ clock, uninterruptibleKv, log }: Context,
+	host: string,
+	openedAt: number,
+	outcome: ForceDownOutcome,
+): Promise<void> {
+	await updateIncident(uninterruptibleKv, host, (current) =>
+		current.opened_at === openedAt ? withForceDownOutcome(current, outcome, clock.now()) : current,
+	);
+	if (outcome.kind === 'down') log('info', journalTexts.forcedDown, { host });
+	else log('warn', journalTexts.notForcedDown, { host, reason: outcome.error });
+}
+
+/** Keeps other runs from beginning another step for this host. */
+const renewLease = ({ uninterruptibleKv, clock }: Context, { host, openedAt }: FencingJob) =>
+	updateIncident(uninterruptibleKv, host, (current) =>
+		awaitsForceDown(current, openedAt)
+			? { ...current, next_try: clock.now() + timersMs.fencingLease }
+			: current,
+	);
+
+/** Whether the host is still failed and proven off, and no gate holds it. */
+async function isStillProven(job: FencingJob, current: Plan, context: Context): Promise<boolean> {
+	const { hosts, holds, view, world } = current;
+	const host = hosts.get(job.host);
+	if (host?.verdict !== 'recovery' || !awaitsForceDown(host.incident, job.openedAt)) return false;
+	const proof = proofOf(host, { ...world, states: new Map(Object.entries(view.hosts)) });
+	if (proof === null || holds.get(job.host)?.length !== 0) return false;
+	return !(await withdrawProofIfPowerIsOn({ kind: 'force-down', host, proof }, world, context));
+}
+
+/**
+ * Repeats a force-down in a process of its own, which can wait for a busy Nova. The commit has
+ * expired by then, so everything is observed again between Nova's answer and the request.
+ */
+export async function runForceDownRound(job: FencingJob, context: Context): Promise<void> {
+	const incident = (await readStored(context)).incidents[job.host]?.value;
+	if (!incident || !awaitsForceDown(incident, job.openedAt)) return;
+	const isAllowed = makePowerOffGuard(context, job, (current) =>
+		isStillProven(job, current, context),
+	);
+	const call = requestForceDown(incident, withPatientNova(context), isAllowed);
+	const outcome = await whileLeased(context, () => renewLease(context, job), call);
+	await recordOutcome(context, job.host, job.openedAt, outcome);
+}
+
+/**
+ * Sends the committed force-down, without the lock, and stores the result. If Nova is too slow, a
+ * process of its own takes over, unless that would delay the notification without `forced_down`.
+ */
 async function forceDownAndRecord(
 	context: Context,
 	host: string,
 	incident: Incident,
 	deadline: number,
 ) {
-	const { clock, uninterruptibleKv, log } = context;
+	const { clock, settings } = context;
+	const { opened_at: openedAt } = incident;
 	const isInTime = clock.uptime() <= deadline;
-	const outcome = isInTime
+	const outcome: ForceDownOutcome = isInTime
 		? await requestForceDown(incident, context)
 		: notYet('the request was not sent, because this process was delayed after recording it in KV');
-	await updateIncident(uninterruptibleKv, host, (current) =>
-		current.opened_at === incident.opened_at
-			? withForceDownOutcome(current, outcome, clock.now())
-			: current,
-	);
-	if (outcome.kind === 'down') log('info', journalTexts.forcedDown, { host });
-	else log('warn', journalTexts.notForcedDown, { host, reason: outcome.error });
+	await recordOutcome(context, host, openedAt, outcome);
+	if (outcome.kind === 'down' || !outcome.isSlow || settings.fencing.mode === 'none') return;
+	if (!needsForceDown(incident, settings.fencing, clock.now() + timersMs.busyNovaResponse)) return;
+	const round = { host, openedAt, round: 0, vector: {}, deadline: 0 };
+	const job: FencingJob = { kind: 'force-down', next: 'read', ...round };
+	await renewLease(context, job);
+	await context.startFencingProcess(job, 0);
 }
 
 /**

@@ -3,13 +3,16 @@
  * rules are in `decide/refence.ts` and `decide/recovery/early-return.ts`.
  *
  * Like any fencing round, each reading and each power-off is revalidated and committed under the
- * lock, and its fence agent runs in a process of its own.
+ * lock, and its fence agent runs in a process of its own. If Nova is too slow for the answer that a
+ * power-off needs, that process waits for it.
  */
 
-import type { Context } from '../context.ts';
+import { type Context, withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
 import { annotationKey } from '../decide/recovery/annotations.ts';
+import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import {
+	needsServiceForPowerOff,
 	newEarlyReturn,
 	powerOffObjection,
 	withoutSignsOfReturn,
@@ -21,6 +24,7 @@ import {
 import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
+import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
 import { powerOffMode } from '../model/settings.ts';
@@ -57,7 +61,12 @@ const isSameRound = (earlyReturn: EarlyReturn | null | undefined, job: FencingJo
 	earlyReturn?.opened_at === job.openedAt && earlyReturn.round === job.round;
 
 /** Whether nothing forbids a power-off that was committed a while ago. */
-async function isStillNeeded(job: FencingJob, { hosts, world }: Plan, context: Context) {
+async function isStillNeeded(
+	job: FencingJob,
+	{ hosts, world }: Plan,
+	service: ComputeService | null,
+	context: Context,
+) {
 	const facts = hosts.get(job.host);
 	const earlyReturn = world.stored.annotations['early-return'][job.host]?.value;
 	if (!facts?.incident || !earlyReturn || !isSameRound(earlyReturn, job)) return false;
@@ -66,7 +75,7 @@ async function isStillNeeded(job: FencingJob, { hosts, world }: Plan, context: C
 	if (reasonNotToRefence(facts, facts.incident, before, world) !== null) return false;
 	return (
 		mayThisControllerRefence(job.host, world) &&
-		(await readObjection(facts.incident, context)) === null
+		powerOffObjection(facts.incident, await readStatus(facts.incident, context), service) === null
 	);
 }
 
@@ -76,7 +85,8 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const { host } = job;
 	const { annotations, incidents } = await readStored(context);
 	if (!isSameRound(annotations['early-return'][host]?.value, job)) return;
-	const name = incidents[host]?.value.name ?? host;
+	const incident = incidents[host]?.value;
+	const name = incident?.name ?? host;
 	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
 		updateKey(kv, annotationKey('early-return', host), parseEarlyReturn, (current) =>
 			current && isSameRound(current, job) ? update(current) : current,
@@ -90,8 +100,17 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 		return;
 	}
 	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
-	const isAllowed = makePowerOffGuard(context, job, (current) =>
-		isStillNeeded(job, current, context),
+	const { nova } =
+		incident && needsServiceForPowerOff(incident) ? withPatientNova(context) : context;
+	let service: ComputeService | null = null;
+	const isAllowed = makePowerOffGuard(
+		context,
+		job,
+		(current) => isStillNeeded(job, current, service, context),
+		async () => {
+			const found = await nova?.readService(name);
+			service = found?.ok ? found.value : null;
+		},
 	);
 	let isSent = false;
 	const call = fence.powerOff(host, async () => {
@@ -104,20 +123,27 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const counted = (current: EarlyReturn) =>
 		isSent ? current : { ...current, offs: current.offs - 1 };
 	await record((current) => withRefenceResult(counted(current), result, clock.now()));
-	if (!result.ok)
-		return log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
+	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
+	if (!result.ok && !isSent) return;
 	// Heartbeats that were recorded during a slow power-off would make the host seem to run still.
 	await updateIncident(kv, host, (current) =>
 		current.opened_at === job.openedAt ? withoutSignsOfReturn(current) : current,
 	);
 }
 
-async function readObjection(incident: Incident, context: Context): Promise<string | null> {
+/**
+ * Asks Masakari and Nova before a power-off is committed. `awaitsNova`: only Nova's answer is
+ * missing, and it may still come.
+ */
+async function readObjection(incident: Incident, context: Context) {
 	const [status, service] = await Promise.all([
 		readStatus(incident, context),
 		context.nova?.readService(incident.name),
 	]);
-	return powerOffObjection(incident, status, service?.ok ? service.value : null);
+	const objection = powerOffObjection(incident, status, service?.ok ? service.value : null);
+	const isSlow = service?.ok === false && service.isSlow === true;
+	const awaitsNova = isSlow && objection === reasons.serviceUnknown;
+	return { objection: awaitsNova ? null : objection, awaitsNova };
 }
 
 /** Commits and starts one round, if a new observation confirms the step. Needs the lock. */
@@ -134,9 +160,11 @@ export async function startRefenceRound(
 	if (fencing.mode !== powerOffMode || clock.uptime() > context.fenceEndDeadline)
 		return notStartedResult(null);
 	const { host, next } = planned;
-	const [observed, objection] = await Promise.all([
+	const [observed, { objection, awaitsNova }] = await Promise.all([
 		observe(context, previous),
-		next === 'off' ? readObjection(planned.incident, context) : null,
+		next === 'off'
+			? readObjection(planned.incident, context)
+			: { objection: null, awaitsNova: false },
 	]);
 	const { world, steps } = plan(observed);
 	const step = stepsOf(steps, 'refence').find((other) => other.host === host);
@@ -149,10 +177,16 @@ export async function startRefenceRound(
 	}
 	const { name } = step.incident;
 	const earlyReturn = withRefenceBegun(step.earlyReturn, next, clock.now(), timersMs.fencingLease);
-	const incident = next === 'off' ? withoutSignsOfReturn(step.incident) : step.incident;
+	// Heartbeats may be the only sign that the host runs, so they stay while Nova may yet forbid this.
+	const { nova } = step.incident;
+	const incident =
+		next === 'off'
+			? { ...withoutSignsOfReturn(step.incident), ...(awaitsNova && nova && { nova }) }
+			: step.incident;
 	const target = { step: { host: { host, name } }, world };
 	const committed = await commitIntent(incident, target, lock, context, earlyReturn);
 	if ('failure' in committed) return notStartedResult(committed.failure);
-	const round = { openedAt: earlyReturn.opened_at, round: earlyReturn.round, ...committed };
+	const deadline = awaitsNova ? 0 : committed.deadline;
+	const round = { openedAt: earlyReturn.opened_at, round: earlyReturn.round, deadline };
 	return startedInOwnProcess({ kind: 'refence', host, next, vector: {}, ...round }, context);
 }

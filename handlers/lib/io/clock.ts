@@ -21,7 +21,8 @@ export interface Clock {
 	random(): number;
 	/** Calls `action` every `ms` until the returned function is called. */
 	every(ms: number, action: () => void): () => void;
-	sleep(ms: number): Promise<void>;
+	/** Rejects as soon as `signal` is aborted. */
+	sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
 export const systemClock: Clock = {
@@ -32,7 +33,7 @@ export const systemClock: Clock = {
 		const timer = setInterval(action, ms);
 		return () => clearInterval(timer);
 	},
-	sleep: (ms) => sleep(ms),
+	sleep: (ms, signal) => sleep(ms, undefined, { signal }),
 };
 
 /** Returns the kernel's id of this boot. Uptimes are comparable only within one boot. */

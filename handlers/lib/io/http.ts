@@ -65,6 +65,9 @@ export interface SingleRequest extends Omit<HttpRequest, 'path'> {
 	readonly onConnected?: () => void;
 }
 
+/** The `code` of the error if a server accepts the connection, and does not respond in time. */
+export const responseTimeoutCode = 'RESPONSE_TIMEOUT';
+
 /** Connects and sends one request. Connecting has its own timeout, 3 s by default. */
 export async function request(options: SingleRequest): Promise<HttpResponse> {
 	const {
@@ -157,7 +160,7 @@ export function sendAndReceive(
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
 		const onClose = () => fail('connection closed by the server', 'ECONNRESET');
 		const timer = setTimeout(() => {
-			fail(`no complete response within ${timeoutMs} ms`);
+			fail(`no complete response within ${timeoutMs} ms`, responseTimeoutCode);
 		}, timeoutMs);
 		signal.addEventListener('abort', onAbort, { once: true });
 		if (signal.aborted) return onAbort();

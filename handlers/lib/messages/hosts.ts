@@ -32,9 +32,9 @@ export function vmRecoveryText({ total, running, failed, why: failureReasons }: 
 	return `${running} of ${countText(total, 'VM')} ${running === 1 ? 'runs' : 'run'} again${failures}`;
 }
 
-/** Advises which Masakari setting shortens its wait before an evacuation to `seconds`. */
+/** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
 export const masakariWaitAdvice = (seconds: number): string =>
-	`Masakari's own wait took most of that time. To shorten it, set wait_period_after_service_update = ${seconds} in masakari.conf.`;
+	`Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above ${seconds}, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.`;
 
 const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) => string>> = {
 	accepted: (name) => `Masakari has been notified that ${name} failed`,
@@ -49,14 +49,22 @@ const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) =
 const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
 	`${statusTexts[status](name)} (notification ${uuid})${vms ? `: ${vmRecoveryText(vms)}` : ''}.`;
 
-const powerOffFirstText = (name: string): string =>
-	`If ${name} is still running, power it off before you repair its network`;
+/** Says what to do about the power of a reported host. A power-off would end a crash kernel's dump. */
+function powerAdviceText({ name, proof }: NotifiedHostFacts): string {
+	if (proof === 'power') return `${name} is powered off: keep it off until its VMs have moved`;
+	if (proof === 'crash-kernel')
+		return `${name} was running its crash kernel: leave its power on until the dump is written`;
+	if (proof === 'block') return `${name} is blocked in Ceph, and may still be running`;
+	return `If ${name} is still running, power it off before you repair its network`;
+}
 
 /** Warns of the old copies of evacuated VMs, unless the host had none or is already back. */
-const oldCopiesWarning = ({ name, vms, back }: NotifiedHostFacts): string =>
-	back || vms?.total === 0
-		? ''
-		: ` ${powerOffFirstText(name)}, or the old copies of its VMs corrupt their disks.`;
+function oldCopiesWarning(facts: NotifiedHostFacts): string {
+	const { vms, back, proof } = facts;
+	const hasMovedAll = vms !== null && vms.running === vms.total;
+	if (back || vms?.total === 0 || (proof === 'power' && hasMovedAll)) return '';
+	return ` ${powerAdviceText(facts)}${proof ? '' : ', or the old copies of its VMs corrupt their disks'}.`;
+}
 
 /** For a host that is back. Unless it was acknowledged, a failure has the code `recovery-failed`. */
 function acknowledgedText({ status, vms }: NotifiedHostFacts): string {
@@ -225,7 +233,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			// One sentence, because the sentence of the command is never cut.
 			const repair = back
 				? `${name} is back, so do not evacuate: start the VMs that are still on it (after hostmonitor return, if Nova has it forced down)`
-				: `${powerOffFirstText(name)}; only if it is off, and you accept that the remaining VMs lose any local disks (repairing ${name} keeps them), evacuate them by hand`;
+				: `${powerAdviceText(facts)}; only if it is off, and you accept that the remaining VMs lose any local disks (repairing ${name} keeps them), evacuate them by hand`;
 			return `${status} Masakari will not retry. ${repair}, then run: ${fix}`;
 		},
 	},

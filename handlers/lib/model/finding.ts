@@ -41,6 +41,8 @@ export type NotifiedHostFacts = AboutHost<{
 	uuid: string | null;
 	status: NotificationStatus | 'accepted';
 	vms: VmCount | null;
+	/** What shows that its old VMs cannot write. Absent if nothing does, or it has run since. */
+	proof?: NonPowerProof | 'power';
 	/** The host is up again. This is set only if the recovery needs an operator. */
 	back?: true;
 }>;

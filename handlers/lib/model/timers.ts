@@ -272,6 +272,11 @@ export const timers = {
 	 */
 	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
+	 * The time for one answer of Nova in a fencing process or a command, where no cycle waits for it.
+	 * A busy Nova has needed 13 s to list one service.
+	 */
+	busyNovaResponse: 20,
+	/**
 	 * The pause before another attempt to force a host down, short because the recovery waits for it.
 	 */
 	forceDownRetry: 5,

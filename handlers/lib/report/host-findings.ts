@@ -88,10 +88,24 @@ function failedHostLevel(
 	return ageSeconds * 1000 < 2 * waitMs ? 1 : 2;
 }
 
+/** `isUp`: the host is up on at least one network. */
+interface HostCondition {
+	readonly isBack: boolean;
+	readonly isUp?: boolean;
+	readonly hasReturnedEarly?: boolean;
+}
+
+/** Returns the incident's proof, if it still holds. Only a block does for a host that has run since. */
+function standingProof(incident: Incident, hasRun: boolean): NotifiedHostFacts['proof'] {
+	if (incident.fencing?.proven_at === undefined) return undefined;
+	const proof = nonPowerProofOf(incident) ?? 'power';
+	return proof === 'block' || !(hasRun || stillSendsHeartbeats(incident)) ? proof : undefined;
+}
+
 /** Returns the finding for the recovery of a host that Masakari was notified of. */
 export function recoveryFinding(
 	incident: Incident,
-	{ isBack, hasReturnedEarly = false }: { isBack: boolean; hasReturnedEarly?: boolean },
+	{ isBack, isUp = isBack, hasReturnedEarly = false }: HostCondition,
 	now: number,
 ): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
@@ -104,8 +118,10 @@ export function recoveryFinding(
 	const isExplained = hasReturnedEarly || nonPowerProofOf(incident) === 'block';
 	if (stillSendsHeartbeats(incident) && !acknowledged && !isExplained)
 		return finding('vms-run-twice', 2, { name });
-	if (problem) return finding(`recovery-${problem}`, 2, details);
-	return finding('host-reported', 1, details);
+	const proof = standingProof(incident, isUp || hasReturnedEarly);
+	const facts = { ...details, ...(proof && { proof }) };
+	if (problem) return finding(`recovery-${problem}`, 2, facts);
+	return finding('host-reported', 1, facts);
 }
 
 /** Reports fenced hosts that ran again during their evacuation, and what is done about each. */
@@ -179,7 +195,8 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	if (state === 'notified') {
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
-		return recoveryFinding(incident, { isBack: mayClose, hasReturnedEarly }, world.now);
+		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
+		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, world.now);
 	}
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.

@@ -10,17 +10,17 @@ export type FencingJob = shape.TypeOf<typeof jobShape>;
 const jobShape = shape.object({
 	/**
 	 * `refence`: the host has booted during its evacuation. That round is stored in the annotation
-	 * `early-return`.
+	 * `early-return`. `force-down`: Nova was too slow for the run's own attempt.
 	 */
-	kind: shape.oneOf('fence', 'refence', 'block'),
+	kind: shape.oneOf('fence', 'refence', 'block', 'force-down'),
 	host: shape.name,
 	next: shape.oneOf('off', 'read'),
-	/** The host's health when the round was committed. Empty for `refence`. */
+	/** The host's health when the round was committed. Empty for `refence` and `force-down`. */
 	vector: shape.recordOf(healthShape),
 	/** The incident's `opened_at` and the round's number, which identify the commit. */
 	openedAt: shape.time,
 	round: shape.count,
-	/** A power-off that begins later needs a new observation. In seconds since boot. */
+	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
 	deadline: shape.time,
 });
 

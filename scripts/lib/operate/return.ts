@@ -4,6 +4,7 @@
  */
 
 import { returnToService } from '../../../handlers/lib/act/return-host.ts';
+import { withPatientNova } from '../../../handlers/lib/context.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, WriteError } from '../../../handlers/lib/errors.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
@@ -43,7 +44,13 @@ async function tryToReturn(
 	if (stored.incidents[host])
 		return 'the controllers close its incident once it has stayed up for a while.';
 	const printForHost = (text: string) => printToStdout(`${name}: ${text}`);
-	const next = await returnToService(masakariHost, stored, operator, printForHost, 'person');
+	const next = await returnToService(
+		masakariHost,
+		stored,
+		withPatientNova(operator),
+		printForHost,
+		'person',
+	);
 	if (next.kind === 'refuse')
 		throw new InputError(`${name} is not returned to service: ${next.why}`);
 	return next.kind === 'wait' ? next.why : null;
@@ -69,7 +76,7 @@ async function run(call: Call): Promise<CommandResult> {
 			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
 		if (waitingFor !== lastPrinted) printToStdout(`${host}: waiting: ${waitingFor}`);
 		lastPrinted = waitingFor;
-		await clock.sleep(retryIntervalMs);
+		await clock.sleep(retryIntervalMs, call.signal);
 	}
 }
 

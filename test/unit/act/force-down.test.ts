@@ -11,6 +11,7 @@ import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
+	makeNovaBusy,
 } from '../../fixtures/memory/fencing.ts';
 import {
 	incidentIn,
@@ -45,6 +46,37 @@ test('a host is forced down between the proof of its power-off and the notificat
 	assert.ok(incidentIn(sandbox)?.nova?.down_at);
 	await sandbox.runCycles(3);
 	assert.deepEqual(requests(sandbox), [forceDownRequest, notifyRequest]);
+});
+
+test('a busy Nova is awaited outside the cycle, and the notification follows at once', async () => {
+	const sandbox = await sandboxProvenOff();
+	makeNovaBusy(sandbox);
+	await runOneCycle(sandbox);
+	await runOneCycle(sandbox);
+	assert.deepEqual(requests(sandbox), [forceDownRequest, notifyRequest]);
+});
+
+const whileNovaIsAwaited: Readonly<Record<string, (sandbox: FencingSandbox) => void>> = {
+	'comes back': (sandbox) => Object.assign(sandbox, { hosts: fourHealthyHosts }),
+	'is switched on': ({ bmcs }) => Object.assign(bmcs, { n1: { power: 'on' } }),
+	'is put into maintenance': (sandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
+};
+for (const [name, change] of Object.entries(whileNovaIsAwaited)) {
+	test(`a host that ${name} while a busy Nova is awaited is not forced down (I10)`, async () => {
+		const sandbox = await sandboxProvenOff();
+		makeNovaBusy(sandbox, () => change(sandbox));
+		await runOneCycle(sandbox);
+		assert.deepEqual(requests(sandbox), []);
+	});
+}
+
+test('the time that Nova takes to answer does not age a heartbeat (I10)', async () => {
+	const sandbox = await sandboxProvenOff();
+	const { nova, open } = sandbox;
+	nova.service = nova.service && { ...nova.service, updatedAt: open().clock.now() - 9000 };
+	makeNovaBusy(sandbox);
+	await runOneCycle(sandbox);
+	assert.deepEqual(requests(sandbox), []);
 });
 
 test('the revalidation before the POST probes again, unless the host was just forced down (I1)', async () => {

@@ -9,7 +9,11 @@ import { foreignBmcFault } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { createFencingSandbox, fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
+import {
+	createFencingSandbox,
+	fourHealthyHosts,
+	makeNovaBusy,
+} from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn, putInKv, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
 import {
@@ -106,6 +110,26 @@ test('a fenced host that boots during its evacuation is powered off again, and p
 	assert.deepEqual(await critical(), []);
 });
 
+test('only a host that has stayed off since its proof is shown as powered off', async () => {
+	const { run, boot, cycle } = await duringEvacuation();
+	const proofs = async () =>
+		decidePipelineFindings((await cycle()).plan).flatMap(({ code, why }) =>
+			code === 'host-reported' ? [why.proof] : [],
+		);
+	assert.deepEqual(await proofs(), ['power']);
+	boot();
+	await run(1);
+	assert.deepEqual(await proofs(), [undefined]);
+});
+
+test('a busy Nova does not cost the second power-off a single cycle', async () => {
+	const { sandbox, run, boot, offs } = await duringEvacuation();
+	makeNovaBusy(sandbox);
+	boot();
+	await run(3);
+	assert.equal(offs(), 1);
+});
+
 test('a power-off that was never sent does not count as one of the three', async () => {
 	const { sandbox, run, boot, offs } = await duringEvacuation();
 	const powerOff = async () => ({ ok: false, error: 'busy' }) as const;
@@ -169,6 +193,14 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 		Object.assign(sandbox.bmcs['n1'] ?? {}, { error: 'timeout' }),
 	'Masakari does not answer': ({ given }) => Object.assign(given, { status: null }),
 	'its forced_down was withdrawn': (each) => changeService(each, { isForcedDown: false }),
+	'a busy Nova shows that its forced_down was withdrawn': (each) => {
+		changeService(each, { isForcedDown: false });
+		makeNovaBusy(each.sandbox);
+	},
+	'a pause begins while a busy Nova is awaited': ({ sandbox }) =>
+		makeNovaBusy(sandbox, () => putInKv(sandbox, 'paused', pause)),
+	'the evacuation ends while a busy Nova is awaited': ({ sandbox, given }) =>
+		makeNovaBusy(sandbox, () => Object.assign(given, { status: 'finished' })),
 	'the evacuation ends just before the power-off': async ({ given, run }) => {
 		await run(2);
 		given.status = 'finished';

@@ -10,15 +10,18 @@ import {
 	checkPartlyReturnedHosts,
 	returnToService,
 } from '../../../handlers/lib/act/return-host.ts';
+import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
+import { dispatch } from '../../../scripts/lib/main.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
+	makeNovaBusy,
 } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
 import { now, powerOffFencing } from '../../fixtures/memory/world.ts';
 
@@ -229,4 +232,30 @@ test('a return that stops between Masakari and Nova is reported until it is comp
 	sandbox.nova.service = { ...service, isEnabled: true, isForcedDown: false };
 	assert.deepEqual(await check(), []);
 	assert.ok(servedAt());
+});
+
+test('return waits for a busy Nova', async () => {
+	const sandbox = await createSandboxWithRecoveredHost();
+	sendHeartbeat(sandbox);
+	makeNovaBusy(sandbox);
+	assert.match(await runOperatorCommand(sandbox, 'return', 'n1'), /is in service/);
+});
+
+test('a signal ends the pause between two attempts of return', async () => {
+	const sandbox = await createSandboxWithRecoveredHost();
+	sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
+	const aborter = new AbortController();
+	const operator = operatorOf(sandbox);
+	const sleep: typeof systemClock.sleep = (ms, signal) => {
+		assert.ok(!aborter.signal.aborted, 'the first pause was not interrupted');
+		const pause = systemClock.sleep(ms, signal);
+		aborter.abort();
+		return pause;
+	};
+	const call = { argv: ['return', 'n1'], env: {}, signal: aborter.signal, log: () => {} };
+	const open = async () => ({ ...operator, clock: { ...operator.clock, sleep } });
+	await assert.rejects(
+		dispatch(call, open, () => {}),
+		{ name: 'AbortError' },
+	);
 });

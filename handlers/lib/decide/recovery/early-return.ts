@@ -118,6 +118,10 @@ export function powerOffObjection(
 	return service.isEnabled && !service.isForcedDown ? reasons.inServiceAgain : null;
 }
 
+/** Whether `powerOffObjection` is expected to allow nothing without Nova's answer. */
+export const needsServiceForPowerOff = (incident: Incident): boolean =>
+	powerOffObjection(incident, incident.masakari_status ?? 'new', null) !== null;
+
 /** Returns the early return to commit before a fence agent runs. It blocks others for `leaseMs`. */
 export function withRefenceBegun(
 	earlyReturn: EarlyReturn,

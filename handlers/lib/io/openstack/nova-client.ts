@@ -8,7 +8,8 @@ import { messageOf } from '../../errors.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import type { HttpResponse } from '../http.ts';
+import { codeOf } from '../connection.ts';
+import { type HttpResponse, responseTimeoutCode } from '../http.ts';
 import { requestWithRetries } from '../retry.ts';
 import {
 	type Authorize,
@@ -19,11 +20,16 @@ import {
 
 /**
  * The result of a call. `status` is the HTTP status of a refusal, or 0 if the catalog has no
- * endpoint for Nova.
+ * endpoint for Nova. `isSlow`: Nova took the request, and may have answered with more time.
  */
 type NovaResult<T> =
 	| { readonly ok: true; readonly value: T }
-	| { readonly ok: false; readonly error: string; readonly status?: number };
+	| {
+			readonly ok: false;
+			readonly error: string;
+			readonly status?: number;
+			readonly isSlow?: true;
+	  };
 
 /** Nova's API. No call throws, and every request has a timeout. */
 export interface Nova {
@@ -110,7 +116,8 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				return { ok: true, value: parseBody(response.json(), `${method} ${path}`) };
 			return { ok: false, error: `Nova: ${describeResponse(response)}`, status };
 		} catch (error) {
-			return { ok: false, error: `Nova: ${messageOf(error)}` };
+			const isSlow = codeOf(error) === responseTimeoutCode;
+			return { ok: false, error: `Nova: ${messageOf(error)}`, ...(isSlow && { isSlow }) };
 		}
 	}
 

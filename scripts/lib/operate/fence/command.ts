@@ -3,6 +3,7 @@
  * This file has the command line, the order of the steps, and the result.
  */
 
+import { withPatientNova } from '../../../../handlers/lib/context.ts';
 import { nameInNova } from '../../../../handlers/lib/decide/gates/disks.ts';
 import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, UsageError } from '../../../../handlers/lib/errors.ts';
@@ -34,8 +35,9 @@ import { decideRefusals, type HostInNova } from './refusals.ts';
 async function readHostInNova(
 	host: string,
 	world: World,
-	{ nova }: OperatorContext,
+	operator: OperatorContext,
 ): Promise<HostInNova> {
+	const { nova } = withPatientNova(operator);
 	if (nova === null) return { ok: false, error: 'hostmonitor has no credentials for Keystone' };
 	const name = nameInNova(host, world) ?? evaluateHost(host, world).name;
 	const service = await nova.readService(name);

@@ -202,5 +202,6 @@ test('a Nova that is down, hangs, or is not in the catalog gives an error result
 		const authorize = async () => ({ endpoint: '', nova, headers: {} });
 		const found = await openNova(authorize, { ...limits, timeoutMs: 100 }).readService('n3');
 		assert.match(found.ok ? 'ok' : found.error, expected);
+		assert.equal(!found.ok && found.isSlow === true, nova === url);
 	}
 });
