@@ -69,7 +69,8 @@ groups:
         annotations:
           summary: "The evacuation of {{ $labels.host }} has failed or is stuck"
           description: >-
-            VMs that were not moved are down, and need an operator. For the details, on a controller run:
+            VMs that were not moved are down, and need an operator. A host that still runs may have to be powered off
+            within two minutes. For the details, on a controller run:
             hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 

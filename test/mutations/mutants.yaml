@@ -160,6 +160,12 @@
   replace: "if (false)"
   test: "a host that is switched on while a busy Nova is awaited is not forced down (I10)"
 
+- name: still-in-use-unnoticed
+  breaks: "Nobody is paged for a reported host that Nova will refuse to evacuate."
+  find: "return keepsHeartbeats(vector, settings) && !hasNothingToWaitFor;"
+  replace: "return false;"
+  test: "a reported host that has lost only storage has the finding needs-power-off"
+
 - name: refence-after-evacuation
   breaks: "A host is powered off although its evacuation has just ended."
   find: "if (finalStatuses.includes(status)) return reasons.evacuationOver;"

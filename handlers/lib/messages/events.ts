@@ -32,6 +32,7 @@ function subjectText(event: QueuedEvent): string {
 	const { kind, code, host, sender, group } = event;
 	if (group) return groupSubjectText(event, countText(group.count, 'host'));
 	if (code === 'host-flapping') return `${host} is flapping`;
+	if (code === 'needs-power-off') return `power ${host} off now, or its evacuation fails`;
 	if (code === 'vms-run-twice') return `the VMs of ${host} may be running twice`;
 	if (code === 'host-blocked') return `${host} is running, but Ceph blocks its address`;
 	if (code === 'block-missing') return `Ceph no longer blocks ${host}, so its old VMs could write`;

@@ -147,7 +147,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is evacuated (with fencing.mode: power-off, powered off first). To prevent that, use hostmonitor maintenance. Once it is evacuated, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
+			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is reported to Masakari (with fencing.mode: power-off, powered off first). To prevent that, use hostmonitor maintenance. Once it is reported, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
 	},
 	'not-reported-yet': {
 		// `silent`: neither the host nor its BMC answers.
@@ -222,6 +222,10 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-reported': {
 		text: (facts) =>
 			`${recoveryStatusText(facts)}${oldCopiesWarning(facts)} This finding stays until ${facts.name} is repaired and back.`,
+	},
+	'needs-power-off': {
+		text: ({ name, uuid, ill: affectedNetworks }) =>
+			`${name} is ${lostNetworksText(affectedNetworks)}, but still running, and Nova moves no VM while it gets its heartbeats. Power ${name} off now: it must be off a minute before Masakari's wait is over (180 s by default), or the evacuation fails. Masakari has been notified (notification ${uuid}).`,
 	},
 	'recovery-failed': {
 		fix: fixes.acknowledge,

@@ -96,6 +96,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
 	'storm-limit': { hold: Hold };
 	'host-reported': NotifiedHostFacts;
+	/** Masakari was notified, and Nova will refuse, because the host still sends heartbeats. */
+	'needs-power-off': AboutHost<{ uuid: string | null; ill: Vector }>;
 	'recovery-failed': NotifiedHostFacts;
 	'recovery-stalled': NotifiedHostFacts;
 	/** `returned` is set if the host ran again during its evacuation. */

@@ -25,6 +25,7 @@ import {
 } from '../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../decide/recovery/fencing.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { needsPowerOff } from '../decide/recovery/still-in-use.ts';
 import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
 import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/vms.ts';
 import { reasonNotToRefence } from '../decide/refence.ts';
@@ -193,6 +194,10 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	const { name, state, opened_at } = incident;
 	const isBack = facts?.verdict === 'none';
 	if (state === 'notified') {
+		if (facts && needsPowerOff(facts, world)) {
+			const ill = affectedNetworksOf(facts.vector);
+			return finding('needs-power-off', 2, { name, uuid: incident.uuid ?? null, ill });
+		}
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);

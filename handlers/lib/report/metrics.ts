@@ -5,6 +5,7 @@ import { snapshotLists } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../decide/recovery/early-return.ts';
+import { needsPowerOff } from '../decide/recovery/still-in-use.ts';
 import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
@@ -97,8 +98,12 @@ function hostMetrics(plan: Plan): Metric[] {
 		[...open, ...problemsOfReturnedHosts(world)].map(({ host, record }) => [host, record]),
 	);
 	const openedSamples = [...new Map([...records, ...early])].map(([host, record]) => {
+		const facts = plan.hosts.get(host);
+		// The alert rules of every release page for `stalled`.
+		const state =
+			facts && needsPowerOff(facts, world) ? 'stalled' : stateLabelOf(record, world.now);
 		return {
-			labels: { host, state: early.has(host) ? 'alive' : stateLabelOf(record, world.now) },
+			labels: { host, state: early.has(host) ? 'alive' : state },
 			value: Math.round(record.opened_at / 1000),
 		};
 	});

@@ -20,13 +20,18 @@ import {
 const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled'];
 
 /**
- * Findings about a host that may run old copies of its VMs, or that is blocked in Ceph. Each needs
+ * Findings about a reported host that may still run its VMs, or that is blocked in Ceph. Each needs
  * an action on one host at once, so they are never grouped or delayed.
  */
-const oldCopyCodes: readonly Code[] = ['vms-run-twice', 'host-blocked', 'block-missing'];
+const urgentCodes: readonly Code[] = [
+	'needs-power-off',
+	'vms-run-twice',
+	'host-blocked',
+	'block-missing',
+];
 
 /** The findings that cause a `recovery-failed` event. */
-export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...oldCopyCodes];
+export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...urgentCodes];
 
 function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
 	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
@@ -51,7 +56,7 @@ function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
 		actor: incident.attempt.controller,
 	};
 	// No summary: it could say that the host is off, while the alert says that it runs again.
-	if (oldCopyCodes.includes(code)) return [trigger];
+	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	return [{ ...trigger, ...delay, text: `${failureSummaryText(incident)} ${trigger.text}` }];
@@ -83,7 +88,7 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 	);
 	return [
 		...findings.flatMap((found) =>
-			oldCopyCodes.includes(found.code) ? singleTriggers(found, stored) : [],
+			urgentCodes.includes(found.code) ? singleTriggers(found, stored) : [],
 		),
 		...groups.flatMap(triggersOf),
 	];

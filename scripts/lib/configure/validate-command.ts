@@ -18,6 +18,7 @@ import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
+import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
@@ -223,14 +224,18 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...eventWarnings(config),
 		...masakari.warnings,
 	];
+	const notes = powerOffNotes(config.settings);
 	const offline = [
 		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
 		...sectionText('networks', networksText(config)),
 		...sectionText('matrix', matrixText(config)),
+		...sectionText('notes', notes.map(({ text }) => `  ${text}`).join('\n')),
 		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
 	];
 	if (!values.online)
-		return { text: values.json ? validConfigJson(config, warnings, null) : offline.join('\n\n') };
+		return {
+			text: values.json ? validConfigJson(config, { warnings, notes }, null) : offline.join('\n\n'),
+		};
 	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
@@ -238,7 +243,7 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
 	return {
 		text: values.json
-			? validConfigJson(config, warnings, online)
+			? validConfigJson(config, { warnings, notes }, online)
 			: [...offline, ...onlineSection].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
@@ -282,8 +287,8 @@ export const validate: Command = {
 		"with the caller's environment and home directory.",
 		'',
 		'  --online  also test the services that the configuration refers to',
-		'  --json    print {file, valid, errors, warnings, digest, settings, online}, also if the configuration',
-		'            is invalid. `online` is {passed, findings}, or null. The exit codes stay the same',
+		'  --json    print {file, valid, errors, warnings, notes, digest, settings, online}, also if the',
+		'            configuration is invalid. `online` is {passed, findings}, or null. The exit codes are the same',
 		'',
 		'With --online it tests the following. It creates no notification and powers no host off.',
 		'',

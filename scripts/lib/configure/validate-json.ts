@@ -4,6 +4,7 @@ import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import type { ConfigError } from '../../../handlers/lib/errors.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
+import type { Note } from '../../../handlers/lib/report/notes.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
 
@@ -77,7 +78,7 @@ function settingsOf(config: Config) {
 /** Describes a valid configuration. `online` is null without `--online`. */
 export const validConfigJson = (
 	config: Config,
-	warnings: readonly string[],
+	{ warnings, notes }: { readonly warnings: readonly string[]; readonly notes: readonly Note[] },
 	online: OnlineResult | null,
 ): string =>
 	jsonText({
@@ -85,6 +86,7 @@ export const validConfigJson = (
 		valid: true,
 		errors: [],
 		warnings,
+		notes,
 		digest: config.digest,
 		settings: settingsOf(config),
 		online: online && { passed: online.passed, findings: online.findings },
@@ -97,6 +99,7 @@ export const invalidConfigJson = (file: string, { message }: ConfigError): strin
 		valid: false,
 		errors: message.split('\n'),
 		warnings: [],
+		notes: [],
 		digest: null,
 		settings: null,
 		online: null,

@@ -47,7 +47,7 @@ const labelValues: readonly (readonly [label: string, values: string])[] = [
 	],
 	[
 		'`state` of an incident',
-		"`fencing` or `notifying` until Masakari has the notification, and then Masakari's status of it. These replace that status: `stalled` (no progress), `failed` (also if some VMs do not run), `alive` (the host was taken to be powered off, and has run since) and `acknowledged`.",
+		"`fencing` or `notifying` until Masakari has the notification, and then Masakari's status of it. These replace that status: `stalled` (no progress, or the host must be powered off first), `failed` (also if some VMs do not run), `alive` (the host was taken to be powered off, and has run since) and `acknowledged`.",
 	],
 	[
 		'Labels of `hostmonitor_outage_hosts`',

@@ -11,6 +11,7 @@ import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-ov
 import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
 import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
+import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { causeText, remedyFor, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
@@ -25,6 +26,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
 import { type GateName, gateNames } from '../../../handlers/lib/model/hold.ts';
 import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
+import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
 import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import {
@@ -155,11 +157,18 @@ function healthOf(facts: HostFacts, { view, world }: Plan): Explanation['health'
 	return { vector, verdict, failed_for_seconds: seconds, text };
 }
 
-const evacuationAfter = (graceMs: number): Outcome => ({
-	outcome: 'evacuation',
-	text: `evacuated after a grace period of ${durationText(graceMs)}.`,
-	grace_period_seconds: graceMs / 1000,
-});
+function evacuationAfter(graceMs: number, vector: Vector, settings: Settings): Outcome {
+	const waitsForPowerOff =
+		settings.fencing.mode !== powerOffMode && keepsHeartbeats(vector, settings);
+	const condition = waitsForPowerOff
+		? ', but only if you power it off: Nova refuses while it gets its heartbeats'
+		: '';
+	return {
+		outcome: 'evacuation',
+		text: `evacuated after a grace period of ${durationText(graceMs)}${condition}.`,
+		grace_period_seconds: graceMs / 1000,
+	};
+}
 
 /**
  * Explains the decision about a host. A failed host is taken as it is, and a healthy one as if it
@@ -188,8 +197,10 @@ export function explainHost(
 		gates:
 			evaluation.facts.verdict === 'recovery' ? gateStatesOf(evaluation, premise !== 'now') : [],
 	});
-	const evacuationWith = (vector: Vector) =>
-		evacuationAfter(gracePeriodMs({ ...facts.vector, ...vector }, world.settings));
+	const evacuationWith = (changes: Vector) => {
+		const vector = { ...facts.vector, ...changes };
+		return evacuationAfter(gracePeriodMs(vector, world.settings), vector, world.settings);
+	};
 	if (Object.keys(assumed).length > 0)
 		return explained('assumed', whatIf(host, assumed, context), evacuationWith(assumed));
 	if (facts.incident?.state === 'notified') {
@@ -217,6 +228,6 @@ export function explainHost(
 		{ facts, holds: holdsOn(host, currentPlan), context },
 		finding
 			? { outcome: 'finding', text: textWithCode(finding), finding }
-			: evacuationAfter(hostGracePeriodMs(facts, world)),
+			: evacuationAfter(hostGracePeriodMs(facts, world), facts.vector, world.settings),
 	);
 }

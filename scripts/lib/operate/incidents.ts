@@ -12,6 +12,7 @@ import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
+import { needsPowerOff } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import {
 	powerOffsWithoutNotification,
@@ -232,11 +233,13 @@ export const forget: Command = {
 };
 
 /**
- * Whether the pipeline check finds that a host may have failed again since Masakari was notified.
- * That needs a fresh read of the networks.
+ * Whether a reported host must be powered off, or may have failed again. Only a fresh read of the
+ * networks shows that.
  */
-async function mayHaveFailedAgain(host: string, operator: OperatorContext): Promise<boolean> {
+async function hasAlertFromNetworks(host: string, operator: OperatorContext): Promise<boolean> {
 	const currentPlan = plan(await observe(operator, { reads: {}, masakari: null }));
+	const facts = currentPlan.hosts.get(host);
+	if (facts && needsPowerOff(facts, currentPlan.world)) return true;
 	return rewrittenHealthCheckFindings(currentPlan, operator.config.kvPrefix).some(
 		(found) => found.host === host,
 	);
@@ -284,7 +287,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	}
 	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
 	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
-	const isPossiblyFailedAgain = await mayHaveFailedAgain(host, operator);
+	const hasNetworkAlert = await hasAlertFromNetworks(host, operator);
 	const openIncident = await updateKvValue(
 		operator,
 		`hosts/${escapeForKey(host)}`,
@@ -292,7 +295,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 		(incident) => {
 			if (
 				!incident ||
-				isPossiblyFailedAgain ||
+				hasNetworkAlert ||
 				hasReturnedEarly ||
 				recoveryProblem(incident, now) ||
 				stillSendsHeartbeats(incident)

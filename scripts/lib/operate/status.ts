@@ -25,6 +25,7 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
 import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
+import { type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import {
 	decideOverview,
 	type FindingGroup,
@@ -61,6 +62,8 @@ interface Status {
 	readonly protection: Readonly<Record<string, UnprotectedFinding | null>>;
 	/** All problems, the most severe first. */
 	readonly findings: readonly Finding[];
+	/** The limits of the configuration, which are no problems. */
+	readonly notes: readonly Note[];
 	/** The hosts that have failed together. `findings` has each of them, too. */
 	readonly groups: readonly (GroupFacts & Pick<Finding, 'code' | 'level' | 'fix' | 'text'>)[];
 	readonly controllers: Readonly<Record<string, View>>;
@@ -120,6 +123,7 @@ export function composeJsonStatus(
 	return {
 		protection: Object.fromEntries(protection),
 		findings,
+		notes: powerOffNotes(settings),
 		groups: withHostGroups(findings, currentPlan).flatMap(({ code, level, group, fix, text }) =>
 			group ? [{ code, level, ...group, fix, text }] : [],
 		),
@@ -240,6 +244,7 @@ export function statusText(
 			: []),
 		...blockedAddresses(stored).map(([host, address]) => `blocked in Ceph: ${host} (${address})`),
 		...lastOutageLines(stored),
+		...powerOffNotes(world.settings).map(({ text }) => `note: ${text}`),
 	].join('\n');
 }
 
@@ -342,9 +347,9 @@ export const status: Command = {
 		'',
 		'  --all    show all findings and names, even if they do not fit on a screen',
 		'  --watch  refresh every 10 s',
-		'  --json   print {protection, findings, groups, controllers, networks, hosts, paused, blocked,',
-		'           room, vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value cannot be',
-		'           parsed, it is named on stderr, and the exit code is 65',
+		'  --json   print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
+		'           blocked, room, vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value',
+		'           cannot be parsed, it is named on stderr, and the exit code is 65',
 	].join('\n'),
 	run: async (call) => {
 		const { values, positionals } = parseOptions(call.argv, {

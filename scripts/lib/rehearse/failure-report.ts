@@ -115,7 +115,11 @@ const outcomeTexts: Readonly<
 	Record<HostOutcome['kind'], (outcomes: readonly HostOutcome[]) => string>
 > = {
 	needless: (outcomes) => reportTimesText(outcomes, 'REPORTED NEEDLESSLY'),
-	reported: reportTimesText,
+	reported: (outcomes) => {
+		const { length } = outcomes.filter(({ needs_power_off }) => needs_power_off);
+		const which = length === outcomes.length ? 'but' : `${length} of them`;
+		return `${reportTimesText(outcomes)}${length > 0 ? `, ${which} NOT EVACUATED without a power-off` : ''}`;
+	},
 	waits: ({ length }) => `${countText(length, 'host NEEDS', 'hosts NEED')} AN OPERATOR`,
 	repair: ({ length }) => `${countText(length, 'host needs', 'hosts need')} a network repair`,
 	alone: (outcomes) => {
@@ -177,6 +181,9 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 	];
 }
 
+const stillInUseExplanation =
+	"Its nova-compute still sends heartbeats, so Nova refuses to move its VMs. An operator must power it off before Masakari's wait is over, or else power it off and evacuate them by hand.";
+
 const proofExplanations: Readonly<Record<NonPowerProof, string>> = {
 	'crash-kernel':
 		'Its crash kernel proves that its VMs are gone, so it is reported at once and keeps its power. The simulation assumes a first message after 20 s.',
@@ -190,7 +197,8 @@ function explanationsOf({ outcomes, recorder, testbed }: FinishedRun): string[] 
 	const { incidents } = parseStored(entries, index);
 	const { settings } = input;
 	const byCause = causeExplanations(settings);
-	const sentences = outcomes.flatMap(({ host, kind, cause }) => {
+	const sentences = outcomes.flatMap(({ host, kind, cause, needs_power_off }) => {
+		if (needs_power_off) return [...reportExplanations(settings, true), stillInUseExplanation];
 		if (kind === 'needless')
 			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
 		if (cause) return byCause[cause] ?? [];
@@ -376,7 +384,9 @@ export function failureReportOf(run: FinishedRun): FailureReport {
 	return {
 		result,
 		why: [...explanationsOf(run), ...explainDeadHosts(run)],
-		needs_person: outcomes.some(({ kind }) => kind === 'waits' || kind === 'repair'),
+		needs_person: outcomes.some(
+			({ kind, needs_power_off }) => kind === 'waits' || kind === 'repair' || needs_power_off,
+		),
 		fates: outcomes,
 		alarm: alarmOf(run),
 		comes: testbed.operatorArrivesAt,

@@ -6,6 +6,7 @@
 import { nameListText, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode } from '../../../handlers/lib/model/settings.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
+import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
@@ -34,7 +35,7 @@ const outcomeLegend: Readonly<
 > = {
 	reported: [
 		'reported',
-		'Masakari is notified. By default it waits another 3 min before it evacuates the VMs.',
+		'Masakari is notified. By default it waits another 3 min before it asks Nova to move the VMs.',
 	],
 	needless: ['REPORTED NEEDLESSLY', 'The host was healthy, but its VMs are evacuated.'],
 	waits: ['NEEDS AN OPERATOR', 'The VMs are not evacuated until an operator acts.'],
@@ -129,7 +130,7 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 			fencing.mode === 'none',
 			'no-fencing',
 			'Set up fencing.',
-			'Without it, the VMs of a host that is only disconnected can run twice. To simulate fencing, add --set fencing.mode=power-off.',
+			'Without it, the VMs of a host that is only disconnected are not moved, or can run twice. To simulate fencing, add --set fencing.mode=power-off.',
 		],
 		[
 			fencing.mode === 'verify',
@@ -218,6 +219,7 @@ export function reportOf(
 	return {
 		at: timeText(now),
 		summary: summaryOf(input),
+		notes: powerOffNotes(settings),
 		today: currentDeviationsOf(input),
 		cloud: {
 			networks: settings.networks,

@@ -34,6 +34,8 @@ export interface HostOutcome {
 	 * controller cannot observe a network that the host has lost.
 	 */
 	readonly cause: Hold['kind'] | 'unproven' | 'matrix' | 'unmonitored' | 'no-hub' | 'blind' | null;
+	/** It is reported, but Nova refuses to move its VMs, because nobody has powered it off. */
+	readonly needs_power_off?: true;
 }
 
 /** One action of the operator, and its result. Durations are seconds since `at`. */
@@ -162,9 +164,11 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 		const hostFailure = testbed.injectedEvents.findLast(
 			({ at, hosts }) => at < report.at && hosts.includes(host),
 		);
+		const needsPowerOff = testbed.cloud.masakari.isStillInUse(host);
 		return {
 			...outcome(failure.isHarmless ? 'needless' : 'reported'),
 			after: report.at - (hostFailure?.at ?? 0),
+			...(needsPowerOff && { needs_power_off: needsPowerOff }),
 		};
 	}
 	const lost = recorder.lostNetworks.currentOf(host);

@@ -3,6 +3,7 @@
  * apply to it. Times are seconds since the failure began.
  */
 
+import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import { foreignBmcFault, type Power } from '../../../handlers/lib/model/kv.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -80,9 +81,28 @@ export class Testbed {
 				: input.hostsWithBrokenBmc.includes(host);
 			return isBroken ? 'nothing' : (this.#bmcReadings.get(host) ?? 'on');
 		};
-		for (const host of settings.holdsForDisks ? hosts : []) cloud.power.vms.set(host, [localVm]);
+		cloud.masakari.isStillInUse = (host) => this.#isStillInUse(host);
+		// No evacuation of a VM is simulated, so only a VM that cannot be moved is a running one.
+		cloud.power.vmsOn = (host) => {
+			if (this.#isStillInUse(host)) return [{ ...localVm, status: 'ACTIVE' }];
+			return settings.holdsForDisks ? [localVm] : [];
+		};
 		this.#copyKv();
 		this.#copyCephClients();
+	}
+
+	/** Whether a host has lost a network, still sends heartbeats, and is not going to be fenced. */
+	#isStillInUse(host: string): boolean {
+		const { settings } = this.input;
+		const healths = settings.networks.map((network) => {
+			const isDown = this.cloud.networks.linkDownSince(host, network) !== null;
+			return [network, isDown ? 'down' : 'up'] as const;
+		});
+		return (
+			settings.fencing.mode === 'none' &&
+			healths.some(([, health]) => health === 'down') &&
+			keepsHeartbeats(Object.fromEntries(healths), settings)
+		);
 	}
 
 	#copyKv(): void {

@@ -58,6 +58,7 @@ export function reportText(report: Report, { isWrappedLater = false } = {}): str
 	const listText = (items: readonly string[]) => items.map((item) => wrap(item, '  - ')).join('\n');
 	const {
 		summary,
+		notes,
 		today,
 		failures,
 		set,
@@ -92,6 +93,7 @@ export function reportText(report: Report, { isWrappedLater = false } = {}): str
 		...[legend, glossary].map((list) =>
 			tableText(list.map(({ word, meaning }) => [word, meaning])),
 		),
+		...sectionText('Notes', listText(notes.map(({ text }) => text))),
 		...sectionText('Recommendations', listText(advice.map(({ what, why }) => `${what} ${why}`))),
 		...details,
 		...sectionText('Other failures that make the health check critical', tableText(alarms)),

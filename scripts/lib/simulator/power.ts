@@ -48,6 +48,8 @@ export class VirtualPower {
 	hasNova = true;
 	/** Called when a fence agent has cut a host's power. */
 	onPowerOff = (_host: string) => {};
+	/** The VMs that Nova lists on a host. */
+	vmsOn = (host: string): readonly Vm[] => this.vms.get(host) ?? [];
 	/** By device, when its current login ends. */
 	readonly #busyUntil = new Map<string, number>();
 	readonly #time: Timeline;
@@ -133,7 +135,7 @@ export class VirtualPower {
 			readService: (host) => request(() => serviceOf(host)),
 			forceDown: ({ host }) => request(() => changeForcedDown('add', host)),
 			returnToService: ({ host }) => request(() => changeForcedDown('delete', host)),
-			readVms: (host) => request(() => this.vms.get(host) ?? []),
+			readVms: (host) => request(() => this.vmsOn(host)),
 			readEvacuations: () => request(() => []),
 		};
 	}

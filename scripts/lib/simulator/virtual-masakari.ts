@@ -55,6 +55,9 @@ function errorAnswer(status: number, message: string): PostResult {
 	};
 }
 
+/** Masakari's default wait. Only then does it learn that Nova refuses a host. */
+const secondsUntilRefusal = 180;
+
 const generatedAt = (row: { readonly generated_time: string }) => Date.parse(row.generated_time);
 
 export class VirtualMasakari {
@@ -64,6 +67,8 @@ export class VirtualMasakari {
 	recoverySuccessRate = 0.9;
 	/** Its `wait_period_after_service_update`, by which each evacuation is longer. */
 	waitSeconds = 0;
+	/** Whether Nova refuses to evacuate a host, because it still gets its heartbeats. */
+	isStillInUse = (_host: string) => false;
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
 	readonly #hosts: readonly string[];
@@ -160,8 +165,10 @@ export class VirtualMasakari {
 			row.status = 'running';
 			this.changeCount++;
 			if (row.event === 'STOPPED') this.setMaintenance(row.host, true);
-			time.after(this.waitSeconds + time.between(1, assumedTimes.recovery.seconds), () => {
-				row.status = time.chance(this.recoverySuccessRate) ? 'finished' : 'failed';
+			const waitSeconds = this.isStillInUse(row.host) ? secondsUntilRefusal : this.waitSeconds;
+			time.after(waitSeconds + time.between(1, assumedTimes.recovery.seconds), () => {
+				const isLucky = time.chance(this.recoverySuccessRate);
+				row.status = isLucky && !this.isStillInUse(row.host) ? 'finished' : 'failed';
 				this.changeCount++;
 			});
 		});

@@ -9,6 +9,7 @@ import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
+import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
@@ -34,6 +35,8 @@ import {
 	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
+
+const noteOf = ({ world }: Plan) => powerOffNotes(world.settings)[0]?.text;
 
 test('status --json has exactly the shape that other tools rely on', () => {
 	const incident = notifiedIncidentOf('N2', -60);
@@ -69,6 +72,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 	assert.deepEqual(findings[0], expectedFinding);
 	assert.deepEqual(status, {
 		protection: { n1: { reason: 'notifiers', ...expectedFinding } },
+		notes: [{ code: 'needs-power-off', text: noteOf(currentPlan) }],
 		groups: [],
 		controllers: { c1: view },
 		networks: {
@@ -123,7 +127,8 @@ test('a healthy cloud is shown in a few short lines', () => {
 management  23  0     0     0         0
 tenant      23  0     0     0         0
 storage     23  0     0     0         0
-controllers: c1, c2, c3, c4, c5, c9`,
+controllers: c1, c2, c3, c4, c5, c9
+note: ${noteOf(planAfter(60, {}))}`,
 	);
 });
 

@@ -51,6 +51,13 @@ describe('rehearse', () => {
 		assert.match(await textOf('power'), /is\s+blocked\s+in\s+Ceph/);
 	});
 
+	test('without fencing, a host that only loses storage is not shown as evacuated', async () => {
+		const unfenced = await failureReport({ settings: { fencing: { mode: 'none' } } }, 'link');
+		assert.match(unfenced.result[0]?.text ?? '', /NOT EVACUATED/);
+		assert.deepEqual([unfenced.needs_person, unfenced.alarm?.seconds], [true, null]);
+		assert.match(unfenced.checks.flatMap(({ lines }) => lines).join(), /\[needs-power-off\]/);
+	});
+
 	test("each failure has the expected outcome, and the operator's actions leave no host waiting", async () => {
 		const { failures, advice } = await report({ settings: { mode: 'observe' } });
 		const results = failures.map(({ id, now }) => [
