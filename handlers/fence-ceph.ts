@@ -16,9 +16,6 @@ void runCommand('fence-ceph', timers.cephTimeout, async ({ signal }) => {
 		request,
 		openCephCommand(request.access, signal),
 		Date.now(),
-	).then(
-		(addresses) => ({ addresses }),
-		(error: unknown) => ({ addresses: [], error: messageOf(error) }),
-	);
+	).catch((error: unknown) => ({ addresses: [], error: messageOf(error) }));
 	return { text: JSON.stringify(result) };
 });

@@ -1,6 +1,6 @@
 /**
- * Tests whether hosts could be put on Ceph's blocklist, without changing that list. Used by the
- * fencing check and `validate --online`.
+ * Tests whether hosts could be put on Ceph's blocklist, and whether evacuated VMs could use it to
+ * take over their disks. The list is not changed. Used by the fencing check and `validate --online`.
  */
 
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
@@ -22,7 +22,9 @@ async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<Cep
 	const address = hostIpIn(snapshot, host) ?? '0.0.0.0';
 	const [clients, blocks] = await Promise.all([ceph('clients'), ceph('test-rights', address)]);
 	if (!clients.ok) return clients;
-	return blocks.ok ? { ok: true, clients: clients.addresses, blocks: blocks.addresses } : blocks;
+	if (!blocks.ok) return blocks;
+	const { addresses, sessions = [] } = clients;
+	return { ok: true, clients: addresses, sessions, blocks: blocks.addresses };
 }
 
 /**
@@ -44,7 +46,7 @@ export async function checkCeph(
 			const { [recordAs]: _, ...errors } = last?.errors ?? {};
 			const record = last ?? noCephClients;
 			const next = reading.ok
-				? withCephClients({ ...record, errors }, reading.clients, snapshot)
+				? withCephClients({ ...record, errors }, reading.clients, snapshot, reading.sessions)
 				: { ...record, errors: { ...record.errors, [recordAs]: shorten(reading.error, 200) } };
 			return isSameJson(last, next) ? last : next;
 		});

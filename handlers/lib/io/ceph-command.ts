@@ -14,6 +14,7 @@ import {
 	parseQuorumStatus,
 	parseSessions,
 } from '../schema/ceph.ts';
+import type { CephAnswer } from './ceph.ts';
 
 const daySeconds = 86_400;
 /**
@@ -85,30 +86,44 @@ async function readBlocks(ceph: RunCeph, now: number): Promise<string[]> {
 }
 
 /** A client has a session with only one monitor, so every monitor in the quorum must answer. */
-async function readClients(ceph: RunCeph, access: CephAccess): Promise<string[]> {
+async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswer> {
 	const { vm_users = defaultVmUsers, other_addresses = [] } = access;
 	const entities = vm_users.map((user) => `client.${withoutType(user)}`);
 	const { quorum_names } = parseQuorumStatus(...(await readJson(ceph, 'quorum_status')));
-	const sessions = await Promise.all(
+	const byMonitor = await Promise.all(
 		quorum_names.map(async (name) =>
 			parseSessions(...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
 		),
 	);
-	const addresses = sessions
+	const all = byMonitor
 		.flat()
 		.filter(({ entity_name }) => entities.includes(entity_name))
-		.flatMap(({ addrs, socket_addr }) => [...addrs.addrvec, socket_addr])
-		.map(({ addr }) => ipOf(addr));
-	return [...new Set(addresses)].filter((ip) => isIP(ip) !== 0 && !other_addresses.includes(ip));
+		.flatMap(({ entity_name: user, addrs, socket_addr, caps }) =>
+			[...addrs.addrvec, socket_addr].map(({ addr }) => {
+				return { address: ipOf(addr), user, caps: caps?.text ?? '' };
+			}),
+		)
+		.filter(({ address }) => isIP(address) !== 0 && !other_addresses.includes(address));
+	// Each disk of each VM has a session, and those of one host are mostly alike.
+	const sessions = [...new Map(all.map((each) => [JSON.stringify(each), each])).values()];
+	return { addresses: [...new Set(sessions.map(({ address }) => address))], sessions };
 }
 
-/** Returns the addresses that the request asks for. A change is read back, and can be repeated. */
 export async function answerCephRequest(
-	{ action, address, access }: CephRequest,
+	request: CephRequest,
+	ceph: RunCeph,
+	now: number,
+): Promise<CephAnswer> {
+	if (request.action === 'clients') return readClients(ceph, request.access);
+	return { addresses: await applyToBlocklist(request, ceph, now) };
+}
+
+/** Returns the addresses that are blocked afterwards. A change is read back, and can be repeated. */
+async function applyToBlocklist(
+	{ action, address }: CephRequest,
 	ceph: RunCeph,
 	now: number,
 ): Promise<string[]> {
-	if (action === 'clients') return readClients(ceph, access);
 	if (action === 'blocks') return readBlocks(ceph, now);
 	const entry = entryOf(address);
 	if (action === 'unblock' || action === 'test-rights') {

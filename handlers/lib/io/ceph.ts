@@ -1,14 +1,20 @@
 /** The client of Ceph's blocklist. Each request runs the executable `fence-ceph`. */
 
+import type { CephSession } from '../decide/recovery/ceph-caps.ts';
 import { messageOf } from '../errors.ts';
 import { timersMs } from '../model/timers.ts';
 import { type CephRequest, parseCephResult } from '../schema/ceph.ts';
 import { loadCephAccess } from './load-config.ts';
 import { ownProgram } from './own-program.ts';
 
-/** A list of IP addresses, or why there is none. */
+/** A list of IP addresses. Only the action `clients` has `sessions`. */
+export interface CephAnswer {
+	readonly addresses: readonly string[];
+	readonly sessions?: readonly CephSession[];
+}
+
 export type CephResult =
-	| { readonly ok: true; readonly addresses: readonly string[] }
+	| ({ readonly ok: true } & CephAnswer)
 	| { readonly ok: false; readonly error: string };
 
 /**
@@ -41,8 +47,8 @@ export const openCeph =
 			const access = loadCephAccess(file);
 			if (access === undefined) return { ok: false, error: `${file} has no section block` };
 			const stdout = await runAgent({ action, access, ...(address && { address }) }, signal);
-			const { addresses, error } = parseCephResult(JSON.parse(stdout), 'fence-ceph');
-			return error === undefined ? { ok: true, addresses } : { ok: false, error };
+			const { error, ...answer } = parseCephResult(JSON.parse(stdout), 'fence-ceph');
+			return error === undefined ? { ok: true, ...answer } : { ok: false, error };
 		} catch (error) {
 			return { ok: false, error: messageOf(error) };
 		}

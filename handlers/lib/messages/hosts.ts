@@ -24,12 +24,15 @@ import {
 	timeText,
 } from './text.ts';
 
-/** Summarises a recovery: `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
+/**
+ * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`
+ * A VM is ACTIVE also if it does not boot, or if each of its writes fails.
+ */
 export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
 	if (total === 0) return 'it had no running VMs';
 	const more = failed > failureReasons.length ? ' and others' : '';
 	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
-	return `${running} of ${countText(total, 'VM')} ${running === 1 ? 'runs' : 'run'} again${failures}`;
+	return `${running} of ${countText(total, 'VM')} ${running === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
 }
 
 /** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
@@ -336,6 +339,11 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			addresses.length > 0
 				? `VMs may use Ceph from ${nameListText(addresses)}, which is no monitored host's address. A block could miss them, so no host is blocked. Remove the NAT or the second address. Only if no monitored host uses such an address, list it in block.other_addresses in fencing.yaml.`
 				: 'Ceph has no client of a VM, so no host would be blocked. If VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
+	},
+	'ceph-caps-missing': {
+		fix: ({ user }) => `ceph auth get ${shellQuote(user)}`,
+		text: ({ name, user }, fix) =>
+			`VMs on ${name} use Ceph as ${user}, which may not blocklist. They would be evacuated, but could not take over the locks on their disks, so every write would fail. That key needs mon 'profile rbd'. To see its capabilities, run: ${fix}`,
 	},
 	'block-missing': {
 		fix: fixes.blockAgain,

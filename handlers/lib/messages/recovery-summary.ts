@@ -36,7 +36,7 @@ function evacuationText(incident: Incident): string {
 	const endedAt = vms?.last_at ?? status_at;
 	const after =
 		endedAt === undefined ? '' : `, ${elapsedText(endedAt - failedAt(incident))} after the failure`;
-	if (!vms) return `Masakari has evacuated it${after}. Nova did not tell how many VMs run again.`;
+	if (!vms) return `Masakari has evacuated it${after}. Nova did not tell how many VMs are ACTIVE.`;
 	return `Masakari has evacuated it: ${vmRecoveryText(vms)}${vms.total > 0 ? after : ''}.`;
 }
 

@@ -106,6 +106,8 @@ const cephClientsShape = shape.kvValue({
 	seen: shape.recordOf(shape.name),
 	/** By host, an address of no host at which Ceph had such a client. It may be this host's. */
 	doubted: shape.recordOf(shape.name),
+	/** By host, the Ceph user of a VM on it that may not add to the blocklist. Absent if none has one. */
+	cannot_blocklist: shape.optional(shape.recordOf(shape.name)),
 	/** By controller, why it cannot query Ceph. */
 	errors: shape.recordOf(shape.text),
 });

@@ -142,6 +142,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'ceph-unreadable': { error: string };
 	/** `addresses` are those of no host, from which VMs use Ceph. Empty if Ceph has no VM's client. */
 	'block-unsafe': { addresses: readonly string[] };
+	/** A VM on the host is connected to Ceph as `user`, without the right to add to the blocklist. */
+	'ceph-caps-missing': AboutHost<{ user: string }>;
 	'block-missing': AboutHost<{ address: string }>;
 	'kdump-port-unusable': { port: number; error: string };
 }

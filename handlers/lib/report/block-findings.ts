@@ -2,7 +2,12 @@
 
 import type { Plan } from '../decide/plan.ts';
 import { isLostFromBlocklist, wasMasakariNeverNotified } from '../decide/recovery/block.ts';
-import { hostIpIn, unknownClients } from '../decide/recovery/block-address.ts';
+import {
+	hostIpIn,
+	hostsThatCannotBlocklist,
+	unknownClients,
+} from '../decide/recovery/block-address.ts';
+import { type CephSession, sessionsWithRight } from '../decide/recovery/ceph-caps.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import type { Annotations } from '../model/annotations.ts';
 import type { Finding } from '../model/finding.ts';
@@ -43,9 +48,14 @@ export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Pla
 	});
 }
 
-/** The addresses of the VMs' clients, and those that are blocked. */
+/** The addresses and sessions of the VMs' clients, and the addresses that are blocked. */
 export type CephReading =
-	| { readonly ok: true; readonly clients: readonly string[]; readonly blocks: readonly string[] }
+	| {
+			readonly ok: true;
+			readonly clients: readonly string[];
+			readonly sessions: readonly CephSession[];
+			readonly blocks: readonly string[];
+	  }
 	| { readonly ok: false; readonly error: string };
 
 /** Returns the findings of the fencing check, and how many hosts a block would stop. */
@@ -56,7 +66,8 @@ export function decideCephCheck(
 ): { readonly findings: Finding[]; readonly summary: string } {
 	if (!reading.ok)
 		return { findings: [finding('ceph-unreadable', 2, { error: reading.error })], summary: '' };
-	const { clients, blocks } = reading;
+	const { clients, sessions, blocks } = reading;
+	const [unjudged] = sessionsWithRight(sessions, 'unknown');
 	const up = Object.keys(snapshot.up);
 	const seen = up.filter((host) => clients.includes(hostIpIn(snapshot, host) ?? ''));
 	const addresses = unknownClients(clients, snapshot);
@@ -68,9 +79,12 @@ export function decideCephCheck(
 			...missing.map(([name, { value }]) =>
 				finding('block-missing', 2, { name, address: value.address }),
 			),
+			...hostsThatCannotBlocklist(sessions, snapshot).map(([name, user]) =>
+				finding('ceph-caps-missing', 2, { name, user }),
+			),
 			...(addresses.length > 0 ? [finding('block-unsafe', 2, { addresses })] : []),
 			...(clients.length === 0 && up.length > 0 ? [finding('block-unsafe', 1, { addresses })] : []),
 		],
-		summary: `Ceph has clients on ${seen.length} of ${up.length} hosts`,
+		summary: `Ceph has clients on ${seen.length} of ${up.length} hosts${unjudged ? `, caps of ${unjudged.user} unknown` : ''}`,
 	};
 }

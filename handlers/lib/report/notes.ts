@@ -8,7 +8,7 @@ import { nameListText } from '../messages/text.ts';
 import type { Settings } from '../model/settings.ts';
 
 export interface Note {
-	readonly code: 'needs-power-off';
+	readonly code: 'needs-power-off' | 'ceph-caps-unchecked';
 	readonly text: string;
 }
 
@@ -28,4 +28,11 @@ export function powerOffNotes(settings: Settings): Note[] {
 	if (rows.length === 0 || consequence === null) return [];
 	const text = `A failed host that keeps its management network (matrix: ${nameListText(rows)}) is evacuated only after a power-off, because Nova still gets its heartbeats. ${consequence}.`;
 	return [{ code: 'needs-power-off', text }];
+}
+
+/** Names the check of the VMs' Ceph keys as open, unless hostmonitor has access to Ceph. */
+export function cephCapsNotes({ fencing }: Settings): Note[] {
+	const text =
+		"Not checked, because hostmonitor has no access to Ceph: if VMs have disks there, their key needs mon 'profile rbd', or an evacuated VM cannot write. See docs/storage.md.";
+	return fencing.block === undefined ? [{ code: 'ceph-caps-unchecked', text }] : [];
 }

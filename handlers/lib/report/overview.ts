@@ -63,7 +63,7 @@ const alreadyReportedReasons: readonly UnprotectedFinding['reason'][] = [
 
 /**
  * Combines the findings of the checks, the problems of the other controllers, and the reasons why
- * hosts that have no finding yet are unprotected.
+ * hosts are unprotected, if they have no finding yet or the reason is critical.
  */
 export function decideOverview(
 	plan: Plan,
@@ -82,7 +82,7 @@ export function decideOverview(
 	const hostsWithFinding = new Set(findings.flatMap(hostsOf));
 	const unprotectedFindings = new Map<string, Finding>();
 	for (const [host, unprotected] of protection) {
-		if (unprotected === null || hostsWithFinding.has(host)) continue;
+		if (unprotected === null || (hostsWithFinding.has(host) && unprotected.level < 2)) continue;
 		const { reason, ...found } = unprotected;
 		// A reason that applies to all hosts has the same key for each, and so is reported once.
 		if (!alreadyReportedReasons.includes(reason))

@@ -1,6 +1,6 @@
 /**
  * Decides which hosts are protected, and why the others are not. A host is protected if Masakari
- * would be notified if it failed now.
+ * would be notified if it failed now, and its VMs are not known to be unable to write afterwards.
  */
 
 import { addressChanges } from '../decide/host/address.ts';
@@ -29,6 +29,7 @@ type Reason =
 	| 'moved'
 	| 'matrix'
 	| 'bmc'
+	| 'ceph'
 	| 'controllers'
 	| 'lock'
 	| 'notifiers'
@@ -133,6 +134,13 @@ function runningHostReason(
 		: { reason: 'bmc', ...bmcFaultFinding(name, `${fault}, and ${obstacle}`, 1) };
 }
 
+/** Returns the reason for a host whose VMs would be evacuated, and then could not write. */
+function cephCapsReason(host: string, { settings, stored }: World): UnprotectedFinding | null {
+	const record = stored.annotations['ceph-clients'][settings.fencing.block ?? '']?.value;
+	const user = record?.cannot_blocklist?.[host];
+	return user ? { reason: 'ceph', ...finding('ceph-caps-missing', 2, { name: host, user }) } : null;
+}
+
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
 function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const facts = plan.hosts.get(host);
@@ -168,7 +176,10 @@ export function decideProtection(
 	return new Map(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {
 			const unprotected =
-				failedHostReason(host, plan) ?? cloudWide ?? runningHostReason(host, unreadable, context);
+				failedHostReason(host, plan) ??
+				cloudWide ??
+				runningHostReason(host, unreadable, context) ??
+				cephCapsReason(host, world);
 			return [host, unprotected];
 		}),
 	);

@@ -35,10 +35,23 @@ const requestShape = shape.object({
 
 export const parseCephRequest = parserOf('ceph-request', requestShape);
 
-/** `clients` prints the addresses of VMs' clients, and the other actions those that are blocked. */
+const sessionShape = shape.object({
+	address: shape.string,
+	user: shape.string,
+	caps: shape.string,
+});
+
+/**
+ * `clients` prints the addresses of VMs' clients, and their `sessions`. The other actions print the
+ * addresses that are blocked.
+ */
 export const parseCephResult = parserOf(
 	'ceph-result',
-	shape.object({ addresses: shape.listOf(shape.string), error: shape.optional(shape.string) }),
+	shape.object({
+		addresses: shape.listOf(shape.string),
+		sessions: shape.optional(shape.listOf(sessionShape)),
+		error: shape.optional(shape.string),
+	}),
 );
 
 /** `osd dump`. `blocklist` maps each blocked address to the time at which its block expires. */
@@ -62,6 +75,7 @@ export const parseSessions = parserOf(
 			entity_name: shape.string,
 			addrs: shape.object({ addrvec: shape.listOf(endpointShape) }),
 			socket_addr: endpointShape,
+			caps: shape.optional(shape.object({ text: shape.optional(shape.string) })),
 		}),
 	),
 );

@@ -18,7 +18,7 @@ import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
+import { cephCapsNotes, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
@@ -224,7 +224,7 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...eventWarnings(config),
 		...masakari.warnings,
 	];
-	const notes = powerOffNotes(config.settings);
+	const notes = [...powerOffNotes(config.settings), ...cephCapsNotes(config.settings)];
 	const offline = [
 		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
 		...sectionText('networks', networksText(config)),
@@ -296,7 +296,8 @@ export const validate: Command = {
 		'            checks, and this controller can create a session and write to the KV store',
 		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
 		'  fencing   each BMC reports its power state, and Nova allows forcing a service down.',
-		'            If configured: the port for kdump is free, and Ceph sees the hosts at their addresses',
+		'            If configured: the port for kdump is free, Ceph sees the hosts at their addresses, and',
+		"            their VMs' keys may add to its blocklist",
 		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
 		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
 		'',

@@ -145,7 +145,7 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 	'ceph-clients/NETWORK/': {
 		summary: 'Whether Ceph saw each host at its own address, when that host was last up.',
 		details:
-			'`doubted` has, by host, an unknown address from which VMs used Ceph. `errors` is by controller.',
+			'`doubted` has, by host, an unknown address from which VMs used Ceph. `cannot_blocklist`, if present, has by host the Ceph user of a VM that may not add to the blocklist. `errors` is by controller.',
 		writer: 'The check `hostmonitor-fencing` of any controller, with `fencing.block`.',
 		deletion: 'Only if it is malformed. A host that is already down may then not be blocked.',
 		example: 'ceph-clients/storage/',

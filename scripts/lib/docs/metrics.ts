@@ -56,7 +56,7 @@ const labelValues: readonly (readonly [label: string, values: string])[] = [
 	['`gate`', `${codeList(gateNames)}. Each has a [finding](findings.md) \`held-by-GATE\`.`],
 	[
 		'`reason`',
-		'A gate that would hold the host; `dead` (it has already failed), `unseen` (its health is unknown on a network), `moved` (its address has changed), `matrix` (the matrix would not evacuate it) or `bmc` (its BMC has a fault). `controllers`, `lock`, `notifiers` and `networks` affect all hosts: no controller is running, the lock is stuck, no controller can notify Masakari, or a network is unreadable.',
+		'A gate that would hold the host; `dead` (it has already failed), `unseen` (its health is unknown on a network), `moved` (its address has changed), `matrix` (the matrix would not evacuate it), `bmc` (its BMC has a fault) or `ceph` (its VMs could not write after an evacuation). `controllers`, `lock`, `notifiers` and `networks` affect all hosts: no controller is running, the lock is stuck, no controller can notify Masakari, or a network is unreadable.',
 	],
 	[
 		'`result` of notifications',

@@ -11,7 +11,10 @@ import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-ov
 import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
 import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
-import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
+import {
+	keepsHeartbeats,
+	needsPowerOff,
+} from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { causeText, remedyFor, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
@@ -28,7 +31,7 @@ import { type GateName, gateNames } from '../../../handlers/lib/model/hold.ts';
 import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
-import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
+import { incidentFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import {
 	decidePipelineFindings,
 	isAboutUnrecoveredHost,
@@ -205,18 +208,21 @@ export function explainHost(
 		return explained('assumed', whatIf(host, assumed, context), evacuationWith(assumed));
 	if (facts.incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = facts.incident;
-		const text = `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
+		const text = needsPowerOff(facts, world)
+			? textWithCode(incidentFinding(host, facts.incident, currentPlan))
+			: `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
 		const decision = { premise: 'now', assumed, outcome: 'notified', text } as const;
 		return { host, health, decision, gates: [] };
 	}
 	if (facts.verdict === 'none') {
 		const crashVector = vectorAfterCrash(host, world);
 		const finding = decideProtection(currentPlan, faults, kvPrefix).get(host);
+		const result = finding?.reason === 'ceph' ? 'evacuated in vain' : 'not evacuated';
 		return explained(
 			'if-failed',
 			whatIf(host, crashVector, context),
 			finding
-				? { outcome: 'finding', text: `not evacuated. ${textWithCode(finding)}`, finding }
+				? { outcome: 'finding', text: `${result}. ${textWithCode(finding)}`, finding }
 				: evacuationWith(crashVector),
 		);
 	}

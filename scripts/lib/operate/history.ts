@@ -79,7 +79,7 @@ function vmsText({ vms, notification }: Outage): string {
 const byTimeText = (outages: readonly Outage[]): string =>
 	tableText(
 		[
-			['began', 'host', 'duration', 'VMs run again', 'outcome'],
+			['began', 'host', 'duration', 'ACTIVE in Nova', 'outcome'],
 			...outages.map((outage) => [
 				outage.began_at,
 				outage.host,
@@ -116,7 +116,7 @@ function totalsByHost(outages: readonly Outage[]) {
 const byHostText = (outages: readonly Outage[]): string =>
 	tableText(
 		[
-			['host', 'outages', 'duration', 'evacuations', 'VMs run again', 'last began'],
+			['host', 'outages', 'duration', 'evacuations', 'ACTIVE in Nova', 'last began'],
 			...totalsByHost(outages).map((total) => [
 				total.host,
 				`${total.outages}`,

@@ -132,7 +132,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 					`notification not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`,
 				]
 			: [record.notified_at, `notification accepted by Masakari${attemptText} (${uuid})`],
-		[vms?.first_at, 'the first VM runs again'],
+		[vms?.first_at, 'the first VM is ACTIVE in Nova'],
 		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
 		[record.status_at, `evacuation status: ${masakari_status}`],
 		operatorCommandEvent('acknowledged', record.acknowledged),

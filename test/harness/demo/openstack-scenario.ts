@@ -246,7 +246,7 @@ async function awaitRecoveryEnd(
 	});
 	timeline.log(
 		'followed',
-		`hostmonitor has verified that all VMs are running again (${total} of ${total}).`,
+		`hostmonitor has verified that all VMs are ACTIVE in Nova (${total} of ${total}).`,
 		{ uuid },
 	);
 }

@@ -295,3 +295,9 @@ test('block must be in both files, and then no host needs a BMC', async () => {
 	await assert.rejects(validateWithFencing(section), /does not set fencing\.block/);
 	await assert.rejects(validateWithFencing('hosts: {}\n', withBlock), /has no section block/);
 });
+
+test('the limits of a configuration are notes, and not warnings', async () => {
+	const output = await validateText(withoutKeystone);
+	assert.match(output, /^notes\n .*only after a power-off.*\n Not checked.*'profile rbd'/m);
+	assert.doesNotMatch(output, /^warnings/m);
+});

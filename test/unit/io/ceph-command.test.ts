@@ -35,7 +35,7 @@ test('only a long block of a whole address counts', async () => {
 		'10.2.0.7:0/32': inTenYears,
 	});
 	const blocked = await answerCephRequest({ action: 'blocks', access }, ceph, now);
-	assert.deepEqual(blocked, ['10.2.0.5', 'fd00::5']);
+	assert.deepEqual(blocked, { addresses: ['10.2.0.5', 'fd00::5'] });
 });
 
 test('a short block is replaced, and only an IP address is blocked', async () => {
@@ -50,15 +50,23 @@ test('a short block is replaced, and only an IP address is blocked', async () =>
 test('the test of the rights lifts no block', async () => {
 	const request = { action: 'test-rights', address: '10.2.0.5', access } as const;
 	const ceph = cephWith({ '10.2.0.5:0/0': inTenYears });
-	assert.deepEqual(await answerCephRequest(request, ceph, now), ['10.2.0.5']);
+	assert.deepEqual(await answerCephRequest(request, ceph, now), { addresses: ['10.2.0.5'] });
 });
 
 test("the clients are those of the VMs' users on every monitor, and each monitor must answer", async () => {
-	const session = (entity_name: string, addr: string) => {
-		return { entity_name, addrs: { addrvec: [{ addr }] }, socket_addr: { addr } };
+	const session = (entity_name: string, addr: string, text?: string) => {
+		return {
+			entity_name,
+			addrs: { addrvec: [{ addr }] },
+			socket_addr: { addr },
+			...(text && { caps: { text } }),
+		};
 	};
 	const sessions: Record<string, unknown> = {
-		'mon.a': [session('client.nova', '10.2.0.5:0'), session('client.admin', '10.2.0.1:0')],
+		'mon.a': [
+			session('client.nova', '10.2.0.5:0', 'allow r'),
+			session('client.admin', '10.2.0.1:0'),
+		],
 		'mon.b': [session('client.cinder', '[fd00::6]:0'), session('client.cinder', '10.2.0.2:0')],
 	};
 	const ceph: RunCeph = async (command, target = '') =>
@@ -67,7 +75,13 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 		action: 'clients',
 		access: { ...access, other_addresses: ['10.2.0.2'] },
 	} as const;
-	assert.deepEqual(await answerCephRequest(request, ceph, now), ['10.2.0.5', 'fd00::6']);
+	assert.deepEqual(await answerCephRequest(request, ceph, now), {
+		addresses: ['10.2.0.5', 'fd00::6'],
+		sessions: [
+			{ address: '10.2.0.5', user: 'client.nova', caps: 'allow r' },
+			{ address: 'fd00::6', user: 'client.cinder', caps: '' },
+		],
+	});
 	delete sessions['mon.b'];
 	await assert.rejects(answerCephRequest(request, ceph, now));
 });

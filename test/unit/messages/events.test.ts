@@ -41,7 +41,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. Masakari has evacuated it: 14 of 14 VMs run again, 3 min 20 s after the failure. It gets no VMs until it is returned to service. Once it is repaired and up, run: hostmonitor return n1',
+		'n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. Masakari has evacuated it: 14 of 14 VMs are ACTIVE in Nova, 3 min 20 s after the failure. It gets no VMs until it is returned to service. Once it is repaired and up, run: hostmonitor return n1',
 	);
 	assert.equal(fix, 'hostmonitor return n1');
 });

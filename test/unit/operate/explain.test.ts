@@ -94,7 +94,10 @@ for (const [change, outcome] of [
 		'tenant=down',
 		'With tenant down: not evacuated, because the matrix prescribes no recovery for this.',
 	],
-	['STORAGE=down', 'With storage down: evacuated after a grace period of 1m.'],
+	[
+		'STORAGE=down',
+		'With storage down: evacuated after a grace period of 1m, but only if you power it off: Nova refuses while it gets its heartbeats.',
+	],
 	[
 		'storage=unknown',
 		'With storage unknown: not evacuated, because its state on the storage network is unknown.',
@@ -214,7 +217,7 @@ test('a timeline shows where the time went, and which Masakari setting made the 
   +24 s   confirmed to be off by its BMC
   +25 s   forced down in Nova
   +26 s   notification accepted by Masakari (u)
-  +214 s  the first VM runs again
+  +214 s  the first VM is ACTIVE in Nova
   +220 s  ${vmRecoveryText(recovered.vms)}
   +230 s  evacuation status: finished
   +900 s  up again

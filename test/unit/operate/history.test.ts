@@ -53,7 +53,7 @@ const week = [evacuated('n1', 100), held('n1', 50), evacuated('gone', 30, 2), he
 test('history lists every outage with its duration, VMs and outcome, the newest first', async () => {
 	assert.equal(
 		await historyOf(week)(),
-		`began                 host  duration    VMs run again         outcome
+		`began                 host  duration    ACTIVE in Nova        outcome
 2026-11-22T09:00:00Z  n2    100 s       -                     not evacuated [held-by-together]
 2026-11-21T06:00:00Z  gone  1 h 30 min  12 of 14 after 4 min  evacuation failed
 2026-11-20T10:00:00Z  n1    100 s       -                     not evacuated [held-by-together]

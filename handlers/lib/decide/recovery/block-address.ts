@@ -13,6 +13,7 @@ import type { World } from '../../model/world.ts';
 import { liveViews } from '../host/state.ts';
 import { parseAddress } from '../network/reading.ts';
 import { addressIn, snapshotLists } from '../network/snapshot.ts';
+import { type CephSession, sessionsWithRight } from './ceph-caps.ts';
 
 export const noCephClients: CephClients = { version: 1, seen: {}, doubted: {}, errors: {} };
 
@@ -36,11 +37,22 @@ export function unknownClients(
 	return clients.filter((address) => !known.has(address)).sort();
 }
 
+/** Returns each host that is up and has a VM that may not add to the blocklist, with its Ceph user. */
+export function hostsThatCannotBlocklist(sessions: readonly CephSession[], snapshot: Snapshot) {
+	const unable = sessionsWithRight(sessions, 'no').sort((a, b) => (a.user < b.user ? -1 : 1));
+	const userAt = new Map(unable.map(({ address, user }) => [address, user]));
+	return Object.entries(snapshot.up).flatMap(([host, address]) => {
+		const user = userAt.get(ipOf(address));
+		return user === undefined ? [] : [[host, user] as const];
+	});
+}
+
 /** Returns the record with Ceph's current clients. A host that is not up keeps its last entry. */
 export function withCephClients(
 	before: CephClients,
 	clients: readonly string[],
 	snapshot: Snapshot,
+	sessions: readonly CephSession[] = [],
 ): CephClients {
 	const [unknown] = unknownClients(clients, snapshot);
 	const up = Object.entries(snapshot.up).map(([host, address]) => [host, ipOf(address)] as const);
@@ -48,10 +60,13 @@ export function withCephClients(
 		snapshot.up[host] === undefined && addressIn(snapshot, host) !== undefined;
 	const merge = (last: CephClients['seen'], current: readonly (readonly [string, string])[]) =>
 		Object.fromEntries([...Object.entries(last).filter(isKept), ...current].sort());
+	const { cannot_blocklist: lastUnable = {}, ...rest } = before;
+	const unable = merge(lastUnable, hostsThatCannotBlocklist(sessions, snapshot));
 	return {
-		...before,
+		...rest,
 		seen: merge(before.seen, unknown ? [] : up.filter(([, address]) => clients.includes(address))),
 		doubted: merge(before.doubted, unknown ? up.map(([host]) => [host, unknown] as const) : []),
+		...(Object.keys(unable).length > 0 && { cannot_blocklist: unable }),
 	};
 }
 

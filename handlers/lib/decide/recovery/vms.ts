@@ -78,7 +78,7 @@ export const problemsOfReturnedHosts = (world: Pick<World, 'stored' | 'now'>) =>
 /** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
 export const automaticAcknowledgement = (at: number): CommandRecord => ({
 	who: 'hostmonitor',
-	why: 'its VMs run again',
+	why: 'its VMs are ACTIVE in Nova',
 	at,
 });
 

@@ -102,6 +102,7 @@ test('the page comes with the notification, as a finding, an event and a metric,
 		'critical recovery-failed after 0',
 		'stalled',
 	]);
+	assert.match(await runOperatorCommand(sandbox, 'explain', 'n1'), /\[needs-power-off\]/);
 	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await pages(), ['1 host-reported', 'acknowledged']);
 });
