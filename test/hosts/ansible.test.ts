@@ -239,6 +239,10 @@ const invalidVariables = [
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
 	],
 	['hostmonitor_keys=/none/keys', /hostmonitor_keys: \/none\/keys cannot be written .*keys\.new/],
+	[
+		'hostmonitor_package=/etc/passwd',
+		/could not be checked\. .* h1 cannot unpack the package .* Check hostmonitor_package/,
+	],
 	['hostmonitor_admin=nobody', /hostmonitor_admin: .*Policy doesn't allow/],
 	[
 		'hostmonitor_name={{ inventory_hostname | replace("h4", "h44") }}',

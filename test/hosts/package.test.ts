@@ -85,7 +85,7 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			});
 			// These are the permissions that docs/monitoring.md gives node_exporter's
 			// directory.
-			await sh('mkdir /srv/metrics; chgrp consul /srv/metrics; chmod g+w /srv/metrics');
+			await sh('mkdir -m 755 /srv/metrics; chgrp consul /srv/metrics; chmod g+w /srv/metrics');
 			await sh(`hostmonitor render --role controller --out /etc/consul.d
 				chgrp -R consul /etc/consul.d
 				systemctl enable --now consul@management`);

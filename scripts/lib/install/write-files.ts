@@ -72,6 +72,19 @@ async function readAgentGroup(folder: string): Promise<number> {
 }
 
 /**
+ * Creates a directory and its missing parents. The agent runs as another user than root, and must
+ * be able to enter root's directories whatever the umask is.
+ */
+async function makeDirectories(directory: string): Promise<void> {
+	const firstCreated = await mkdir(directory, { recursive: true });
+	if (firstCreated === undefined || process.getuid?.() !== 0) return;
+	for (let path = directory; path.startsWith(firstCreated); path = dirname(path)) {
+		// A directory may have inherited its parent's setgid bit.
+		await chmod(path, (await stat(path)).mode | 0o755);
+	}
+}
+
+/**
  * Writes a file atomically, so that a crash leaves no partial file. An existing file keeps its mode
  * and owner.
  */
@@ -83,7 +96,7 @@ async function writeAtomically(
 	// An agent that reloads meanwhile ignores this name: it reads only *.json and *.hcl.
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
-		await mkdir(dirname(path), { recursive: true });
+		await makeDirectories(dirname(path));
 		const file = await open(temporary, 'wx', 0o600);
 		try {
 			await file.writeFile(content);

@@ -39,6 +39,15 @@
   failed_when: false
   check_mode: false
 
+- name: Check that the keys file could be read
+  ansible.builtin.assert:
+    that: _hostmonitor_own_keys.rc | default(0) != _hostmonitor_not_started
+    fail_msg: "Nothing was changed. {{ _hostmonitor_own_keys.stderr | default('') }}"
+    quiet: true
+  # A removal that finds no agents needs no keys.
+  when: ansible_play_hosts | map('extract', hostvars, ['_hostmonitor_found', 'stdout']) | select | list | length > 0
+  run_once: true
+
 - name: Check that existing agents were installed with this keys file
   ansible.builtin.assert:
     that: not _hostmonitor_foreign_agents

@@ -18,12 +18,13 @@
     name: "{{ hostmonitor_consul }}"
   when: "'/' not in hostmonitor_consul"
 
+# The binary is tried beside its destination, because Ansible's temporary directory may be noexec.
 - name: Copy the Consul binary
   ansible.builtin.copy:
     src: "{{ _hostmonitor_path.consul }}"
     dest: /usr/bin/consul
     mode: "0755"
-    validate: "%s version"
+    validate: sh -c 'trap "rm -f $1" EXIT; install "$0" "$1" && "$1" version' %s /usr/bin/consul.new
   when: "'/' in hostmonitor_consul"
 
 - name: Install the hostmonitor package (.deb)

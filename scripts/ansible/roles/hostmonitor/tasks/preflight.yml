@@ -1,4 +1,4 @@
-# Unpacks the package into memory and validates the variables with it. Nothing is installed yet.
+# Unpacks the package and validates the variables with it. Nothing is installed yet.
 - name: Validate the configuration, and test access to OpenStack
   ansible.builtin.shell:
     cmd: |
@@ -7,7 +7,7 @@
       [ -e /etc/hostmonitor/consul.token ] || sed -i /token_file/d hostmonitor.yaml
       # Critical findings are redirected to stdout. Some are expected on a first run, when no Consul
       # agent is running yet.
-      hostmonitor validate --online --config hostmonitor.yaml 2>&1 >/dev/null || [ $? = 69 ]
+      hostmonitor validate --online --config hostmonitor.yaml 2>&1 >/dev/null || { code=$?; [ $code = 69 ] || exit $code; }
       echo valid
       {% if _hostmonitor_has_keystone %}
       dry_run=--dry-run
@@ -24,11 +24,15 @@
 
 - name: Check that the configuration is valid
   ansible.builtin.assert:
-    that: "'valid' in _hostmonitor_preflight.stdout_lines"
+    that: "'valid' in _hostmonitor_preflight.stdout_lines | default([])"
     fail_msg: >-
-      hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix. Nothing was installed.
-      {{ _hostmonitor_preflight.stdout }} {{ _hostmonitor_preflight.stderr }}
+      {{ 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
+      if _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input else 'The configuration could not be checked.' }}
+      Nothing was installed.
+      {{ _hostmonitor_preflight.stdout | default('') }} {{ _hostmonitor_preflight.stderr | default(_hostmonitor_preflight.msg) }}
     quiet: true
+  vars:
+    _hostmonitor_invalid_input: [65, 78] # the exit codes of `hostmonitor validate`
   run_once: true
 
 - name: Check that the cloud was not installed manually or with other keys

@@ -79,7 +79,7 @@ _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_
 _hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
 _hostmonitor_left_out: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) | sort }}"
 _hostmonitor_first: "{{ hostmonitor_controllers | first }}"
-# A directory in the first controller's memory, which exists while the play runs.
+# A directory in the first controller's memory, which exists while the play runs. It keeps secrets off the disk.
 _hostmonitor_work: /run/hostmonitor-install
 _hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
 _hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
@@ -104,13 +104,17 @@ _hostmonitor_input_files: |
   {{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}
   ---
   {{ _hostmonitor_clouds_text | replace(_hostmonitor_ca_path, _hostmonitor_installed_ca) if _hostmonitor_ca_text is defined else _hostmonitor_clouds_text }}
+# The exit code of a script that failed before it could run hostmonitor. Its stderr then names the cause.
+_hostmonitor_not_started: 71
 _hostmonitor_script_prelude: |
   set -e
   trap 'cat >/dev/null' EXIT # with stdin unread, Ansible would lose the error message
+  cannot_start() { echo "$*" >&2; exit {{ _hostmonitor_not_started }}; }
   umask 077
   rm -rf {{ _hostmonitor_work }}
   mkdir -p {{ _hostmonitor_work }}/keys
   cd {{ _hostmonitor_work }}
+  trap 'cat >/dev/null; rm -rf {{ _hostmonitor_work }}' EXIT
   cat >told
   for file in fencing.yaml matrix.yaml openstack-ca.pem; do
     sed -n "1,3s/^$file://p" told | base64 -d >$file
@@ -119,28 +123,35 @@ _hostmonitor_script_prelude: |
   done
   sed -i 1,3d told
   sed '/^---$/,$d' told >keys.txt
-  base64 -d keys.txt >keys.tgz
   sed '0,/^---$/d' told >clouds.yaml
   rm told
-  [ ! -s keys.tgz ] || tar -xzf keys.tgz -C keys
+  base64 -d keys.txt >keys.tgz && { [ ! -s keys.tgz ] || tar -xzf keys.tgz -C keys; } ||
+    cannot_start hostmonitor_keys: {{ _hostmonitor_path.keys_file | quote }} is damaged, or is not a keys file.
   grep -q . clouds.yaml || rm clouds.yaml
-# Before anything is installed, `hostmonitor` runs the command of the unpacked package.
+# Before anything is installed, `hostmonitor` runs the command of the unpacked package. /run and the
+# temporary directories are often noexec, so it is unpacked on a disk.
 _hostmonitor_preflight_script: |
   {{ _hostmonitor_script_prelude }}
-  trap 'rm -rf {{ _hostmonitor_work }}' EXIT
+  package=/var/cache/hostmonitor-preflight
+  ! findmnt -no OPTIONS -T /var/cache | grep -qw noexec || package=/usr/lib/hostmonitor-preflight
+  trap 'rm -rf {{ _hostmonitor_work }} $package' EXIT
   [ -e clouds.yaml ] || [ ! -e /etc/hostmonitor/clouds.yaml ] || cp /etc/hostmonitor/clouds.yaml .
   [ ! -e clouds.yaml ] || sed -i 's|{{ _hostmonitor_installed_ca }}|{{ _hostmonitor_work }}/openstack-ca.pem|' clouds.yaml
   cat >hostmonitor.yaml <<'END'
   {{ _hostmonitor_settings | combine({'masakari': {'cloud': hostmonitor_admin}} if hostmonitor_admin else {}) | to_nice_yaml }}
   END
-  mkdir package
-  if command -v dpkg >/dev/null; then
-    dpkg -x {{ _hostmonitor_copy }} package
-  else
-    rpm2cpio {{ _hostmonitor_copy }} >package.cpio
-    (cd package && cpio -id <../package.cpio)
-  fi
-  hostmonitor() { package/usr/lib/hostmonitor/bin/node package/usr/lib/hostmonitor/scripts/hostmonitor.js "$@"; }
+  unpack() {
+    if command -v dpkg >/dev/null; then
+      dpkg -x {{ _hostmonitor_copy }} $package
+    else
+      rpm2cpio {{ _hostmonitor_copy }} >$package/cpio && (cd $package && cpio --quiet -id <cpio)
+    fi
+  }
+  hostmonitor() { $package/usr/lib/hostmonitor/bin/node $package/usr/lib/hostmonitor/scripts/hostmonitor.js "$@"; }
+  rm -rf $package && mkdir $package && unpack ||
+    cannot_start "{{ _hostmonitor_first }} cannot unpack the package in $package. Check hostmonitor_package, and the free space there."
+  hostmonitor --version >/dev/null ||
+    cannot_start "{{ _hostmonitor_first }} cannot run the package's Node.js from $package. Check that hostmonitor_package fits this host."
 # A function that prints a hash of each gossip key in these files: the key itself stays on its host.
 _hostmonitor_key_hashes: >-
   key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
