@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -13,6 +13,7 @@ import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { bmcPassword } from '../harness/fence/bmc.ts';
 import { slow } from '../suites/slow.ts';
+import { provideFencePackages } from './fence-packages.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -25,6 +26,7 @@ const serverLog: string[] = [];
 /** A removed package that has left its configuration files is listed as `deinstall`. */
 const listPackages = 'dpkg --get-selections | grep -vw deinstall';
 let initialPackages: string;
+const listKdumpFiles = 'find /etc/systemd/system -path "*kdump*"';
 
 const pathOf = (name: string) => join(workDir, name);
 
@@ -63,31 +65,6 @@ function writeInventory(): void {
 	const matrix = [{ health: ['down', 'down', 'down'], action: ['recovery'] }];
 	const sequence = ['management', 'tenant', 'storage'];
 	writeFileSync(vars.hostmonitor_matrix, JSON.stringify({ sequence, matrix }));
-}
-
-/** Gives h1 a local archive with Debian's fence agents, since the hosts can reach no mirror. */
-async function provideFencePackages(): Promise<void> {
-	mkdirSync(pathOf('archive/partial'), { recursive: true });
-	writeFileSync(pathOf('status'), `${await hosts.sh('h1', 'cat /var/lib/dpkg/status')}\n`);
-	const download = `apt-get -qq -y --download-only --no-install-recommends -o Debug::NoLocking=1 \\
-			-o Dir::State::status="$PWD/../status" -o Dir::Cache="$PWD/.." -o Dir::Cache::archives="$PWD" \\
-			install fence-agents ipmitool
-		for deb in *.deb; do
-			name=$(echo "$deb" | tr % _)
-			[ "$name" = "$deb" ] || mv "$deb" "$name"
-			dpkg-deb -f "$name"
-			echo "Filename: ./$name"
-			echo "Size: $(stat -c %s "$name")"
-			echo "SHA256: $(sha256sum <"$name" | cut -d ' ' -f 1)"
-			echo
-		done >Packages
-		tar -cf ../archive.tar Packages *.deb`;
-	await execa('sh', ['-ec', download], { cwd: pathOf('archive') });
-	await hosts.copy('h1', pathOf('archive.tar'), '/srv/archive.tar');
-	await hosts.sh(
-		'h1',
-		"tar -xf /srv/archive.tar -C /srv && echo 'deb [trusted=yes] file:/srv ./' >/etc/apt/sources.list",
-	);
 }
 
 function ansible(...command: readonly string[]) {
@@ -133,7 +110,7 @@ describe('fencing with the playbook', slow, () => {
 		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
 		hosts = await startHosts(3, 'bookworm');
 		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0');
-		await provideFencePackages();
+		await provideFencePackages(hosts, ['h1'], workDir);
 		initialPackages = await hosts.sh('h1', listPackages);
 		const servers = [process.execPath, '--import', 'tsx', 'test/hosts/bmcs-and-masakari.ts'];
 		const [file = '', ...args] = hosts.commandOnBridge(...servers);
@@ -158,6 +135,7 @@ describe('fencing with the playbook', slow, () => {
 		['{"hostmonitor_bmc": {}}', /hostmonitor_bmc: .* not set for compute-1, compute-2/],
 		['{"hostmonitor_bmc": {"options": {"ip": "10.9.0.1"}}}', /h3 has the same BMC as h2/],
 		['hostmonitor_matrix=/etc/passwd', /hostmonitor-install\/matrix\.yaml:\d/],
+		['hostmonitor_package=/etc/passwd', /not be checked\. .*h1 cannot unpack the package/],
 	] as const;
 	for (const [variable, expectedError] of invalidVariables) {
 		test(`${variable} stops the playbook before it changes anything`, async () => {
@@ -166,6 +144,13 @@ describe('fencing with the playbook', slow, () => {
 			assert.deepEqual(changed, []);
 		});
 	}
+
+	test('a damaged keys file is named as the cause', async () => {
+		writeFileSync(pathOf('damaged.keys'), 'no keys');
+		const keys = `hostmonitor_keys=${pathOf('damaged.keys')}`;
+		const { output } = await runPlaybook(2, ...plainAnsible(), '-e', keys);
+		assert.match(output, /not be checked\. .*hostmonitor_keys: \S+damaged\.keys is damaged/);
+	});
 
 	test('a first installation has fencing, and the files have their owners and modes', async () => {
 		const { output } = await runPlaybook(0, ...plainAnsible());
@@ -191,10 +176,30 @@ describe('fencing with the playbook', slow, () => {
 		assert.deepEqual((await runPlaybook(0, ...kolla, '--limit', 'all:!compute-2')).changed, []);
 	});
 
-	test('the playbook turns fencing off, and deletes the passwords', async () => {
+	test('hostmonitor_kdump gives the compute hosts the sender, and warns that they have no crash kernel', async () => {
+		const { output } = await runPlaybook(0, ...plainAnsible(), '-e', 'hostmonitor_kdump=true');
+		assert.match(output, /no crash kernel on compute-1, compute-2,/);
+		assert.equal(await hosts.sh('h1', listKdumpFiles), '');
+		assert.match(await hosts.sh('h2', listKdumpFiles), /wants\/hostmonitor-kdump-send\.service/);
+	});
+
+	test("the sender's rules outlast a start of systemd-networkd", async () => {
+		const rules = await hosts.sh(
+			'h2',
+			`sed -n 's/^ExecStart=//p' /etc/systemd/system/hostmonitor-kdump-drop.service | sed s/8301/9/ | sh -e
+			ip rule add ipproto tcp sport 10 blackhole
+			systemctl restart systemd-networkd
+			while ip rule | grep -q 'sport 10 '; do sleep 0.1; done
+			ip rule`,
+		);
+		assert.match(rules, /sport 9 .*blackhole/);
+	});
+
+	test('the playbook turns fencing and kdump off, and deletes the passwords and the sender', async () => {
 		await runPlaybook(0, ...plainAnsible(), '-e', 'hostmonitor_fencing=none');
 		assert.equal(await fencingMode(), 'none');
 		assert.doesNotMatch(await hosts.sh('h1', 'ls /etc/hostmonitor'), /fencing/);
+		assert.equal(await hosts.sh('h2', listKdumpFiles), '');
 	});
 
 	test('with a password that the BMCs refuse, fencing is not turned on', async () => {

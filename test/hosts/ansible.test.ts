@@ -239,10 +239,6 @@ const invalidVariables = [
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
 	],
 	['hostmonitor_keys=/none/keys', /hostmonitor_keys: \/none\/keys cannot be written .*keys\.new/],
-	[
-		'hostmonitor_package=/etc/passwd',
-		/could not be checked\. .* h1 cannot unpack the package .* Check hostmonitor_package/,
-	],
 	['hostmonitor_admin=nobody', /hostmonitor_admin: .*Policy doesn't allow/],
 	[
 		'hostmonitor_name={{ inventory_hostname | replace("h4", "h44") }}',
@@ -467,7 +463,8 @@ test('the same playbook rolls back to the earlier package', async () => {
 	const installed = () => hosts.sh('h3', 'dpkg-query -W hostmonitor | cut -f 2');
 	assert.equal(await installed(), nextVersion);
 	const earlier = `hostmonitor_package=${join(workDir, 'hostmonitor_1.0.0_amd64.deb')}`;
-	await runPlaybookOk('--limit', 'all:!h4:!h5', '-e', earlier);
+	// This run also sets up the sender for kdump, which the removal below must take away.
+	await runPlaybookOk('--limit', 'all:!h4:!h5', '-e', earlier, '-e', 'hostmonitor_kdump=true');
 	assert.equal(await installed(), '1.0.0');
 });
 
@@ -477,6 +474,7 @@ test('without a confirmation, the removal only lists what it would remove', asyn
 	const { exitCode, all } = await runPlaybook(...removal);
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /On h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
+	assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
 	assert.match(all, /Nothing was removed/);
 	assert.deepEqual(changedHosts(all), []);
 });

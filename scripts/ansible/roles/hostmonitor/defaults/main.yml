@@ -73,8 +73,8 @@ hostmonitor_bmc: {}
 # The section `defaults` of fencing.yaml: the fence agent and the options that all hosts share. Take
 # passwords from a vault.
 hostmonitor_bmc_defaults: {}
-# If `true`, a host that runs its crash kernel is reported at once: the setting `fencing.kdump`. The
-# playbook does not configure kdump on the hosts.
+# If `true`, a host that runs its crash kernel is reported at once: the setting `fencing.kdump`. Compute
+# hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself.
 hostmonitor_kdump: false
 # The section `block` of fencing.yaml, with the key from a vault. If it is set, a host whose BMC
 # fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`.

@@ -105,8 +105,8 @@ argument_specs:
         type: raw
         default: none
       hostmonitor_kdump:
-        description: "If C(true), a host that runs its crash kernel is reported at once: the setting C(fencing.kdump). The
-          playbook does not configure kdump on the hosts."
+        description: "If C(true), a host that runs its crash kernel is reported at once: the setting C(fencing.kdump). Compute
+          hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself."
         type: bool
         default: false
       hostmonitor_fence_packages:

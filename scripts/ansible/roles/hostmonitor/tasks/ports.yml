@@ -21,11 +21,9 @@
           return
         done
       }
-      {% set settings = _hostmonitor_settings %}
-      {% for name in settings.networks | sort if 'same_as' not in settings.networks[name] %}
-      {% set port = settings.agents.networks[name].port | default(0) %}
+      {% for name, port in _hostmonitor_rpc_ports.items() %}
       check_port {{ name | quote }} {{ _hostmonitor_addresses[name] | default('0.0.0.0') }} \
-        {{ port or 8300 + 10 * loop.index0 }} {{ 'named' if port else 'default' }}
+        {{ port }} {{ 'named' if _hostmonitor_settings.agents.networks[name].port | default(0) else 'default' }}
       {% endfor %}
   register: _hostmonitor_ports
   changed_when: false

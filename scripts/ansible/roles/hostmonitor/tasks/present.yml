@@ -44,6 +44,8 @@
       ansible.builtin.import_tasks: keys.yml
     - name: Install the Consul agents
       ansible.builtin.import_tasks: agents.yml
+    - name: Set up or remove the sender for kdump
+      ansible.builtin.import_tasks: kdump.yml
     # Only now has every controller a configuration that does not need the file.
     - name: Delete the playbook's fencing.yaml if fencing is disabled
       ansible.builtin.file:

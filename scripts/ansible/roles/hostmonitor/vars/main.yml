@@ -94,6 +94,18 @@ _hostmonitor_keeps_block: >-
 _hostmonitor_fence_packages: >-
   {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
+_hostmonitor_sends_kdump: >-
+  {{ _hostmonitor_settings.fencing.kdump | default(false) | bool and inventory_hostname in hostmonitor_computes
+  and ansible_facts.pkg_mgr == 'apt' }}
+_hostmonitor_kdump_units: [hostmonitor-kdump-drop.service, hostmonitor-kdump-send.service]
+# The RPC port of each network that has agents of its own. The next port is used for gossip.
+_hostmonitor_rpc_ports: >-
+  {%- set settings = _hostmonitor_settings -%}
+  {%- set ports = {} -%}
+  {%- for name in settings.networks | sort if 'same_as' not in settings.networks[name] -%}
+  {%- set _ = ports.update({name: settings.agents.networks[name].port | default(8300 + 10 * loop.index0, true) | int}) -%}
+  {%- endfor -%}
+  {{ ports }}
 # Sent to the first controller and deleted there afterwards: fencing.yaml, the matrix, OpenStack's
 # CA, the keys from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment,
 # to tell it from none.
