@@ -84,7 +84,9 @@ async function isStillProven(job: FencingJob, current: Plan, context: Context): 
 	if (host?.verdict !== 'recovery' || !awaitsForceDown(host.incident, job.openedAt)) return false;
 	const proof = proofOf(host, { ...world, states: new Map(Object.entries(view.hosts)) });
 	if (proof === null || holds.get(job.host)?.length !== 0) return false;
-	return !(await withdrawProofIfPowerIsOn({ kind: 'force-down', host, proof }, world, context));
+	// The reading ends before `latestRequestStart`, which is always past in a process that sends no POST.
+	const reader = { ...context, latestRequestStart: context.fenceEndDeadline };
+	return !(await withdrawProofIfPowerIsOn({ kind: 'force-down', host, proof }, world, reader));
 }
 
 /**
