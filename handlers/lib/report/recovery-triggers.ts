@@ -2,11 +2,12 @@
 
 import type { Plan } from '../decide/plan.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { keepsHeartbeats } from '../decide/recovery/still-in-use.ts';
 import { failureSummaryText } from '../messages/recovery-summary.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import type { Incident } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
-import type { Stored } from '../model/world.ts';
+import type { Stored, World } from '../model/world.ts';
 import { groupFinding, groupsByTime, type Members } from './host-groups.ts';
 import {
 	type EventTrigger,
@@ -21,7 +22,7 @@ const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled']
 
 /**
  * Findings about a reported host that may still run its VMs, or that is blocked in Ceph. Each needs
- * an action on one host at once, so they are never grouped or delayed.
+ * an action on one host at once, so they are never grouped, and wait for no other host.
  */
 const urgentCodes: readonly Code[] = [
 	'needs-power-off',
@@ -47,7 +48,7 @@ const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
 		({ value }) => Math.abs(failureTimeMs(value) - failureTimeMs(incident)) <= timersMs.stormWindow,
 	).length > maxHostsWithOwnVmEvents;
 
-function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
+function singleTriggers(found: Finding, { stored, settings }: World): EventTrigger[] {
 	const { host, code } = found;
 	const incident = incidentOf(found, stored);
 	if (host === null || !incident) return [];
@@ -55,6 +56,9 @@ function singleTriggers(found: Finding, stored: Stored): EventTrigger[] {
 		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),
 		actor: incident.attempt.controller,
 	};
+	// A crashed host that boots has its management network a moment before its storage network.
+	if (code === 'needs-power-off' && !keepsHeartbeats(incident.vector, settings))
+		return [{ ...trigger, minDurationMs: timersMs.detectionSkew }];
 	// No summary: it could say that the host is off, while the alert says that it runs again.
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
@@ -67,7 +71,7 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 	const { stored } = plan.world;
 	const triggersOf = (members: Members): EventTrigger[] => {
 		if (members.length <= maxHostsWithOwnVmEvents)
-			return members.flatMap((found) => singleTriggers(found, stored));
+			return members.flatMap((found) => singleTriggers(found, plan.world));
 		const trigger = triggerOf('recovery-failed', [], groupFinding(members, plan));
 		const group = triggerGroupOf(members, triggersOf);
 		return [{ ...trigger, group, minDurationMs: followUpDelayMs }];
@@ -88,7 +92,7 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 	);
 	return [
 		...findings.flatMap((found) =>
-			urgentCodes.includes(found.code) ? singleTriggers(found, stored) : [],
+			urgentCodes.includes(found.code) ? singleTriggers(found, plan.world) : [],
 		),
 		...groups.flatMap(triggersOf),
 	];

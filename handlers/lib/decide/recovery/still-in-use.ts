@@ -40,7 +40,9 @@ export function needsPowerOff(
 	{ host, vector, verdict, incident }: HostFacts,
 	{ settings, stored, now }: World,
 ): boolean {
-	if (incident?.state !== 'notified' || incident.acknowledged || verdict === 'none') return false;
+	// An undecided host may be back, so nobody is told to cut its power (I5).
+	if (verdict !== 'recovery') return false;
+	if (incident?.state !== 'notified' || incident.acknowledged) return false;
 	const { fencing, masakari_status = 'new', vms } = incident;
 	// A host that runs after a proof is an early return, or is blocked. Both have their own alert.
 	if (fencing?.proven_at !== undefined || finalStatuses.includes(masakari_status)) return false;

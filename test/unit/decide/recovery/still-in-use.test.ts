@@ -66,6 +66,7 @@ const cases: readonly (readonly [string, string, Partial<Incident>, string, Sett
 	['has a VM that has moved', 'up/up/down', { vms: { ...vms, running: 1 } }, 'host-reported'],
 	['was proven off', 'up/up/down', { ...(fencing && { fencing }) }, 'host-reported'],
 	['was given up by Masakari', 'up/up/down', { masakari_status: 'failed' }, 'recovery-failed'],
+	['may be back', 'up/up/absent', {}, 'host-reported'],
 	['is back', 'up/up/up', {}, 'coming-back'],
 ];
 for (const [name, health, changes, expected, settings = monitored] of cases) {
@@ -76,6 +77,17 @@ for (const [name, health, changes, expected, settings = monitored] of cases) {
 		assert.deepEqual(codes, [expected]);
 	});
 }
+
+test('a crashed host that returns network by network is not paged for at once', () => {
+	const vector = { management: 'down', tenant: 'down', storage: 'down' } as const;
+	const kv = { incidents: { n1: notifiedIncidentOf('n1', -10, { vector }) } };
+	const world = {
+		...worldOf({ ...healthyExcept({ n1: 'up/down/down' }), kv }),
+		settings: monitored,
+	};
+	const page = decideTriggers(plan(world)).triggers.find(({ code }) => code === 'needs-power-off');
+	assert.equal(page?.minDurationMs, 15_000);
+});
 
 test('the page comes with the notification, as a finding, an event and a metric, until it is acknowledged', async () => {
 	const settings = { fencing: { mode: 'none' }, heartbeatNetwork: 'management' } as const;
