@@ -68,12 +68,12 @@ export const makeLeaseRenewer =
 		);
 
 /**
- * Returns the check that runs right before an outlet is switched. If the device was slow or
- * busy, the commit has expired: the host may be back, or in maintenance by now (I1, I4). Everything
- * is then observed again, and `allows` decides. `readFirst` is for a reading that may take longer
- * than an observation lasts.
+ * Returns the check that runs right before an outlet is switched, or a host is forced down. If the
+ * device or Nova was slow, the commit has expired: the host may be back, or in maintenance by now
+ * (I1, I4). Everything is then observed again, and `allows` decides. `readFirst` is for a reading
+ * that may take longer than an observation lasts.
  */
-export function makePowerOffGuard(
+export function makeRequestGuard(
 	context: Context,
 	job: FencingJob,
 	allows: (current: Plan) => boolean | Promise<boolean>,
@@ -114,7 +114,7 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	const { fence, log } = context;
 	const { host, vector } = job;
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
-	const isAllowed = makePowerOffGuard(context, job, (current) => isStillFailed(job, current));
+	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
 	// The callback below runs only after a device has answered a reading.
 	let hasAnswered = false;
 	const call = fence.powerOff(host, () => {

@@ -25,7 +25,7 @@ import type { FencingJob } from '../schema/fencing-job.ts';
 import { readStored, updateIncident } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
 import { notStartedResult, type StartResult, withdrawProofIfPowerIsOn } from './fence.ts';
-import { makePowerOffGuard, whileLeased } from './fencing-round.ts';
+import { makeRequestGuard, whileLeased } from './fencing-round.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -51,7 +51,7 @@ async function requestForceDown(
 	if (service.isForcedDown) return { kind: 'down' };
 	const objection = forceDownObjection(service, incident, askedAt);
 	if (objection) return objection;
-	if (isStillAllowed && !(await isStillAllowed())) return notYet(reasons.powerOffWithdrawn);
+	if (isStillAllowed && !(await isStillAllowed())) return notYet(reasons.requestWithdrawn);
 	const forced = await nova.forceDown(service);
 	return forced.ok || !service.isUp ? { kind: 'down' } : afterError(forced);
 }
@@ -96,7 +96,7 @@ async function isStillProven(job: FencingJob, current: Plan, context: Context): 
 export async function runForceDownRound(job: FencingJob, context: Context): Promise<void> {
 	const incident = (await readStored(context)).incidents[job.host]?.value;
 	if (!incident || !awaitsForceDown(incident, job.openedAt)) return;
-	const isAllowed = makePowerOffGuard(context, job, (current) =>
+	const isAllowed = makeRequestGuard(context, job, (current) =>
 		isStillProven(job, current, context),
 	);
 	const call = requestForceDown(incident, withPatientNova(context), isAllowed);

@@ -37,7 +37,7 @@ import { parseEarlyReturn } from '../schema/kv/stored-annotations.ts';
 import { putAnnotation, readStored, updateIncident, updateKey } from '../store.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
-import { makePowerOffGuard, whileLeased } from './fencing-round.ts';
+import { makeRequestGuard, whileLeased } from './fencing-round.ts';
 
 /** Returns the evacuation's current status, or null if Masakari does not provide it. */
 async function readStatus({ uuid }: Incident, { masakari }: Context) {
@@ -103,7 +103,7 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const { nova } =
 		incident && needsServiceForPowerOff(incident) ? withPatientNova(context) : context;
 	let service: ComputeService | null = null;
-	const isAllowed = makePowerOffGuard(
+	const isAllowed = makeRequestGuard(
 		context,
 		job,
 		(current) => isStillNeeded(job, current, service, context),

@@ -191,7 +191,7 @@ const powerOffOutlets = (
 	switchOutlets(outlets, call, async (outlet) => {
 		const reading = await outlet.read(call.timeoutMs);
 		if (reading.kind === 'error') return { ok: false, error: reading.error };
-		if (!(await isStillAllowed())) return { ok: false, error: reasons.powerOffWithdrawn };
+		if (!(await isStillAllowed())) return { ok: false, error: reasons.requestWithdrawn };
 		return outlet.switch('off', limitMs);
 	});
 

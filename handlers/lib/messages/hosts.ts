@@ -32,7 +32,7 @@ export function vmRecoveryText({ total, running, failed, why: failureReasons }: 
 	if (total === 0) return 'it had no running VMs';
 	const more = failed > failureReasons.length ? ' and others' : '';
 	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
-	return `${running} of ${countText(total, 'VM')} ${running === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
+	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
 }
 
 /** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */

@@ -29,7 +29,7 @@ export const reasons = {
 	bmcForeign: "its BMC reported power off while the host was up, so it must be another host's BMC",
 	deviceBusy: 'its BMC or PDU was in use by another login',
 	outletOff: 'it is off while another outlet is on, so it may not feed this host',
-	powerOffWithdrawn: 'not sent, because a new observation no longer allowed it',
+	requestWithdrawn: 'not sent, because a new observation no longer allowed it',
 	bmcTooSlow:
 		'a reading of its BMC takes so long that a power-off would not end within two minutes',
 	outletsTooSlow: 'reading all its outlets takes over a minute, so it cannot be proven off',

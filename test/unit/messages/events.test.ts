@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
 import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
+import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
 import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
@@ -36,6 +37,11 @@ function eventOf(kind: string, incident: typeof recovered) {
 	const trigger = decideTriggers(planAfter(40, spec)).triggers.find((t) => t.kind === kind);
 	return queuedEventOf(trigger ?? assert.fail(`no ${kind}`), stamp);
 }
+
+test('the verb agrees with a single VM', () => {
+	const vms = { total: 1, running: 0, failed: 0, why: [] };
+	assert.equal(vmRecoveryText(vms), '0 of 1 VM is ACTIVE in Nova');
+});
 
 test("a recovery's event has the failure, the power-off, the VMs and the next step", () => {
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
