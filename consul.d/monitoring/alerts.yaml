@@ -110,6 +110,17 @@ groups:
             Do not remove the block by hand. For the host, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-blocked
 
+      - alert: HostmonitorCephCapsMissing
+        expr: max(hostmonitor_check_findings{code="ceph-caps-missing"} and on (instance) hostmonitor:works) > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: Evacuated VMs could not write to their disks in Ceph
+          description: >-
+            No VM is down, but their Ceph key may not break a failed host's locks. It needs mon 'profile rbd'.
+            For the hosts and the key, on a controller run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#ceph-caps-missing
+
       # Warnings, which can wait until the morning.
       - alert: HostmonitorHostRecovered
         expr: |
@@ -130,7 +141,7 @@ groups:
         expr: |
           quantile(0.5,
             sum by (instance) (
-              hostmonitor_hosts_unprotected{reason!~"dead|paused|maintenance|mode|leaving|together|lock|notifiers|networks"}
+              hostmonitor_hosts_unprotected{reason!~"dead|paused|maintenance|mode|leaving|together|lock|notifiers|networks|ceph"}
                 and on (instance) hostmonitor:works
             ) or 0 * hostmonitor:works
           ) > 0

@@ -175,6 +175,12 @@ const cases: readonly (readonly [
 		['BlockMissing'],
 		{ findings: [finding('block-missing', 2, blockOfN1)] },
 	],
+	[
+		"the VMs' Ceph key may not blocklist",
+		20,
+		['CephCapsMissing'],
+		{ findings: [finding('ceph-caps-missing', 2, { name: 'n1', user: 'client.nova' })] },
+	],
 	['a host left a minute ago', 30, [], left],
 	['a host left and did not return', 130, ['HostNotRecovered'], { ...left, at: 7200 }],
 	['a host is dead, and the lock is stuck', 20, ['HostNotRecovered', 'NobodyWorks'], locked],
