@@ -10,9 +10,13 @@
  * `npm run bench -- year [ROW…] [--kinds]` runs only on request. It simulates a year of faults, and
  * compares hostmonitor's decisions with a model of masakari-monitors. `--kinds` adds a line for
  * each kind of fault, and SEED draws other faults.
+ *
+ * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
+ * real guests, beside masakari-monitors.
  */
 
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { runBundled } from '../test/fixtures/simulator/bundle.ts';
 import { measureCapacityCheck } from '../test/harness/bench/capacity.ts';
 import { measureController } from '../test/harness/bench/controller.ts';
@@ -159,7 +163,18 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 	].every(Boolean);
 }
 
+async function benchmarkGuests(): Promise<number> {
+	const run = execa({ cwd: join(import.meta.dirname, '..'), stdio: 'inherit' });
+	await run`bash scripts/setup-guests`;
+	const bench = 'test/harness/bench/guests.ts';
+	const { exitCode = 1 } = await run({
+		reject: false,
+	})`sh scripts/partition node --import tsx ${bench}`;
+	return exitCode;
+}
+
 async function main(): Promise<number> {
+	if (process.argv[2] === 'guests') return await benchmarkGuests();
 	if (process.argv[2] === 'year')
 		return await runBundled('harness/bench/year/main.ts', process.argv.slice(3));
 	const printer = openPrinter({ isJson: false });

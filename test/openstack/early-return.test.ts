@@ -15,6 +15,7 @@ import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Bmc, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 import { listAt, textAt } from '../harness/openstack/real-keystone.ts';
+import { whilePaused } from '../harness/openstack/service.ts';
 import {
 	computeHosts,
 	type OpenStackCloud,
@@ -76,13 +77,6 @@ describe('a fenced host that boots again', slow, () => {
 	}
 	const agentsOf = (host: string) => testbed.cloud.host(host).agents;
 
-	/** Stops a service until `during` is over, so that no phase depends on the machine's speed. */
-	async function whileStopped(pid: number | undefined, during: () => Promise<void>): Promise<void> {
-		const group = -(pid ?? assert.fail('it does not run'));
-		process.kill(group, 'SIGSTOP');
-		await during().finally(() => process.kill(group, 'SIGCONT'));
-	}
-
 	async function untilPoweredOffAgain(host: string): Promise<void> {
 		await eventually(() => bmcOf(host).power() === 'off', { what: `${host} off`, timeoutMs });
 		await untilCheckMatches(findingLinePattern('vms-run-twice', 2, host));
@@ -115,7 +109,7 @@ describe('a fenced host that boots again', slow, () => {
 
 	test("during Masakari's wait is powered off again, and its VM is evacuated", async () => {
 		const vm = await losePower(first);
-		await whileStopped(testbed.openstack.service('masakari-engine').pid, async () => {
+		await whilePaused(testbed.openstack.service('masakari-engine'), async () => {
 			await boot(first, [...agentsOf(first), testbed.openstack.service(`nova-compute-${first}`)]);
 			await untilPoweredOffAgain(first);
 			assert.deepEqual(await evacuationsOf(first), [], 'no VM has moved yet');
@@ -127,7 +121,7 @@ describe('a fenced host that boots again', slow, () => {
 		const { openstack, nova } = testbed;
 		const vm = await losePower(second);
 		// Nova has the only target up for another minute, so the rebuild waits in its queue.
-		await whileStopped(openstack.service(`nova-compute-${target}`).pid, async () => {
+		await whilePaused(openstack.service(`nova-compute-${target}`), async () => {
 			await nova.untilVm(vm, 'REBUILD', ({ status }) => status === 'REBUILD');
 			// Without nova-compute, whose start would race with the rebuild for the migration's status.
 			await boot(second, agentsOf(second));

@@ -19,6 +19,7 @@ export const setups = {
 	ansible: 'sh scripts/setup-ansible',
 	namespaces: 'sh scripts/partition true',
 	openstack: 'sh scripts/openstack true',
+	guests: 'bash scripts/setup-guests',
 	masakari22: 'MASAKARI=22 sh scripts/openstack true',
 	newConsul: 'sh scripts/setup-consul 1.14.11 true',
 	actionlint: 'sh scripts/setup-actionlint',
@@ -143,6 +144,22 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...openstack, 'scripts/openstack', 'scripts/setup-openstack'],
 		cores: 1,
 		exclusive: 'openstack',
+	},
+	guests: {
+		proves:
+			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces', 'guests'],
+		// Each story has a timeout of its own, since together they take longer than a file may.
+		command: inNamespaces(`${tsx} --test --test-reporter=spec test/guests/\${GUEST_TESTS:-all.ts}`),
+		covers: [
+			...clusters,
+			'scripts/lib/',
+			'test/guests/',
+			'test/partition/',
+			'scripts/setup-guests',
+		],
+		cores: 2,
 	},
 	nemesis: {
 		proves: 'Random faults of controllers and Masakari lose or repeat no notification',

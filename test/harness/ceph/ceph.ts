@@ -21,18 +21,28 @@ interface Write {
 	readonly errno: number;
 }
 
-/** Starts Ceph at this address, with its files in `dir`. */
-export async function startCeph(dir: string, address: string) {
+/** A running Ceph. */
+export type Ceph = Awaited<ReturnType<typeof startCeph>>;
+
+/**
+ * Starts Ceph at this address, with its files in `dir`. `installed` is the prefix of a command that
+ * needs Ceph's programs.
+ */
+export async function startCeph(
+	dir: string,
+	address: string,
+	installed: readonly string[] = [withCeph],
+) {
 	const env = { CEPH_CONF: join(dir, 'ceph.conf') };
 	const children: ChildProcess[] = [];
 	const start = (prefix: readonly string[], ...argv: string[]) => {
-		const [command = '', ...args] = withParentDeathSignal([...prefix, withCeph, ...argv]);
+		const [command = '', ...args] = withParentDeathSignal([...prefix, ...installed, ...argv]);
 		const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'ignore'] });
 		children.push(child);
 		return child;
 	};
 	const run = async (...argv: string[]) =>
-		(await execa(withCeph, argv, { env, timeout: 240_000 })).stdout;
+		(await execa('env', [...installed, ...argv], { env, timeout: 240_000 })).stdout;
 	const python = (code: string) =>
 		run('python3', '-c', `import rados, rbd\nwith rados.Rados(conffile='') as c: ${code}`);
 
@@ -41,7 +51,7 @@ export async function startCeph(dir: string, address: string) {
 	start([], tinyCeph, dir, 'osd', address);
 	await python("c.create_pool('vms'); rbd.RBD().pool_init(c.open_ioctx('vms'), False)");
 	const command = join(dir, 'ceph');
-	writeFileSync(command, `#!/bin/sh\nexec ${withCeph} ceph "$@"\n`, { mode: 0o755 });
+	writeFileSync(command, `#!/bin/sh\nexec ${installed.join(' ')} ceph "$@"\n`, { mode: 0o755 });
 	const keyring = join(dir, 'keyring');
 	const accessOf = async (username: string) => ({
 		mon_host: [3300, 3301, 3302].map((port) => `[v2:${address}:${port}]`).join(),
@@ -52,6 +62,13 @@ export async function startCeph(dir: string, address: string) {
 	const readOsdMap = async () => JSON.parse(await run('ceph', 'osd', 'dump', '--format=json'));
 
 	return {
+		/** Runs a command as Ceph's administrator, and returns its stdout. */
+		run,
+		/** Runs Python with the administrator's connection `c`, and returns what it prints. */
+		python,
+		startManager: () => void start([], tinyCeph, dir, 'mgr'),
+		/** What a client needs that connects as this user. */
+		accessOf,
 		/** The section `block` of fencing.yaml. */
 		access: await accessOf('hostmonitor'),
 		/** The same for a user that lacks only the capability `osd blocklist`. */

@@ -31,7 +31,8 @@ export function withRecordedTimes(timeline: Timeline, seconds: MilestoneTimes): 
 	return { ...timeline, log };
 }
 
-function minMedianMax(failures: readonly MilestoneTimes[], event: string) {
+/** Returns the shortest, the median and the longest time until an event, in tenths of a second. */
+export function minMedianMax(failures: readonly MilestoneTimes[], event: string) {
 	const sorted = failures.flatMap((seconds) => seconds.get(event) ?? []).sort((a, b) => a - b);
 	const at = (index: number) => sorted.at(index) ?? Number.NaN;
 	const median = (at((sorted.length - 1) >> 1) + at(sorted.length >> 1)) / 2;

@@ -3,7 +3,7 @@
  * configuration files.
  */
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { withParentDeathSignal } from '../processes.ts';
 import { createService, isListening, type Service, type Site } from './service.ts';
@@ -23,7 +23,7 @@ const POSTGRES_VERSIONS_DIR = '/usr/lib/postgresql';
 export async function createPostgres(site: Site): Promise<Service> {
 	const data = join(await site.createDirectory('postgres', 'postgres'), 'data');
 	const initdb = [
-		postgresProgramPath('initdb'),
+		postgresProgramPath(site, 'initdb'),
 		'-D',
 		data,
 		'-A',
@@ -33,12 +33,13 @@ export async function createPostgres(site: Site): Promise<Service> {
 		'--no-sync',
 	];
 	await site.run(withParentDeathSignal(initdb, 'KILL', 'postgres'));
+	writeFileSync(join(data, 'pg_hba.conf'), 'host all all samenet trust\n');
 	const listen = ['-h', site.address, '-p', String(site.port('postgres'))];
 	const sockets = `--unix_socket_directories=${site.path('postgres')}`;
 	return createService(site, {
 		name: 'postgres',
 		command: [
-			postgresProgramPath('postgres'),
+			postgresProgramPath(site, 'postgres'),
 			'-D',
 			data,
 			...listen,
@@ -94,11 +95,11 @@ function psqlCommand(site: Site, database: string): string[] {
 		'postgres',
 	];
 	const outputArgs = ['-X', '-q', '-A', '-t', '-F', '\x1f', '-R', '\x1e', '-v', 'ON_ERROR_STOP=1'];
-	return [postgresProgramPath('psql'), ...connectionArgs, ...outputArgs, '-d', database];
+	return [postgresProgramPath(site, 'psql'), ...connectionArgs, ...outputArgs, '-d', database];
 }
 
-function postgresProgramPath(name: string): string {
-	const newest = readdirSync(POSTGRES_VERSIONS_DIR)
+function postgresProgramPath(site: Site, name: string): string {
+	const newest = readdirSync(join(site.root, POSTGRES_VERSIONS_DIR))
 		.sort((a, b) => Number(a) - Number(b))
 		.at(-1);
 	return join(POSTGRES_VERSIONS_DIR, newest ?? '', 'bin', name);
@@ -152,7 +153,7 @@ export async function createRabbit(site: Site): Promise<Service> {
 			RABBITMQ_CONFIG_FILE: `${dir}/rabbitmq`,
 			RABBITMQ_CONF_ENV_FILE: `${dir}/none`,
 			RABBITMQ_ENABLED_PLUGINS_FILE: `${dir}/enabled_plugins`,
-			RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-kernel inet_dist_use_interface {${erlangAddress}}`,
+			RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-kernel inet_dist_use_interface {${erlangAddress}} -rabbit loopback_users []`,
 		},
 	});
 }

@@ -41,7 +41,7 @@ import {
 	shortNovaTimeouts,
 	untilComputesUp,
 } from './real-nova.ts';
-import { openSite, type Service, type Site } from './service.ts';
+import { type Installation, openSite, type Service, type Site } from './service.ts';
 
 /** The hosts and segments of an OpenStack, and some of its timeouts. */
 interface OpenStackOptions {
@@ -53,6 +53,8 @@ interface OpenStackOptions {
 	readonly masakariWaitSeconds?: number;
 	/** Keeps Nova's default timeouts instead of the shortened ones. */
 	readonly hasDefaultNovaTimeouts?: boolean;
+	/** Default: this machine's own packages, on a loopback address. */
+	readonly installation?: Installation;
 }
 
 /** The names that `OpenStack.service` accepts. */
@@ -72,6 +74,7 @@ type ServiceName =
 
 /** A running OpenStack. */
 export interface OpenStack {
+	readonly site: Site;
 	/** Its temporary directory, with the logs in `log/`. It is removed on close. */
 	readonly dir: string;
 	readonly address: string;
@@ -108,7 +111,7 @@ export interface OpenStack {
 /** Resolves when all services answer. They end with this process at the latest. */
 export async function startOpenStack(options: OpenStackOptions): Promise<OpenStack> {
 	if (process.getuid?.() !== 0) throw new Error('OpenStack needs root here: services have users');
-	const site = await openSite();
+	const site = await openSite(options.installation);
 	const services = new Map<string, Service>();
 	const cancelCleanup = atExit(() => {
 		quitPostgres(services.get('postgres'));
@@ -132,6 +135,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 		throw error;
 	});
 	return {
+		site,
 		dir: site.dir,
 		address: site.address,
 		authUrl: authOptions(site, 'admin').auth_url,
@@ -218,7 +222,7 @@ async function startServices(
 	await untilComputesUp(site, rest, computes);
 	await addDeadComputes(site, segments.flatMap(hostNamesOf));
 	for (const segment of [{ name: 'compute', hosts: computes }, ...segments]) {
-		await addSegment(site, rest, segment);
+		if (segment.hosts.length > 0) await addSegment(site, rest, segment);
 	}
 	return writeCloudsYaml(site);
 }

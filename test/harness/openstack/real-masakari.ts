@@ -38,19 +38,24 @@ const VENV = resolve(import.meta.dirname, '../../../.cache/masakari-22');
 
 /**
  * Writes Masakari's configuration and, for release 14, the patched copy of Debian's package that it
- * runs from.
+ * runs from. An installation other than this machine's runs the package that it has.
  */
 export function prepareMasakari(site: Site, masakariWaitSeconds: number): void {
-	const isDebianPackage = masakariRelease() === 14;
-	const pasteFile = site.path('conf', 'masakari', 'api-paste.ini');
-	cpSync(join(isDebianPackage ? '' : VENV, '/etc/masakari/api-paste.ini'), pasteFile);
-	site.write(
-		'conf/masakari/masakari.conf',
-		iniText(masakariConfig(site, masakariWaitSeconds, pasteFile)),
-	);
-	if (isDebianPackage) copyAndPatchPackage(site);
-	else site.write('conf/masakari-uwsgi.ini', uwsgiConfig(site, 'masakari', uwsgiOptions(site)));
+	const prefix = isInVenv(site) ? VENV : site.root;
+	cpSync(join(prefix, '/etc/masakari/api-paste.ini'), pasteFileOf(site));
+	writeMasakariConfig(site, masakariWaitSeconds);
+	if (isInVenv(site))
+		site.write('conf/masakari-uwsgi.ini', uwsgiConfig(site, 'masakari', uwsgiOptions(site)));
+	else if (site.root === '/') copyAndPatchPackage(site);
 }
+
+/** Writes masakari.conf, which the services read when they start. */
+export function writeMasakariConfig(site: Site, masakariWaitSeconds: number): void {
+	site.write('conf/masakari/masakari.conf', iniText(masakariConfig(site, masakariWaitSeconds)));
+}
+
+const isInVenv = (site: Site) => site.root === '/' && masakariRelease() === 22;
+const pasteFileOf = (site: Site) => site.path('conf', 'masakari', 'api-paste.ini');
 
 // Without `pyargv`, Masakari would read /etc/masakari/masakari.conf after its own file.
 function uwsgiOptions(site: Site) {
@@ -66,7 +71,7 @@ const configFileArgs = (site: Site) => [
 	site.path('conf', 'masakari', 'masakari.conf'),
 ];
 
-function masakariConfig(site: Site, masakariWaitSeconds: number, pasteFile: string): Ini {
+function masakariConfig(site: Site, masakariWaitSeconds: number): Ini {
 	return {
 		DEFAULT: {
 			auth_strategy: 'keystone',
@@ -95,7 +100,7 @@ function masakariConfig(site: Site, masakariWaitSeconds: number, pasteFile: stri
 			graceful_shutdown_timeout: 3,
 		},
 		host_failure: { evacuate_all_instances: 'true' },
-		wsgi: { api_paste_config: pasteFile },
+		wsgi: { api_paste_config: pasteFileOf(site) },
 		database: databaseOptions(site, 'masakari'),
 		// SQLite, because Debian's package lacks what is needed to create these tables in another
 		// database.
@@ -138,7 +143,7 @@ export function createMasakariApi(site: Site): Service {
 		name: 'masakari-api',
 		isReady: () => isListening(site.address, site.port('masakari')),
 	};
-	if (masakariRelease() === 14) {
+	if (!isInVenv(site)) {
 		const command = [...masakariCommand(site, 'api'), ...log];
 		return createService(site, { ...spec, command, env: pythonPathEnv(site) });
 	}
@@ -152,23 +157,27 @@ export function createMasakariApi(site: Site): Service {
 /** Creates the service masakari-engine. It is ready once it has connected to the broker. */
 export function createMasakariEngine(site: Site): Service {
 	const file = site.path('log', 'masakari-engine.log');
-	const service = createService(site, {
+	const earlierPids = new Set<string>();
+	return createService(site, {
 		name: 'masakari-engine',
 		command: [...masakariCommand(site, 'engine'), '--log-file', file],
 		env: pythonPathEnv(site),
-		isReady: () => isConnectedToBroker(site, service.pid),
+		isReady: () => {
+			const pid = readConnectedEnginePids(site).find((one) => !earlierPids.has(one));
+			if (pid !== undefined) earlierPids.add(pid);
+			return pid !== undefined;
+		},
 	});
-	return service;
 }
 
 // The engine has no port, and logs nothing when it is ready. So this searches the broker's log.
-function isConnectedToBroker(site: Site, pid: number | undefined): boolean {
+function readConnectedEnginePids(site: Site): string[] {
 	const log = readFileSync(site.path('log', 'rabbitmq.out'), 'utf8');
-	return log.includes(`masakari-engine:${pid}:`);
+	return log.match(/(?<=masakari-engine:)\d+(?=:)/g) ?? [];
 }
 
 function masakariCommand(site: Site, name: string): string[] {
-	const bin = join(masakariRelease() === 14 ? '/usr' : VENV, 'bin');
+	const bin = join(isInVenv(site) ? VENV : '/usr', 'bin');
 	return [join(bin, 'python3'), join(bin, `masakari-${name}`), ...configFileArgs(site)];
 }
 

@@ -5,7 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { eventually } from '../eventually.ts';
 import {
 	authOptions,
@@ -79,11 +79,14 @@ export function createNovaServices(site: Site): Readonly<Record<string, Service>
 	};
 }
 
-/** Creates the nova-compute of one host. It registers with Nova a moment after its start. */
-export function createComputeService(site: Site, host: string): Service {
-	const hostOptions = { host, state_path: site.path('state', host) };
-	mkdirSync(hostOptions.state_path, { recursive: true });
-	site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: hostOptions }));
+/**
+ * Creates the nova-compute of one host, by default with the fake driver. It registers with Nova a
+ * moment after its start.
+ */
+export function createComputeService(site: Site, host: string, options: Ini = {}): Service {
+	const hostOptions = { host, state_path: site.path('state', host), ...options['DEFAULT'] };
+	mkdirSync(join(hostOptions.state_path, 'instances'), { recursive: true });
+	site.write(`conf/compute-${host}.conf`, iniText({ ...options, DEFAULT: hostOptions }));
 	const configs = ['nova.conf', `compute-${host}.conf`];
 	const files = configs.flatMap((name) => ['--config-file', site.path('conf', name)]);
 	return createService(site, {
@@ -143,8 +146,11 @@ function writeConfigFiles(site: Site, timeouts: Ini[string]): void {
 		'conf/placement-uwsgi.ini',
 		uwsgiConfig(site, 'placement', { 'wsgi-file': '/usr/bin/placement-api' }),
 	);
-	cpSync('/etc/glance/glance-api-paste.ini', site.path('conf', 'glance-api-paste.ini'));
-	cpSync('/etc/neutron/api-paste.ini', site.path('conf', 'neutron-api-paste.ini'));
+	cpSync(
+		join(site.root, '/etc/glance/glance-api-paste.ini'),
+		site.path('conf', 'glance-api-paste.ini'),
+	);
+	cpSync(join(site.root, '/etc/neutron/api-paste.ini'), site.path('conf', 'neutron-api-paste.ini'));
 }
 
 function configFiles(site: Site, timeouts: Ini[string]): Readonly<Record<string, Ini>> {

@@ -45,11 +45,21 @@ const PORTS = {
 /** A service that has a port. */
 type ServiceWithPort = keyof typeof PORTS;
 
-/** The directory, the address and the environment of one OpenStack on this machine. */
-export interface Site {
-	readonly dir: string;
-	/** The one loopback address that everything listens on. */
+/** Where the programs of an OpenStack are installed and run. */
+export interface Installation {
+	/** The one address that everything listens on. */
 	readonly address: string;
+	/** The path of its root file system, as this process sees it. */
+	readonly root: string;
+	/** Returns the prefix that runs a command there. */
+	enter(): readonly string[];
+	/** A directory that has the same path there and here. */
+	readonly sharedDir: string;
+}
+
+/** The directory, the address and the environment of one OpenStack on this machine. */
+export interface Site extends Installation {
+	readonly dir: string;
 	/** A number that no other cloud on this machine has. */
 	readonly cloudNumber: number;
 	readonly mark: string;
@@ -70,12 +80,18 @@ export interface Site {
 	release(): void;
 }
 
-/** Reserves an address, and creates the directory. */
-export async function openSite(): Promise<Site> {
+/** Creates the directory. The default is this machine's own packages, on a loopback address. */
+export async function openSite(elsewhere?: Installation): Promise<Site> {
 	const claim = await claimCloudNumber();
 	const { number: cloudNumber } = claim;
-	const address = hostAddress(0, cloudNumber, 1);
-	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-openstack-'));
+	const installation = elsewhere ?? {
+		address: hostAddress(0, cloudNumber, 1),
+		root: '/',
+		enter: () => [],
+		sharedDir: tmpdir(),
+	};
+	const { address, enter, sharedDir } = installation;
+	const dir = mkdtempSync(join(sharedDir, 'hostmonitor-openstack-'));
 	chmodSync(dir, 0o711); // Other users own subdirectories.
 	for (const name of ['conf', 'log', 'lock', 'state']) mkdirSync(join(dir, name), { mode: 0o700 });
 	const mark = `openstack-${process.pid}-${cloudNumber}`;
@@ -91,14 +107,14 @@ export async function openSite(): Promise<Site> {
 		commandLine: readonly string[],
 		extraEnv: Readonly<Record<string, string>> = {},
 	) => {
-		const [command = '', ...args] = withParentDeathSignal(commandLine);
+		const [command = '', ...args] = [...enter(), ...withParentDeathSignal(commandLine)];
 		const options = { env: env(extraEnv), extendEnv: false, cwd: '/', timeout: 300_000 } as const;
 		const { stdout } = await execa(command, args, options);
 		return stdout;
 	};
 	return {
+		...installation,
 		dir,
-		address,
 		cloudNumber,
 		mark,
 		port: (listener) => PORTS[listener],
@@ -200,7 +216,8 @@ function launch(
 	logFile: string,
 	parentDeathSignal: string,
 ): ChildProcess {
-	const [command = '', ...args] = withParentDeathSignal(spec.command, parentDeathSignal, spec.user);
+	const program = withParentDeathSignal(spec.command, parentDeathSignal, spec.user);
+	const [command = '', ...args] = [...site.enter(), ...program];
 	const log = openSync(logFile, 'a');
 	try {
 		const env = site.env(spec.env);
@@ -217,6 +234,13 @@ function killGroup({ pid }: ChildProcess): void {
 	} catch {
 		// No process of the group is left.
 	}
+}
+
+/** Stops a service until `during` is over, so that no phase depends on the machine's speed. */
+export async function whilePaused({ pid }: Service, during: () => Promise<void>): Promise<void> {
+	if (pid === undefined) throw new Error('the service does not run');
+	process.kill(-pid, 'SIGSTOP');
+	await during().finally(() => process.kill(-pid, 'SIGCONT'));
 }
 
 // Readiness checks

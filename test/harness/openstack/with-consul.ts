@@ -122,7 +122,7 @@ export interface Vm {
 }
 
 /** The Nova operations that tests and demos need. */
-interface Nova {
+export interface Nova {
 	/** The id of the only image. */
 	readonly imageId: string;
 	/** Boots a VM on a host. Returns its id once it is ACTIVE. */
@@ -147,13 +147,16 @@ interface Nova {
 
 const waitOptions = { timeoutMs: 180_000, everyMs: 300 };
 
-/** Creates a minimal flavor and image, and returns the helpers that use them. */
-async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Promise<Nova> {
+/** Creates a minimal flavor and a raw image, and returns the helpers that use them. */
+export async function openNova(
+	{ rest, sql, novaUrl: url, glanceUrl }: OpenStack,
+	image: Uint8Array = new Uint8Array(65_536),
+): Promise<Nova> {
 	const images = `${glanceUrl}/v2/images`;
 	const format = { disk_format: 'raw', container_format: 'bare', visibility: 'public' };
 	const imageId = textAt(await rest('POST', images, { name: 'tiny', ...format }), 'id');
 	const binaryHeaders = { 'content-type': 'application/octet-stream' };
-	await rest('PUT', `${images}/${imageId}/file`, new Uint8Array(65_536), binaryHeaders);
+	await rest('PUT', `${images}/${imageId}/file`, image, binaryHeaders);
 	const flavor = { id: randomUUID(), name: 'tiny', ram: 64, vcpus: 1, disk: 1 };
 	await rest('POST', `${url}/flavors`, { flavor });
 

@@ -1,0 +1,5 @@
+/** Runs all stories with real guests in one process, so that they share one lab. */
+
+import './power-off.test.ts';
+import './no-fencing.test.ts';
+import './block.test.ts';

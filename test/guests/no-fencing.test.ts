@@ -1,0 +1,81 @@
+/** Without fencing: what still works, and the control in which the disk must show two writers. */
+
+import assert from 'node:assert/strict';
+import { isStored } from '../harness/guests/guest.ts';
+import { story } from './story.ts';
+
+const setting = { monitoring: 'no-fencing', masakariWaitSeconds: 15 } as const;
+
+story(
+	'without fencing, the guest of a host that hangs writes again elsewhere',
+	setting,
+	async (story) => {
+		const { host, guest } = story;
+		await host.hang();
+		await guest.untilWritesElsewhere(host.name);
+		await story.repair();
+		await story.assertMovedSafely();
+	},
+);
+
+story(
+	'the control: a host that is cut off, and gets its storage back, makes two writers',
+	setting,
+	async (story) => {
+		const { lab, host, guest } = story;
+		await lab.nets.cut(host.name);
+		await story.untilNotified();
+		// A new copy that finds the lock's owner unreachable blocklists it, which hides the missing fence.
+		await story.whileMasakariWaits(async () => {
+			await lab.nets.reconnect(host.name, 'storage');
+			const backAt = Date.now();
+			await guest.untilWrite('the old copy', (write) => isStored(write) && write.at > backAt);
+		});
+		const { at } = await guest.untilWritesElsewhere(host.name);
+		await guest.untilWrite(
+			'the old copy beside the new one',
+			(write) => isStored(write) && write.host === host.name && write.at > at + 5000,
+		);
+		await story.repair();
+		const { copies, sawOtherWriter, lateWrites } = await story.readDisk();
+		assert.equal(copies, 2);
+		assert.ok(sawOtherWriter > 0 && lateWrites > 0);
+	},
+);
+
+story(
+	'a host that loses only storage pages at once, and a power-off by hand lets its guest move',
+	setting,
+	async (story) => {
+		const { lab, host, guest } = story;
+		await lab.nets.cut(host.name, 'storage');
+		await story.untilNotified();
+		await story.whileMasakariWaits(async () => {
+			const page = await story.untilEvent('recovery-failed', 'critical');
+			assert.equal(page.code, 'needs-power-off');
+			await host.losePower();
+			await lab.nova.untilService(host.name, 'disabled', 'down');
+		});
+		await guest.untilWritesElsewhere(host.name);
+		await story.untilNotified('finished');
+		await story.repair();
+		await story.assertMovedSafely();
+	},
+);
+
+story(
+	'if nobody powers such a host off, Nova refuses, and its guest waits for the link',
+	setting,
+	async (story) => {
+		const { lab, host, guest } = story;
+		await lab.nets.cut(host.name, 'storage');
+		await story.untilNotified('failed');
+		assert.equal((await lab.nova.readVm(guest.id)).host, host.name);
+		await lab.nets.reconnect(host.name);
+		const backAt = Date.now();
+		await guest.untilWrite('the old copy', (write) => isStored(write) && write.at > backAt);
+		await lab.returnToService(host);
+		const { copies, lostWrites, refusedWrites } = await story.readDisk();
+		assert.deepEqual([copies, lostWrites, refusedWrites], [1, 0, 0]);
+	},
+);
