@@ -35,7 +35,7 @@ interface Row {
 
 /** Waits until the host's newest notification is `finished`, and returns when it arrived. */
 async function untilFinished({ openstack }: Lab, { name }: ComputeHost): Promise<number> {
-	const newest = `select n.status, extract(epoch from n.created_at) * 1000 from notifications n
+	const newest = `select n.status, extract(epoch from n.arrived_at) * 1000 from notifications n
 		join hosts h on h.uuid = n.source_host_uuid
 		where h.name = '${name}' and n.payload like '%STOPPED%' order by n.id desc limit 1`;
 	const readArrival = async () => {
@@ -91,6 +91,11 @@ async function main(): Promise<number> {
 	log('lab', 'starting OpenStack, Ceph and six hosts');
 	const lab = await startLab('power-off');
 	const { openstack, nova, controllers } = lab;
+	// Masakari's own times have whole seconds.
+	await openstack.sql(
+		'masakari',
+		'alter table notifications add arrived_at timestamptz default clock_timestamp()',
+	);
 	let failures = 0;
 	// The hosts take turns, because Masakari refuses a second notification for three minutes.
 	const nextHost = () => lab.hosts[failures++ % lab.hosts.length] ?? assert.fail();
