@@ -38,14 +38,14 @@
   block:
     - name: Install the packages
       ansible.builtin.import_tasks: packages.yml
+    - name: Set up or remove the sender for kdump
+      ansible.builtin.import_tasks: kdump.yml
     - name: Choose the derived settings that the installed release supports
       ansible.builtin.import_tasks: derived-settings.yml
     - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
     - name: Install the Consul agents
       ansible.builtin.import_tasks: agents.yml
-    - name: Set up or remove the sender for kdump
-      ansible.builtin.import_tasks: kdump.yml
     # Only now has every controller a configuration that does not need the file.
     - name: Delete the playbook's fencing.yaml if fencing is disabled
       ansible.builtin.file:
