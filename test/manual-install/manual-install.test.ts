@@ -124,6 +124,7 @@ before(async () => {
 	await sh('chmod 600 .ssh/id_ed25519; echo StrictHostKeyChecking accept-new >.ssh/config');
 	await sh(`install -d -o consul /etc/consul.d /var/lib/consul
 		echo 'service { name = "mysql" } performance { raft_multiplier = 1 }' >/etc/consul.d/own.hcl
+		chown consul /etc/consul.d/own.hcl
 		systemd-run -q --unit own --uid consul /usr/bin/consul agent -server -bootstrap -bind 10.78.0.1 \
 			-config-dir /etc/consul.d -data-dir /var/lib/consul
 		mkdir -p keys/storage; cd keys/storage; consul tls ca create -days 20
