@@ -371,17 +371,19 @@ CacheDirectoryMode=0700
 ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/%i -data-dir=/var/lib/consul/%i $CONSUL_ARGS
 ExecReload=/bin/kill -HUP $MAINPID
 # A controller does not leave. If it is a compute host, too, it goes into maintenance while the system shuts down.
-# Root runs no code from the agent's cache.
+# One agent's unit does that, and the others wait for it. Root runs no code from the agent's cache.
 ExecStop=-+/bin/sh -c '[ "$$(systemctl is-system-running)" != stopping ] || ! command -v hostmonitor >/dev/null || \
-	env -u CACHE_DIRECTORY timeout 18 hostmonitor shutting-down'
+	{ umask 077; exec 9>/run/hostmonitor-shutdown.lock; \
+	if flock -n 9; then env -u CACHE_DIRECTORY timeout 50 hostmonitor shutting-down; else flock 9; fi; }'
 # A client leaves on SIGINT and not on SIGTERM, a server on neither (client.json, server.json). So a
 # host that shuts down leaves, and a restarted unit, or a stopped one, is no leave. systemd would send
 # SIGTERM as soon as this ends: it waits. As root, because the bus may be gone by then.
 ExecStop=+/bin/sh -c 'signal=TERM; \
 	[ "$$(systemctl is-system-running)" != stopping ] || signal=INT; \
-	kill -s "$$signal" "$$MAINPID"; \
-	while kill -0 "$$MAINPID" 2>/dev/null; do sleep 0.2; done'
-TimeoutStopSec=20
+	! kill -s "$$signal" "$$MAINPID" || \
+	exec tail --pid="$$MAINPID" -s 0.2 -f /dev/null'
+# For each of these commands. A leave takes 4 s on an idle host, but a shutdown keeps the host busy.
+TimeoutStopSec=60
 Restart=always
 RestartSec=2
 # An agent ends with 0 where it left, and at no other end: consul leave holds until the unit is started.

@@ -14,10 +14,11 @@ import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { updateKvValue } from '../cli/operator.ts';
 
 /**
- * How long KV requests are retried. Another controller may just have rebooted, and the hub elects a
- * new leader within this time.
+ * How long KV requests are retried. Another controller may just have rebooted, and the hub needs up
+ * to 12 s to elect a new leader. The own agent may also answer late while the shutdown keeps the
+ * host busy. This must end before the command's deadline, which ends before the unit's timeout.
  */
-const leaderElectionSeconds = 12;
+const retrySeconds = 25;
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
@@ -26,7 +27,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const { self, settings, clock } = operator;
 	if (!settings.hosts.servers)
 		return { text: `${self} is not monitored, so it needs no maintenance.` };
-	const deadline = clock.uptime() + leaderElectionSeconds;
+	const deadline = clock.uptime() + retrySeconds;
 	for (;;) {
 		try {
 			// A BMC may answer a power-off by shutting the host down gracefully. Such a shutdown must not
