@@ -51,6 +51,12 @@ export async function startHosts(
 	const env = { HOSTS_SUITE: debianRelease, HOSTS_NET: `${debianRelease}-${process.pid}` };
 	const cancelAtExit = atExit(() => execaSync(script, ['down'], { env }));
 	await execa(script, ['up', String(count)], { env, timeout: 600_000 });
+	const hosts = openHosts(env);
+	return { ...hosts, close: () => hosts.close().then(cancelAtExit) };
+}
+
+/** Controls hosts that already run. `env` has the variables with which `scripts/hosts` started them. */
+export function openHosts(env: Readonly<Record<string, string>>): Hosts {
 	const run = (host: string, text: string, execOptions = {}) =>
 		execa(script, ['exec', host, 'sh', '-c', text], { env, timeout: 300_000, ...execOptions });
 	const programs: ChildProcess[] = [];
@@ -74,7 +80,6 @@ export async function startHosts(
 		close: async () => {
 			for (const program of programs) program.kill();
 			await execa(script, ['down'], { env });
-			cancelAtExit();
 		},
 	};
 }

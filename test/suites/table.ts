@@ -17,6 +17,7 @@ export const setups = {
 	fencing: 'sh scripts/setup-fencing',
 	ceph: 'sh scripts/setup-ceph',
 	ansible: 'sh scripts/setup-ansible',
+	machine: 'sh scripts/setup-machine',
 	namespaces: 'sh scripts/partition true',
 	openstack: 'sh scripts/openstack true',
 	guests: 'bash scripts/setup-guests',
@@ -209,6 +210,20 @@ export const suites: Readonly<Record<string, Suite>> = {
 		command: nodeTest('test/manual-install/*.test.ts'),
 		covers: [...hosts, 'test/manual-install/'],
 		cores: 0.75,
+		exclusive: 'hosts',
+	},
+	machine: {
+		proves: 'A host with its own kernel is installed, reboots, is shut down, panics and hangs',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'ansible', 'fencing', 'machine'],
+		command: `${tsx} test/machine/run.ts`,
+		covers: [
+			...hosts,
+			'scripts/lib/operate/shutting-down.ts',
+			'scripts/setup-machine',
+			'test/machine/',
+		],
+		cores: 2,
 		exclusive: 'hosts',
 	},
 	rehearse: {

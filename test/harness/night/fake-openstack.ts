@@ -43,12 +43,13 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 	return JSON.parse(Buffer.concat(chunks).toString('utf8') || 'null');
 }
 
-/** Starts the services with one VM on each host. */
+/** Starts the services with one VM on each host. Port 0 is any free port. */
 export async function startFakeOpenStack(
 	hosts: readonly string[],
 	initialPassword: string,
 	hasPower: (host: string) => boolean,
 	listenAddress = '127.0.0.1',
+	ports = { keystone: 0, masakari: 0 },
 ): Promise<FakeOpenStack> {
 	let password = initialPassword;
 	const tokens = new Set<string>();
@@ -56,6 +57,7 @@ export async function startFakeOpenStack(
 	const nova = createNova(hosts, hasPower);
 	const masakari = await startMasakariApi({
 		address: listenAddress,
+		port: ports.masakari,
 		hosts: [{ name: segmentName, hosts }],
 		authenticate: (request) =>
 			hasToken(request)
@@ -111,7 +113,7 @@ export async function startFakeOpenStack(
 	const server = createServer((request, response) => {
 		handleRequest(request, response).catch((error: unknown) => response.destroy(error as Error));
 	});
-	server.listen(0, listenAddress);
+	server.listen(ports.keystone, listenAddress);
 	await once(server, 'listening');
 	const address = server.address();
 	const port = typeof address === 'object' ? address?.port : undefined;
