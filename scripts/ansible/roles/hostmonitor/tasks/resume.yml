@@ -4,6 +4,12 @@
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   register: _hostmonitor_final_validation
+  # A VM's Ceph key must not keep recoveries paused. The last task fails for it.
+  failed_when:
+    - _hostmonitor_final_validation.rc != 0
+    - >-
+      _hostmonitor_final_validation.rc != 69
+      or _hostmonitor_final_validation.stderr_lines | reject('search', 'ceph-caps-missing') | list | length > 0
   changed_when: false
 
 - name: Find hosts that have left the Consul clusters
