@@ -193,6 +193,8 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 		close: async () => {
 			for (const guest of guests) guest.close();
 			await Promise.all([controllers, ...hosts].map(({ close }) => close()));
+			// After a pause its nsenter may have stayed stopped, and the machine would wait for that.
+			await openstack.service('masakari-engine').kill();
 			await backend.kill();
 			cleanUp();
 			cancelCleanUp();
