@@ -1,6 +1,7 @@
 /**
  * `npm test -- machine`: starts the hosts that are containers, and runs the tests on their bridge,
- * in a network namespace without a route out. Arguments go to node.
+ * in a network namespace without a route out. The first argument is the tests' file, and
+ * the others go to node.
  *
  * With KEEP=1 the containers keep running, and the machine's disk is kept. The next run with KEEP=1
  * boots that disk, and skips the installation. To remove the containers, run:
@@ -16,6 +17,7 @@ import { openHosts } from '../hosts/hosts.ts';
 import { networkOctets } from './virtual-machine.ts';
 
 const root = resolve(import.meta.dirname, '../..');
+const [file = '', ...nodeArgs] = process.argv.slice(2);
 const keeps = process.env['KEEP'] === '1';
 const net = keeps ? 'machine-kept' : `machine-${process.pid}`;
 const workDir = join(root, '.cache', net);
@@ -50,13 +52,7 @@ if (!existsSync(`/run/netns/${net}`) || !existsSync(join(workDir, 'hostmonitor.k
 	await prepareHosts();
 }
 // Without --test the tests run in this one process, so its end also ends QEMU and the BMCs.
-const node = [
-	process.execPath,
-	'--import',
-	'tsx',
-	'--test-reporter=spec',
-	...process.argv.slice(2),
-];
-const tests = withParentDeathSignal([...node, 'test/machine/machine.test.ts'], 'TERM');
+const node = [process.execPath, '--import', 'tsx', '--test-reporter=spec', ...nodeArgs];
+const tests = withParentDeathSignal([...node, file], 'TERM');
 const options = { cwd: root, env, stdio: 'inherit', reject: false } as const;
 process.exitCode = (await execa(script, ['exec', '0', ...tests], options)).exitCode ?? 1;

@@ -216,7 +216,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		proves: 'A host with its own kernel is installed, reboots, is shut down, panics and hangs',
 		tier: 'nightly',
 		setup: ['consul', 'build', 'ansible', 'fencing', 'machine'],
-		command: `${tsx} test/machine/run.ts`,
+		command: `${tsx} test/machine/run.ts test/machine/machine.test.ts`,
 		covers: [
 			...hosts,
 			'scripts/lib/operate/shutting-down.ts',
