@@ -109,7 +109,7 @@ test('the check needs the capability to block, and changes no OSD map', async ()
 			Date.now(),
 		);
 	const epoch = await readEpoch();
-	assert.deepEqual(await testRights(access), []);
+	assert.deepEqual(await testRights(access), { addresses: [] });
 	assert.equal(await readEpoch(), epoch);
 	await assert.rejects(testRights(readOnlyAccess), /osd blocklist rm: .*EACCES/);
 });
