@@ -5,7 +5,7 @@
  */
 
 import { messageOf } from './lib/errors.ts';
-import { answerCephRequest, openCephCommand } from './lib/io/ceph-command.ts';
+import { answerCephRequest, openCephCommand } from './lib/io/ceph/ceph-command.ts';
 import { timers } from './lib/model/timers.ts';
 import { readStdinJson, runCommand } from './lib/run.ts';
 import { parseCephRequest } from './lib/schema/ceph.ts';

@@ -7,7 +7,7 @@
 
 import { openContext } from './lib/context.ts';
 import type { KdumpCandidate } from './lib/decide/host/crash-kernel.ts';
-import { codeOf } from './lib/io/connection.ts';
+import { codeOf } from './lib/io/http/connection.ts';
 import { openKdumpReceiver } from './lib/io/kdump.ts';
 import { listenForCrashKernels } from './lib/kdump-listener.ts';
 import { runHandler } from './lib/run.ts';

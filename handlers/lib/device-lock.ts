@@ -10,8 +10,8 @@
  */
 
 import type { Clock } from './io/clock.ts';
-import type { DeviceLocks, Wait } from './io/device-queue.ts';
-import type { Kv } from './io/kv.ts';
+import type { Kv } from './io/consul/kv.ts';
+import type { DeviceLocks, Wait } from './io/fence/device-queue.ts';
 import { timers, timersMs } from './model/timers.ts';
 
 export const deviceLockFolder = 'devices/';

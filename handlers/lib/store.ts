@@ -10,7 +10,7 @@ import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts'
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
 import { InputError, WriteError } from './errors.ts';
-import type { Kv } from './io/kv.ts';
+import type { Kv } from './io/consul/kv.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot, View } from './model/kv.ts';

@@ -4,7 +4,7 @@
  */
 
 import { annotationKey } from './decide/recovery/annotations.ts';
-import type { Kv, KvOperation, TransactionResult } from './io/kv.ts';
+import type { Kv, KvOperation, TransactionResult } from './io/consul/kv.ts';
 import type { Lock } from './lock.ts';
 import type { EarlyReturn } from './model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';

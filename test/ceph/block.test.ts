@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { answerCephRequest, openCephCommand } from '../../handlers/lib/io/ceph-command.ts';
+import { answerCephRequest, openCephCommand } from '../../handlers/lib/io/ceph/ceph-command.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { runBundle } from '../fixtures/bundle.ts';

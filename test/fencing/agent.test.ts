@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { openFence } from '../../handlers/lib/io/fence-agents.ts';
+import { openFence } from '../../handlers/lib/io/fence/fence-agents.ts';
 import {
 	type Bmc,
 	bmcPassword,

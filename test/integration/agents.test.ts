@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
-import { probe } from '../../handlers/lib/io/probe.ts';
+import { probe } from '../../handlers/lib/io/consul/probe.ts';
 import { type Agent, consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import { openConsul } from '../../handlers/lib/io/consul-client.ts';
-import { type Kv, type KvOperation, openKv } from '../../handlers/lib/io/kv.ts';
+import { openConsul } from '../../handlers/lib/io/consul/consul-client.ts';
+import { type Kv, type KvOperation, openKv } from '../../handlers/lib/io/consul/kv.ts';
 import { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 
 import {

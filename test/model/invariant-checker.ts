@@ -6,7 +6,7 @@
  */
 
 import type { Notification } from '../../handlers/lib/decide/recovery/notification.ts';
-import type { KvOperation } from '../../handlers/lib/io/kv.ts';
+import type { KvOperation } from '../../handlers/lib/io/consul/kv.ts';
 import type { ClosedIncident, Incident } from '../../handlers/lib/model/incident.ts';
 import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';

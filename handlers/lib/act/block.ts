@@ -19,7 +19,7 @@ import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
 import { withNonPowerProof } from '../decide/recovery/proof.ts';
 import { countOldCopies } from '../decide/recovery/return-to-service.ts';
 import { messageOf } from '../errors.ts';
-import type { Ceph } from '../io/ceph.ts';
+import type { Ceph } from '../io/ceph/ceph.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Block } from '../model/annotations.ts';
 import { powerOffMode } from '../model/settings.ts';

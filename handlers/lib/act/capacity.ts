@@ -10,7 +10,7 @@ import { forecastCloud } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { hostsOmittedByPlacement, hostsWithMissingVms } from '../capacity/resources.ts';
 import { messageOf } from '../errors.ts';
-import { codeOf } from '../io/connection.ts';
+import { codeOf } from '../io/http/connection.ts';
 import {
 	type ReadCloudOptions,
 	readCloud,

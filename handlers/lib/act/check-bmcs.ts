@@ -4,7 +4,7 @@ import type { Context } from '../context.ts';
 import { rekeyByHost } from '../decide/network/host-match.ts';
 import type { EnabledFencing } from '../decide/recovery/fencing.ts';
 import { openDeviceLocks } from '../device-lock.ts';
-import { openFence } from '../io/fence-agents.ts';
+import { openFence } from '../io/fence/fence-agents.ts';
 import { loadFencing } from '../io/load-config.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { checkTimeoutMs, judgeReadingTimes } from '../report/fencing-check.ts';

@@ -6,8 +6,8 @@
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
 import { annotationKey } from '../decide/recovery/annotations.ts';
 import { hostIpIn, noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
-import type { Ceph } from '../io/ceph.ts';
-import type { Kv } from '../io/kv.ts';
+import type { Ceph } from '../io/ceph/ceph.ts';
+import type { Kv } from '../io/consul/kv.ts';
 import { shorten } from '../messages/text.ts';
 import type { Snapshot } from '../model/kv.ts';
 import type { Settings } from '../model/settings.ts';

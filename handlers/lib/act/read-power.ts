@@ -15,7 +15,7 @@ import {
 	withStormPowerReadings,
 } from '../decide/recovery/power-loss.ts';
 import { openDeviceLocks } from '../device-lock.ts';
-import { maxParallelFenceAgents } from '../io/device-queue.ts';
+import { maxParallelFenceAgents } from '../io/fence/device-queue.ts';
 import { escapeForKey } from '../model/names.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';

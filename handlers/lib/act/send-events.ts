@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { vmsRunningBefore } from '../decide/recovery/baseline.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { successfulEvacuations } from '../decide/recovery/vms.ts';
-import type { Kv } from '../io/kv.ts';
+import type { Kv } from '../io/consul/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';

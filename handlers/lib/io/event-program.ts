@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import type { EventInput } from '../messages/events.ts';
 import { shorten } from '../messages/text.ts';
-import { codeOf } from './connection.ts';
+import { codeOf } from './http/connection.ts';
 
 /**
  * Environment variables with OpenStack or Consul credentials. They are not passed to the program.

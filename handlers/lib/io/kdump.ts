@@ -1,7 +1,7 @@
 /** Receives the UDP messages of `fence_kdump_send`, and starts the process that waits for them. */
 
 import type { Socket } from 'node:dgram';
-import { codeOf } from './connection.ts';
+import { codeOf } from './http/connection.ts';
 import { ownProgram } from './own-program.ts';
 
 export const kdumpPort = 7410;

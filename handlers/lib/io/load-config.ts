@@ -18,8 +18,8 @@ import {
 } from '../schema/files/fencing-file.ts';
 import { parseMatrix } from '../schema/files/matrix-file.ts';
 import { type OperatorFile, problemsError } from '../schema/files/operator-file.ts';
-import { codeOf } from './connection.ts';
-import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
+import { codeOf } from './http/connection.ts';
+import { parseYaml, readOperatorFile, readOperatorText } from './yaml/yaml.ts';
 
 const defaultPath = '/etc/hostmonitor/hostmonitor.yaml';
 

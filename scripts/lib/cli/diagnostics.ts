@@ -10,7 +10,7 @@ import {
 } from '../../../handlers/lib/act/capacity.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
-import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
+import { type Consul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
 import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { levelNames } from '../../../handlers/lib/messages/findings.ts';

@@ -5,7 +5,7 @@
 
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
-import type { Kv } from '../../../handlers/lib/io/kv.ts';
+import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
 import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { observeWithMasakari } from '../../../handlers/lib/observe.ts';

@@ -10,8 +10,8 @@ import {
 	contentProblemOf,
 	findTruncation,
 	findTypographicQuotes,
-} from '../../../handlers/lib/io/text-damage.ts';
-import { parseYaml, readOperatorText } from '../../../handlers/lib/io/yaml.ts';
+} from '../../../handlers/lib/io/yaml/text-damage.ts';
+import { parseYaml, readOperatorText } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { entryFaultText } from '../../../handlers/lib/messages/controllers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { configYamlOptions } from '../../../handlers/lib/schema/files/config-file.ts';

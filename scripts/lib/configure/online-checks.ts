@@ -24,15 +24,15 @@ import {
 	openConsul,
 	readJson,
 	readNodeName,
-} from '../../../handlers/lib/io/consul-client.ts';
-import { readNetwork, readReachChecks } from '../../../handlers/lib/io/consul-networks.ts';
-import { openKv } from '../../../handlers/lib/io/kv.ts';
+} from '../../../handlers/lib/io/consul/consul-client.ts';
+import { readNetwork, readReachChecks } from '../../../handlers/lib/io/consul/consul-networks.ts';
+import { openKv } from '../../../handlers/lib/io/consul/kv.ts';
+import { probe } from '../../../handlers/lib/io/consul/probe.ts';
 import {
 	loadMasakariIdentity,
 	openConfiguredAuthorize,
 } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import { probe } from '../../../handlers/lib/io/probe.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';

@@ -12,7 +12,7 @@ import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import type { Kv } from '../../../handlers/lib/io/kv.ts';
+import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
 import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';

@@ -2,9 +2,9 @@
 
 import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
 import { currentSnapshots } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { openCeph } from '../../../handlers/lib/io/ceph.ts';
+import { openCeph } from '../../../handlers/lib/io/ceph/ceph.ts';
+import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
 import { kdumpPort, kdumpPortError } from '../../../handlers/lib/io/kdump.ts';
-import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';

@@ -14,7 +14,8 @@ import {
 	MasakariError,
 	UsageError,
 } from '../../../handlers/lib/errors.ts';
-import { request } from '../../../handlers/lib/io/http.ts';
+import { request } from '../../../handlers/lib/io/http/http.ts';
+import { requestWithRetries } from '../../../handlers/lib/io/http/retry.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { describeResponse } from '../../../handlers/lib/io/openstack/api-request.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
@@ -24,7 +25,6 @@ import {
 	openGet,
 	readAllPages,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';
-import { requestWithRetries } from '../../../handlers/lib/io/retry.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';

@@ -5,7 +5,7 @@
 
 import { accessSync, constants } from 'node:fs';
 import { ConfigError, ConsulError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import {
 	configPath,
 	loadCephAccess,

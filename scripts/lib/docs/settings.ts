@@ -1,7 +1,7 @@
 /** Generates docs/reference/settings.md from the schemas of the operator's files. */
 
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import {
 	maxConfigEntries,
 	maxFileEntries,

@@ -7,8 +7,8 @@
 
 import { existsSync } from 'node:fs';
 import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/connection.ts';
-import { openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
+import { openConsul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
+import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import type { ConsulAddress } from '../../../handlers/lib/schema/files/config.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 

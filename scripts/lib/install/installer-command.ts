@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { readOperatorText } from '../../../handlers/lib/io/yaml.ts';
+import { readOperatorText } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';

@@ -8,7 +8,11 @@ import { existsSync } from 'node:fs';
 import { appendFile, copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
+import {
+	type Consul,
+	openConsul,
+	readJson,
+} from '../../../handlers/lib/io/consul/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {

@@ -8,8 +8,8 @@ import { includedHosts } from '../../../handlers/lib/decide/network/host-match.t
 import { leaving, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { ConfigError, InputError } from '../../../handlers/lib/errors.ts';
-import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
-import { openKv } from '../../../handlers/lib/io/kv.ts';
+import { type Consul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
+import { openKv } from '../../../handlers/lib/io/consul/kv.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';

@@ -7,7 +7,11 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
-import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
+import {
+	type Consul,
+	openConsul,
+	readJson,
+} from '../../../handlers/lib/io/consul/consul-client.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseAclRows } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';

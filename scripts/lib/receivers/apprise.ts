@@ -2,7 +2,7 @@
 
 import { access, constants } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import { withShorterNameLists } from '../../../handlers/lib/messages/groups.ts';
 import { countText, nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
 import { parseEvent, type ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import { runCurl } from './curl.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';

@@ -1,7 +1,7 @@
 /** What the event programs share: their input, their errors, and how they start curl or Apprise. */
 
 import { spawn } from 'node:child_process';
-import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import { eventLimits } from '../../../handlers/lib/report/outbox.ts';
 
 /** One run of an event program. */

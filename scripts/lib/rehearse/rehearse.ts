@@ -6,7 +6,7 @@
 import { writeFile } from 'node:fs/promises';
 import { ConfigError, InputError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { isSameJson, type Stored } from '../../../handlers/lib/model/world.ts';

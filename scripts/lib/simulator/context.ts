@@ -13,9 +13,9 @@ import {
 import { openDeviceLocks } from '../../../handlers/lib/device-lock.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import type { Clock } from '../../../handlers/lib/io/clock.ts';
-import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/kv.ts';
+import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/consul/kv.ts';
+import { powerControl } from '../../../handlers/lib/io/fence/power-control.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import { powerControl } from '../../../handlers/lib/io/power-control.ts';
 import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Period, ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';

@@ -3,8 +3,8 @@
  * wrong, and its heartbeats in Nova.
  */
 
+import type { Outlet } from '../../../handlers/lib/io/fence/power-control.ts';
 import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import type { Outlet } from '../../../handlers/lib/io/power-control.ts';
 import type { Power } from '../../../handlers/lib/model/kv.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';

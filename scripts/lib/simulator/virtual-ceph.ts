@@ -1,6 +1,6 @@
 /** Simulates Ceph's blocklist, and the sessions of the VMs' clients at its monitors. */
 
-import type { Ceph } from '../../../handlers/lib/io/ceph.ts';
+import type { Ceph } from '../../../handlers/lib/io/ceph/ceph.ts';
 import { addressOn } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';

@@ -9,7 +9,7 @@ import type {
 	KvOperation,
 	SessionOptions,
 	TransactionResult,
-} from '../../../handlers/lib/io/kv.ts';
+} from '../../../handlers/lib/io/consul/kv.ts';
 import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Timeline } from './timeline.ts';
 

@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';

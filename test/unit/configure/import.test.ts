@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
 import { convertMonitorsConfig } from '../../../scripts/lib/configure/import.ts';
 

@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import {
 	fencingYamlOptions,
 	parseFencingFile,

@@ -9,7 +9,7 @@ import {
 	answerCephRequest,
 	openCephCommand,
 	type RunCeph,
-} from '../../../handlers/lib/io/ceph-command.ts';
+} from '../../../handlers/lib/io/ceph/ceph-command.ts';
 
 const access = { mon_host: '10.2.0.1', username: 'hostmonitor', key: 'c2VjcmV0' };
 const now = Date.parse('2026-11-22T12:00:00Z');

@@ -9,7 +9,7 @@ import {
 	readCertificateExpiry,
 	readPem,
 	readTrustedCas,
-} from '../../../handlers/lib/io/certificates.ts';
+} from '../../../handlers/lib/io/http/certificates.ts';
 import { inDirectory } from '../../fixtures/samples/config.ts';
 import { tlsFile } from '../../fixtures/servers/loopback.ts';
 

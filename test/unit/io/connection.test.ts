@@ -9,8 +9,8 @@ import { getEventListeners, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import type { TLSSocketOptions } from 'node:tls';
-import { openResettableSocket } from '../../../handlers/lib/io/connection.ts';
-import { openConnection, request, sendAndReceive } from '../../../handlers/lib/io/http.ts';
+import { openResettableSocket } from '../../../handlers/lib/io/http/connection.ts';
+import { openConnection, request, sendAndReceive } from '../../../handlers/lib/io/http/http.ts';
 import type { TlsFiles } from '../../../handlers/lib/schema/files/config.ts';
 import { httpErrorOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
 
@@ -222,7 +222,7 @@ for (const scheme of schemes) {
 test('an abort resets the connection even if the process exits immediately afterwards', async (t) => {
 	const server = await listen(t, 'https');
 	const nextPeer = server.peer();
-	const http = new URL('../../../handlers/lib/io/http.ts', import.meta.url);
+	const http = new URL('../../../handlers/lib/io/http/http.ts', import.meta.url);
 	const script = `
 		import { request } from '${http}';
 		const stop = new AbortController();

@@ -7,7 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { openConsul, portHint, readNodeName } from '../../../handlers/lib/io/consul-client.ts';
+import {
+	openConsul,
+	portHint,
+	readNodeName,
+} from '../../../handlers/lib/io/consul/consul-client.ts';
 import { stubConsul } from '../../fixtures/servers/consul.ts';
 import { extendTimeouts } from '../../fixtures/timeouts.ts';
 

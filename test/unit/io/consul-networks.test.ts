@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type { ConsulCall } from '../../../handlers/lib/io/consul-client.ts';
+import type { ConsulCall } from '../../../handlers/lib/io/consul/consul-client.ts';
 import {
 	readNetwork,
 	readNetworks,
 	waitForCriticalChange,
-} from '../../../handlers/lib/io/consul-networks.ts';
+} from '../../../handlers/lib/io/consul/consul-networks.ts';
 import { networks, readsOf, settings, storedOf } from '../../fixtures/memory/world.ts';
 import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
-import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
+import { openFence } from '../../../handlers/lib/io/fence/fence-agents.ts';
 import { inDirectory } from '../../fixtures/samples/config.ts';
 import { extendTimeouts } from '../../fixtures/timeouts.ts';
 import { eventually } from '../../harness/eventually.ts';

@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { openHubOutageRecord } from '../../../handlers/lib/io/hub-outage.ts';
+import { openHubOutageRecord } from '../../../handlers/lib/io/consul/hub-outage.ts';
 
 test('an outage is read by later processes of the same controller and boot, until it is cleared', (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'hub-outage-'));

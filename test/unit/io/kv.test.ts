@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { type Kv, openKv } from '../../../handlers/lib/io/kv.ts';
+import { type Kv, openKv } from '../../../handlers/lib/io/consul/kv.ts';
 import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
 
 /**

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { maxAttempts, requestWithRetries } from '../../../handlers/lib/io/retry.ts';
+import { maxAttempts, requestWithRetries } from '../../../handlers/lib/io/http/retry.ts';
 import { type Answer, listenUntilEnd, serveJson } from '../../fixtures/servers/json-server.ts';
 import { httpErrorOf, listen } from '../../fixtures/servers/loopback.ts';
 

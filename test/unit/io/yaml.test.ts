@@ -7,8 +7,8 @@ import fc from 'fast-check';
 import { parse, stringify } from 'yaml';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
-import { findExcess } from '../../../handlers/lib/io/yaml-limits.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
+import { findExcess } from '../../../handlers/lib/io/yaml/yaml-limits.ts';
 import {
 	configErrorsOf,
 	directory,

@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import { readBmcs } from '../../../handlers/lib/act/read-power.ts';
 import type { PowerReading } from '../../../handlers/lib/decide/recovery/fencing.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import { type Outlet, powerControl } from '../../../handlers/lib/io/power-control.ts';
+import { type Outlet, powerControl } from '../../../handlers/lib/io/fence/power-control.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import type { BmcProgress } from '../../../handlers/lib/model/annotations.ts';
 import type { BmcFaults } from '../../../handlers/lib/model/kv.ts';

@@ -48,7 +48,7 @@ const pureFolders = below(
 );
 
 /**
- * The only files that write to KV. `io/kv.ts` is the client, and `simulator/` has a KV of its own.
+ * The only files that write to KV. `io/consul/kv.ts` is the client, and `simulator/` has a KV of its own.
  */
 const kvWriters = below(
 	'handlers/lib/',

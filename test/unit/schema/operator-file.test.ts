@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import {
 	configError,
 	parseSecret,

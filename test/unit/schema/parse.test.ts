@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseJsonBody } from '../../../handlers/lib/io/http.ts';
+import { parseJsonBody } from '../../../handlers/lib/io/http/http.ts';
 import { isTooDeep, parseJson } from '../../../handlers/lib/schema/parse.ts';
 
 const nested = (levels: number, [open, close] = ['[', ']']) =>

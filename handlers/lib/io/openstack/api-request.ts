@@ -6,7 +6,7 @@
 import { answerText } from '../../decide/recovery/notification.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
-import type { HttpResponse } from '../http.ts';
+import type { HttpResponse } from '../http/http.ts';
 
 /** The endpoints and credentials for a request. */
 export interface Authorization {

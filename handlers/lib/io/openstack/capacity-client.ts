@@ -30,7 +30,7 @@ import {
 } from '../../schema/answers/capacity-answers.ts';
 import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { requestWithRetries } from '../retry.ts';
+import { requestWithRetries } from '../http/retry.ts';
 import { describeResponse, type RequestOptions } from './api-request.ts';
 import type { KeystoneSession } from './keystone-client.ts';
 import { readAllPages } from './masakari-lists.ts';

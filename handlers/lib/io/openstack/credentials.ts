@@ -17,7 +17,7 @@ import {
 	toCloud,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
-import { parseYaml, readOperatorFile } from '../yaml.ts';
+import { parseYaml, readOperatorFile } from '../yaml/yaml.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 

@@ -23,8 +23,14 @@ import {
 import type { MasakariAddress } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { allowManyListeners } from '../clock.ts';
-import { type Connection, HttpError, type HttpResponse, openConnection, request } from '../http.ts';
-import { requestWithRetries } from '../retry.ts';
+import {
+	type Connection,
+	HttpError,
+	type HttpResponse,
+	openConnection,
+	request,
+} from '../http/http.ts';
+import { requestWithRetries } from '../http/retry.ts';
 import {
 	type Authorization,
 	type Authorize,

@@ -11,8 +11,8 @@ import {
 	type Segment,
 } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import type { HttpResponse } from '../http.ts';
-import { requestWithRetries } from '../retry.ts';
+import type { HttpResponse } from '../http/http.ts';
+import { requestWithRetries } from '../http/retry.ts';
 import {
 	type Authorize,
 	describeResponse,

@@ -8,9 +8,9 @@ import { messageOf } from '../../errors.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { codeOf } from '../connection.ts';
-import { type HttpResponse, responseTimeoutCode } from '../http.ts';
-import { requestWithRetries } from '../retry.ts';
+import { codeOf } from '../http/connection.ts';
+import { type HttpResponse, responseTimeoutCode } from '../http/http.ts';
+import { requestWithRetries } from '../http/retry.ts';
 import {
 	type Authorize,
 	awaitOrRefreshCatalog,

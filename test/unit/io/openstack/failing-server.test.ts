@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { buildNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
+import { maxAttempts } from '../../../../handlers/lib/io/http/retry.ts';
 import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
 import { openNova } from '../../../../handlers/lib/io/openstack/nova-client.ts';
-import { maxAttempts } from '../../../../handlers/lib/io/retry.ts';
 import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
 
 const { signal } = new AbortController();

@@ -3,14 +3,14 @@
  * hostmonitor's state.
  */
 
-import { ConsulError, messageOf, WriteError } from '../errors.ts';
+import { ConsulError, messageOf, WriteError } from '../../errors.ts';
 import {
 	type KvEntry,
 	parseKv,
 	parseSession,
 	parseTxnResponse,
-} from '../schema/answers/consul-answers.ts';
-import { parseDuration } from '../schema/primitives.ts';
+} from '../../schema/answers/consul-answers.ts';
+import { parseDuration } from '../../schema/primitives.ts';
 import {
 	type Consul,
 	type ConsulCall,

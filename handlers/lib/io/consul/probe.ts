@@ -4,8 +4,8 @@
  */
 
 import { connect } from 'node:net';
-import { parseAddress } from '../decide/network/reading.ts';
-import type { ProbeResult } from '../model/world.ts';
+import { parseAddress } from '../../decide/network/reading.ts';
+import type { ProbeResult } from '../../model/world.ts';
 
 /**
  * A probe times out after 5 ticks of 100 ms. Retransmitting a lost packet takes longer, so a

@@ -4,9 +4,9 @@
  */
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
-import { messageOf } from '../errors.ts';
-import type { TlsFiles } from '../schema/files/config.ts';
-import { isTooDeep, tooDeepMessage } from '../schema/parse.ts';
+import { messageOf } from '../../errors.ts';
+import type { TlsFiles } from '../../schema/files/config.ts';
+import { isTooDeep, tooDeepMessage } from '../../schema/parse.ts';
 import {
 	type ConnectOptions,
 	codeOf,

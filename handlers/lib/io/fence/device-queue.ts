@@ -4,8 +4,8 @@
  * processes and controllers.
  */
 
-import { timers } from '../model/timers.ts';
-import type { Clock } from './clock.ts';
+import { timers } from '../../model/timers.ts';
+import type { Clock } from '../clock.ts';
 
 /** How a caller waits for a device. */
 export interface Wait {

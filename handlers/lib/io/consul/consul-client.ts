@@ -6,13 +6,13 @@
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConfigError, ConsulError, messageOf } from '../errors.ts';
-import { parseAgentChecks, parseAgentSelf } from '../schema/answers/consul-answers.ts';
-import type { ConsulAddress } from '../schema/files/config.ts';
-import { parseSecret } from '../schema/files/operator-file.ts';
-import { socketPathOf } from '../schema/primitives.ts';
-import { codeOf } from './connection.ts';
-import { type HttpResponse, request } from './http.ts';
+import { ConfigError, ConsulError, messageOf } from '../../errors.ts';
+import { parseAgentChecks, parseAgentSelf } from '../../schema/answers/consul-answers.ts';
+import type { ConsulAddress } from '../../schema/files/config.ts';
+import { parseSecret } from '../../schema/files/operator-file.ts';
+import { socketPathOf } from '../../schema/primitives.ts';
+import { codeOf } from '../http/connection.ts';
+import { type HttpResponse, request } from '../http/http.ts';
 
 /** One call of Consul's HTTP API. `body` is sent unchanged. */
 export interface ConsulCall {

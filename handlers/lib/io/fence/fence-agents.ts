@@ -3,17 +3,17 @@
  * the device on which it is. `power-control.ts` decides in which order they are used.
  */
 
-import { rekeyByHost } from '../decide/network/host-match.ts';
-import { messageOf } from '../errors.ts';
+import { rekeyByHost } from '../../decide/network/host-match.ts';
+import { messageOf } from '../../errors.ts';
 import {
 	addresslessDeviceIdOf,
 	addressOf,
 	type FenceAgent,
-} from '../schema/files/fence-options.ts';
-import { type FenceAgents, sharedOutletText } from '../schema/files/fencing-file.ts';
-import { systemClock } from './clock.ts';
+} from '../../schema/files/fence-options.ts';
+import { type FenceAgents, sharedOutletText } from '../../schema/files/fencing-file.ts';
+import { systemClock } from '../clock.ts';
+import { loadFencing } from '../load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
-import { loadFencing } from './load-config.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
 import { type FenceLimits, readStatus, switchPower } from './run-fence-agent.ts';
 

@@ -7,8 +7,8 @@
 
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { escapeForKey } from '../model/names.ts';
-import type { Period } from '../model/world.ts';
+import { escapeForKey } from '../../model/names.ts';
+import type { Period } from '../../model/world.ts';
 
 /** The period ends with the latest failed read, so the hub may still be down. */
 export interface HubOutageRecord {

@@ -4,7 +4,7 @@
  */
 
 import { CST, Lexer } from 'yaml';
-import { maxNestingDepth } from '../limits.ts';
+import { maxNestingDepth } from '../../limits.ts';
 
 export const tooDeepMessage = `has more than ${maxNestingDepth} levels`;
 

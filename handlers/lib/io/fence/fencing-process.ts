@@ -3,9 +3,9 @@
  * minutes. Consul would kill a check by then, and runs no other handler of a watch meanwhile.
  */
 
-import { WriteError } from '../errors.ts';
-import type { FencingJob } from '../schema/fencing-job.ts';
-import { ownProgram } from './own-program.ts';
+import { WriteError } from '../../errors.ts';
+import type { FencingJob } from '../../schema/fencing-job.ts';
+import { ownProgram } from '../own-program.ts';
 
 /** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
 export async function startFencingProcess(

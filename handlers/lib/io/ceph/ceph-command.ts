@@ -5,15 +5,15 @@
 
 import { isIP } from 'node:net';
 import { execa } from 'execa';
-import { messageOf } from '../errors.ts';
-import { shorten } from '../messages/text.ts';
+import { messageOf } from '../../errors.ts';
+import { shorten } from '../../messages/text.ts';
 import {
 	type CephAccess,
 	type CephRequest,
 	parseOsdDump,
 	parseQuorumStatus,
 	parseSessions,
-} from '../schema/ceph.ts';
+} from '../../schema/ceph.ts';
 import type { CephAnswer } from './ceph.ts';
 
 const daySeconds = 86_400;

@@ -5,7 +5,7 @@
 
 import { isIP, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import type { TlsFiles } from '../schema/files/config.ts';
+import type { TlsFiles } from '../../schema/files/config.ts';
 import { readPem, readTrustedCas } from './certificates.ts';
 
 /** Options for connecting. `timeoutMs` covers name resolution, TCP and TLS together. */

@@ -6,8 +6,8 @@
  * for the pipes, and kill only the agent.
  */
 
-import type { PowerOffResult, PowerReading } from '../decide/recovery/fencing.ts';
-import type { FenceAgent } from '../schema/files/fence-options.ts';
+import type { PowerOffResult, PowerReading } from '../../decide/recovery/fencing.ts';
+import type { FenceAgent } from '../../schema/files/fence-options.ts';
 
 /**
  * How an agent's process ended. `stdout` may contain a password, so it must never be logged or

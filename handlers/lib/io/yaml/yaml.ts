@@ -18,15 +18,15 @@ import {
 	type YAMLError,
 	type YAMLMap,
 } from 'yaml';
-import { ConfigError, messageOf } from '../errors.ts';
-import { maxAliasExpansions, maxFileEntries, maxFileMiB, maxNestingDepth } from '../limits.ts';
+import { ConfigError, messageOf } from '../../errors.ts';
+import { maxAliasExpansions, maxFileEntries, maxFileMiB, maxNestingDepth } from '../../limits.ts';
 import {
 	configError,
 	type OperatorFile,
 	type Position,
 	type YamlOptions,
-} from '../schema/files/operator-file.ts';
-import { pointerTo, quote, segmentsOf, truncate, valueAt } from '../schema/validate.ts';
+} from '../../schema/files/operator-file.ts';
+import { pointerTo, quote, segmentsOf, truncate, valueAt } from '../../schema/validate.ts';
 import { contentProblemOf, findDamage } from './text-damage.ts';
 import { findExcess, tooDeepMessage } from './yaml-limits.ts';
 

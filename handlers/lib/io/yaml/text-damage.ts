@@ -3,7 +3,7 @@
  * to see in an editor, and a parser's own error does not name it.
  */
 
-import { type Diagnostic, vaultProblemOf } from '../schema/files/operator-file.ts';
+import { type Diagnostic, vaultProblemOf } from '../../schema/files/operator-file.ts';
 
 /** Returns why a file has no usable content at all, or undefined. */
 export function contentProblemOf(text: string): string | undefined {

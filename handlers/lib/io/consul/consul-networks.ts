@@ -3,7 +3,7 @@
  * peers and the hosts' reach checks.
  */
 
-import { passingReachChecks, reachService } from '../decide/host/reach-checks.ts';
+import { passingReachChecks, reachService } from '../../decide/host/reach-checks.ts';
 import {
 	type CatalogCheck,
 	decideReading,
@@ -11,19 +11,24 @@ import {
 	type Peer,
 	parseAddress,
 	rejectMisplacedAgents,
-} from '../decide/network/reading.ts';
-import { emptySnapshot } from '../decide/network/snapshot.ts';
-import { messageOf } from '../errors.ts';
-import type { NetworkReadings, ReachChecks, Reading, SuccessfulReading } from '../model/health.ts';
-import type { Snapshot } from '../model/kv.ts';
-import type { Settings } from '../model/settings.ts';
-import type { Stored } from '../model/world.ts';
+} from '../../decide/network/reading.ts';
+import { emptySnapshot } from '../../decide/network/snapshot.ts';
+import { messageOf } from '../../errors.ts';
+import type {
+	NetworkReadings,
+	ReachChecks,
+	Reading,
+	SuccessfulReading,
+} from '../../model/health.ts';
+import type { Snapshot } from '../../model/kv.ts';
+import type { Settings } from '../../model/settings.ts';
+import type { Stored } from '../../model/world.ts';
 import {
 	parseChecks,
 	parseMembers,
 	parsePeerAddresses,
 	parseVotingPeers,
-} from '../schema/answers/consul-answers.ts';
+} from '../../schema/answers/consul-answers.ts';
 import {
 	type Consul,
 	type ConsulCall,
