@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * A script check of the service `hostmonitor`, run every 10 s by each controller's hub agent if
  * `events` is configured. It starts the operator's program for each event. It reads what
@@ -8,14 +9,13 @@
 
 import { hostname } from 'node:os';
 import {
-	outboxKey,
 	queueAndSendEvents,
 	queueInKv,
 	queueOnDisk,
 	readEventVms,
 	type Sender,
 } from '../handlers/lib/act/send-events.ts';
-import { type Context, openContext } from '../handlers/lib/context.ts';
+import type { Context } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { LaterReleaseError, messageOf, ValueError } from '../handlers/lib/errors.ts';
 import { runEventProgram } from '../handlers/lib/io/event-program.ts';
@@ -24,6 +24,7 @@ import { eventInput } from '../handlers/lib/messages/events.ts';
 import type { Finding } from '../handlers/lib/model/finding.ts';
 import { correctedWallTime, type World } from '../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../handlers/lib/observe.ts';
+import { openContext } from '../handlers/lib/open-context.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	controllerProblemTrigger,
@@ -35,6 +36,7 @@ import { journalTexts } from '../handlers/lib/report/journal.ts';
 import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.ts';
 import type { EventTrigger } from '../handlers/lib/report/trigger.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
+import { outboxKey } from '../handlers/lib/schema/kv/outbox.ts';
 
 const limits = {
 	latestRequestStartSeconds: 0,

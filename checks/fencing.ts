@@ -11,12 +11,12 @@
 
 import { checkBmcsOf } from '../handlers/lib/act/check-bmcs.ts';
 import { checkCeph } from '../handlers/lib/act/check-ceph.ts';
-import { openContext } from '../handlers/lib/context.ts';
 import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { textWithCode } from '../handlers/lib/messages/findings.ts';
 import { isSameJson } from '../handlers/lib/model/world.ts';
+import { openContext } from '../handlers/lib/open-context.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	countBmcs,

@@ -17,12 +17,13 @@
 
 import { refreshPermissionIfDue } from '../handlers/lib/act/permission.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../handlers/lib/act/return-host.ts';
-import { type Context, openContext } from '../handlers/lib/context.ts';
+import type { Context } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { loadMasakariIdentity } from '../handlers/lib/io/openstack/keystone-client.ts';
 import { textForPeers } from '../handlers/lib/messages/findings.ts';
 import type { Stored } from '../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../handlers/lib/observe.ts';
+import { openContext } from '../handlers/lib/open-context.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideMasakariFindings,

@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * The handler of the hub's watch `type=keyprefix prefix=<kv_prefix>/networks/`. It decides which
  * hosts to recover, and notifies Masakari. It reads everything under the prefix and every network,
@@ -6,9 +7,9 @@
  * parallel with another run.
  */
 
-import { openContext } from './lib/context.ts';
 import { runCyclesUntilIdle } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';
+import { openContext } from './lib/open-context.ts';
 import { readStdinJson, runHandler } from './lib/run.ts';
 import { parseKv } from './lib/schema/answers/consul-answers.ts';
 import { recordHandlerRun } from './lib/store.ts';

@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * Runs one round of fencing that `aggregate-hosts` or `checks/pipeline` has committed to KV. They
  * start it, and pass the round on stdin. It does nothing unless KV has that round as the host's
@@ -6,7 +7,7 @@
  */
 
 import { runFencingJob } from './lib/act/fencing-job.ts';
-import { openContext } from './lib/context.ts';
+import { openContext } from './lib/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 

@@ -1,15 +1,16 @@
 #!/usr/bin/env tsx
+
 /**
  * With `fencing.kdump`, listens for the crash kernels of failed hosts. A cycle starts it when a host
  * is down on all networks, and again if it has ended before Masakari is notified or that host is
  * back.
  */
 
-import { openContext } from './lib/context.ts';
 import type { KdumpCandidate } from './lib/decide/host/crash-kernel.ts';
 import { codeOf } from './lib/io/http/connection.ts';
 import { openKdumpReceiver } from './lib/io/kdump.ts';
 import { listenForCrashKernels } from './lib/kdump-listener.ts';
+import { openContext } from './lib/open-context.ts';
 import { runHandler } from './lib/run.ts';
 
 /** It ends after this time, so that it follows a change of the configuration or an upgrade. */

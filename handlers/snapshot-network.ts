@@ -1,13 +1,14 @@
 #!/usr/bin/env tsx
+
 /**
  * The handler of one network's watch `type=checks state=critical`. It reads that network, and
  * updates its snapshot `networks/<network>` in the hub's KV. It is safe to run late, twice, or in
  * parallel with another run.
  */
 
-import { openContext } from './lib/context.ts';
 import { refreshSnapshot } from './lib/cycle.ts';
 import { UsageError } from './lib/errors.ts';
+import { openContext } from './lib/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 

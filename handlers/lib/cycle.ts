@@ -10,7 +10,7 @@ import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
-import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
+import { contextOf, mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
 import { isProvenOffInStorm } from './decide/recovery/power-loss.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
@@ -91,13 +91,10 @@ async function hasConcurrentIncidentWrite(
  * then takes further steps in the same run. That proof comes minutes after the failure, when no
  * watch handler is running, and with one step per run a rack's last host would wait for minutes.
  */
-const hasForcedDownInStorm = (
-	{ steps, view, world }: Plan,
-	{ attemptedFenceOrForceDown }: ActResult,
-) =>
+const hasForcedDownInStorm = (current: Plan, { attemptedFenceOrForceDown }: ActResult) =>
 	attemptedFenceOrForceDown.length > 0 &&
-	stepsOf(steps, 'force-down').some(({ host }) =>
-		isProvenOffInStorm(host.host, { ...world, states: new Map(Object.entries(view.hosts)) }),
+	stepsOf(current.steps, 'force-down').some(({ host }) =>
+		isProvenOffInStorm(host.host, contextOf(current)),
 	);
 
 /**

@@ -5,7 +5,6 @@
  */
 
 import type { Context } from './context.ts';
-import { annotationKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
@@ -13,21 +12,19 @@ import { InputError, WriteError } from './errors.ts';
 import type { Kv } from './io/consul/kv.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
-import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot, View } from './model/kv.ts';
+import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot } from './model/kv.ts';
 import { escapeForKey } from './model/names.ts';
 import { timers } from './model/timers.ts';
+import type { View } from './model/view.ts';
+import { correctedWallTime, isSameJson, type Stored, type World } from './model/world.ts';
+import { changesBetweenViews, changeText, journalTexts } from './report/journal.ts';
+import type { CounterIncrement } from './report/totals.ts';
+import { addIncrements, incrementsOf } from './report/totals.ts';
+import { viewCodec, viewText } from './schema/kv/codecs/view.ts';
+import type { KvEntry } from './schema/kv/entry.ts';
+import { parseEntry } from './schema/kv/entry.ts';
 import {
-	actualKey,
-	correctedWallTime,
-	isSameJson,
-	type Stored,
-	type World,
-} from './model/world.ts';
-import { changesBetweenViews } from './report/changes.ts';
-import { changeText, journalTexts } from './report/journal.ts';
-import { addIncrements, type CounterIncrement, incrementsOf } from './report/metrics.ts';
-import { type KvEntry, parseEntry } from './schema/answers/consul-answers.ts';
-import {
+	annotationParsers,
 	parseBmcFaults,
 	parseClosedIncident,
 	parseHandlerRuns,
@@ -37,7 +34,7 @@ import {
 	parseTotals,
 	parseView,
 } from './schema/kv/stored.ts';
-import { mayHaveLegacyKey } from './schema/kv/stored-keys.ts';
+import { actualKey, annotationKey, hostKey, mayHaveLegacyKey } from './schema/kv/stored-keys.ts';
 import type { KvValueParser } from './schema/parse.ts';
 
 /**
@@ -79,11 +76,11 @@ export async function updateKey<T>(
 		const after = update(before);
 		if (after === before) return after;
 		const index = entry?.ModifyIndex ?? 0;
-		const unknownFields = before && parse.unknownFieldsOf(before);
+
 		const isWritten =
 			after === null
 				? await kv.deleteCas(key, index)
-				: await kv.putCas(key, JSON.stringify({ ...after, ...unknownFields }), index);
+				: await kv.putCas(key, parse.stringify(after, before), index);
 		if (isWritten) return after;
 	}
 	throw new WriteError(
@@ -96,7 +93,7 @@ export const incidentKey = (host: string) => `hosts/${escapeForKey(host)}`;
 
 /** Whether a host's incident has been written since `stored` was read. */
 export async function hasIncidentChanged(kv: Kv, stored: Stored, host: string): Promise<boolean> {
-	const entry = await kv.read(actualKey(stored, incidentKey(host)));
+	const entry = await kv.read(hostKey(stored, 'hosts', host));
 	return entry?.ModifyIndex !== stored.incidents[host]?.index;
 }
 
@@ -178,7 +175,8 @@ export async function putView(
 ): Promise<boolean> {
 	const before = stored.views[context.self]?.value;
 	if (!(await writeView(context, stored, view))) return false;
-	for (const change of changesBetweenViews(before, view)) {
+	// KV keeps less of a hold than a plan has. That must not be logged as a change in every cycle.
+	for (const change of changesBetweenViews(before, viewCodec.decode(viewCodec.encode(view)))) {
 		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
 	}
 	return true;
@@ -189,9 +187,9 @@ async function writeView({ kv, self }: Context, stored: Stored, view: View): Pro
 	// A malformed view is reported elsewhere, and never overwritten (I8).
 	if (stored.unreadable.some((value) => value.key === key)) return true;
 	const before = stored.views[self];
-	const text = JSON.stringify(view);
+	const text = viewText(view);
 	if (before?.session !== undefined) {
-		return isSameJson(before.value, view) || (await kv.putCas(key, text, before.index));
+		return viewText(before.value) === text || (await kv.putCas(key, text, before.index));
 	}
 	const session = await kv.createSession({
 		name: `hostmonitor view of ${self}`,
@@ -220,14 +218,11 @@ export async function updateView(
 	await updateKey(uninterruptibleKv, viewKey(self), parseView, (view) => view && update(view));
 }
 
-/**
- * Records in this controller's view that it yields to its peers for a while, and why. The stored
- * name of a yield is `stands_back`.
- */
+/** Records in this controller's view that it yields to its peers for a while, and why. */
 export async function putYield(context: Context, reason: YieldReason): Promise<void> {
-	const stands_back = beginYield(reason, context.clock.uptime(), context.clock.random());
-	context.log('warn', journalTexts.yields, { reason: stands_back.reason });
-	await updateView(context, (view) => ({ ...view, stands_back }));
+	const yielding = beginYield(reason, context.clock.uptime(), context.clock.random());
+	context.log('warn', journalTexts.yields, { reason: yielding.reason });
+	await updateView(context, (view) => ({ ...view, yielding }));
 }
 
 /** Yields, unless no other controller could act. In that case this one retries soon. */
@@ -306,6 +301,14 @@ export async function putAnnotation<Kind extends AnnotationKind>(
 	);
 }
 
+/** Updates an annotation as `updateKey` does. */
+export const updateAnnotation = <Kind extends AnnotationKind>(
+	kv: Kv,
+	kind: Kind,
+	host: string,
+	update: (before: AnnotationValues[Kind] | null) => AnnotationValues[Kind] | null,
+) => updateKey(kv, annotationKey(kind, host), annotationParsers[kind], update);
+
 /** Deletes an annotation, unless it has changed since it was read at this index. */
 export const deleteAnnotation = (
 	kv: Kv,
@@ -315,8 +318,8 @@ export const deleteAnnotation = (
 ): Promise<boolean> => kv.deleteCas(annotationKey(kind, host), index);
 
 /** Overwrites a malformed value. Returns false if it has changed since it was read. */
-export const replaceMalformed = (kv: Kv, entry: KvEntry, value: unknown): Promise<boolean> =>
-	kv.putCas(entry.Key, JSON.stringify(value), entry.ModifyIndex);
+export const replaceMalformed = (kv: Kv, entry: KvEntry, text: string): Promise<boolean> =>
+	kv.putCas(entry.Key, text, entry.ModifyIndex);
 
 /** No key has this index. Consul checks the ACL before the index, and then writes nothing. */
 const impossibleIndex = Number.MAX_SAFE_INTEGER;

@@ -3,13 +3,15 @@
  * written only by this file, `store.ts` and `lock.ts`.
  */
 
-import { annotationKey } from './decide/recovery/annotations.ts';
+import { generatedTimeAt } from './decide/recovery/notification.ts';
 import type { Kv, KvOperation, TransactionResult } from './io/consul/kv.ts';
 import type { Lock } from './lock.ts';
-import type { EarlyReturn } from './model/annotations.ts';
+import type { AnnotationId, EarlyReturn } from './model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';
 import { escapeForKey } from './model/names.ts';
-import { actualKey, type World } from './model/world.ts';
+import type { Stored, World } from './model/world.ts';
+import { parseClosedIncident, parseHeldOutage, parseIncident } from './schema/kv/stored.ts';
+import { annotationKey, hostKey } from './schema/kv/stored-keys.ts';
 
 /**
  * Returns the operation which asserts that an operator's key is unchanged since the plan read it.
@@ -36,20 +38,19 @@ export function commitTransaction(
 	lock: Pick<Lock, 'session'>,
 	earlyReturn?: EarlyReturn,
 ): KvOperation[] {
-	const hostKeyIn = (folder: string) => actualKey(stored, `${folder}/${escapeForKey(host)}`);
 	const recover = stored.recover[host];
 	const operations: KvOperation[] = [
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		{
 			verb: 'cas',
-			key: hostKeyIn('hosts'),
-			value: JSON.stringify(incident),
+			key: hostKey(stored, 'hosts', host),
+			value: parseIncident.stringify(incident),
 			index: stored.incidents[host]?.index ?? 0,
 		},
 		unchangedCondition('paused', stored.paused),
-		unchangedCondition(hostKeyIn('maintenance'), stored.maintenance[host]),
+		unchangedCondition(hostKey(stored, 'maintenance', host), stored.maintenance[host]),
 		// The delete-cas below is not enough: it also succeeds if the override has been withdrawn.
-		unchangedCondition(hostKeyIn('recover'), recover),
+		unchangedCondition(hostKey(stored, 'recover', host), recover),
 	];
 	if (earlyReturn) {
 		const key = annotationKey('early-return', host);
@@ -57,7 +58,11 @@ export function commitTransaction(
 		operations.push({ verb: 'cas', key, value: JSON.stringify(earlyReturn), index });
 	}
 	if (recover && incident.state === 'notifying') {
-		operations.push({ verb: 'delete-cas', key: hostKeyIn('recover'), index: recover.index });
+		operations.push({
+			verb: 'delete-cas',
+			key: hostKey(stored, 'recover', host),
+			index: recover.index,
+		});
 	}
 	return operations;
 }
@@ -75,7 +80,7 @@ export function closingTransaction(
 		// The delete-cas alone would also succeed if the key is already gone.
 		{ verb: 'check-index', key, index },
 		{ verb: 'delete-cas', key, index },
-		{ verb: 'cas', key: historyKey, value: JSON.stringify(closed), index: 0 },
+		{ verb: 'cas', key: historyKey, value: parseClosedIncident.stringify(closed), index: 0 },
 	];
 }
 
@@ -85,33 +90,61 @@ export const commitIncident = (
 	...args: Parameters<typeof commitTransaction>
 ): Promise<TransactionResult> => kv.transact(commitTransaction(...args));
 
-/** Deletes an open incident, and adds its record to the history. */
-export const moveToHistory = (
-	kv: Kv,
-	...args: Parameters<typeof closingTransaction>
-): Promise<TransactionResult> => kv.transact(closingTransaction(...args));
+/** History keys sort by time: `history/20261122T120000Z-n1`. */
+const newHistoryKey = (host: string, closedAt: number) =>
+	`history/${generatedTimeAt(closedAt).replace(/[-:]/g, '')}-${escapeForKey(host)}`;
 
-/** Adds the record of an outage that gates held to the history, under a key that must be new. */
-export const addHeldOutage = (
+/** Deletes a host's open incident, and adds its record to the history. */
+export function moveToHistory(
 	kv: Kv,
-	key: string,
+	stored: Stored,
+	host: string,
+	closed: ClosedIncident,
+	lock: Pick<Lock, 'session'>,
+): Promise<TransactionResult> {
+	const [key, index] = [hostKey(stored, 'hosts', host), stored.incidents[host]?.index ?? 0];
+	const historyKey = newHistoryKey(host, closed.closed_at);
+	return kv.transact(closingTransaction(key, index, historyKey, closed, lock));
+}
+
+/** Adds the record of an outage that gates held to the history. */
+export function addHeldOutage(
+	kv: Kv,
+	host: string,
 	outage: HeldOutage,
 	lock: Pick<Lock, 'session'>,
-): Promise<TransactionResult> =>
-	kv.transact([
+): Promise<TransactionResult> {
+	const key = newHistoryKey(host, outage.closed_at);
+	return kv.transact([
 		{ verb: 'check-session', key: 'lock', session: lock.session },
-		{ verb: 'cas', key, value: JSON.stringify(outage), index: 0 },
+		{ verb: 'cas', key, value: parseHeldOutage.stringify(outage), index: 0 },
 	]);
+}
 
 /** Consul accepts this many operations in one transaction. */
 const maxOperations = 64;
 
-/**
- * Deletes as many of these keys as fit into one transaction. Deletes none if one of them has
- * changed.
- */
-export const deleteIfUnchanged = (
-	kv: Kv,
-	entries: readonly { readonly key: string; readonly index: number }[],
-): Promise<TransactionResult> =>
-	kv.transact(entries.slice(0, maxOperations).map((entry) => ({ verb: 'delete-cas', ...entry })));
+/** What is no longer needed: history records by their names, annotations, and maintenances by host. */
+interface Outdated {
+	readonly records: readonly string[];
+	readonly annotations: readonly AnnotationId[];
+	readonly maintenances: readonly string[];
+}
+
+/** Deletes as many of these as fit into one transaction, or none if one of them has changed. */
+export async function deleteIfUnchanged(kv: Kv, stored: Stored, outdated: Outdated): Promise<void> {
+	const { history, held, maintenance } = stored;
+	const deletion = (key: string, index = 0): KvOperation => ({ verb: 'delete-cas', key, index });
+	const operations = [
+		...outdated.records.map((name) =>
+			deletion(`history/${name}`, (history[name] ?? held[name])?.index),
+		),
+		...outdated.annotations.map(({ kind, host, index }) =>
+			deletion(annotationKey(kind, host), index),
+		),
+		...outdated.maintenances.map((host) =>
+			deletion(hostKey(stored, 'maintenance', host), maintenance[host]?.index),
+		),
+	];
+	if (operations.length > 0) await kv.transact(operations.slice(0, maxOperations));
+}

@@ -11,10 +11,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
+import { isHeldBy, phaseOf } from '../../handlers/lib/decide/host/state.ts';
 import type { Member } from '../../handlers/lib/decide/network/reading.ts';
 import { failed } from '../../handlers/lib/decide/network/reading.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
-import type { HostState } from '../../handlers/lib/model/kv.ts';
+import type { HostState } from '../../handlers/lib/model/view.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import {
@@ -106,7 +107,7 @@ const untilMemberStatus = (name: string, status: number) =>
 const untilAllViews = (name: string, what: string, matches: (state: HostState) => boolean) =>
 	cloud.until(`${name} ${what} in every view`, ({ views }) =>
 		cloud.controllers.every((controller) => {
-			const state = views[controller.name]?.value.hosts[name];
+			const state = views[controller.name]?.value.hosts.get(name);
 			return state !== undefined && matches(state);
 		}),
 	);
@@ -118,7 +119,11 @@ const powerOffAndForge = async (name: string, forge: () => Promise<unknown>) => 
 	await cloud.masakari.stopListening();
 	try {
 		await cloud.powerOff(name);
-		await untilAllViews(name, 'down', ({ outage }) => Boolean(outage['storage']));
+		await untilAllViews(
+			name,
+			'down',
+			({ outages }) => (outages['storage'] ?? 'regained') !== 'regained',
+		);
 		await forge();
 	} finally {
 		await cloud.masakari.listenAgain();
@@ -275,9 +280,7 @@ test('a host that deregisters itself, and whose upper-case twin joins and fails,
 	const { value } = await cloud.until('a view', ({ views }) => views['controller-1']);
 	// The catalog may have the real name again by now. If the failed twin counted, the host's phase
 	// would then be `unknown`.
-	// `fell` is when the host failed, and `unsure` since when its verdict has been undecided.
-	const { fell = null, unsure = null } = value.hosts['compute-4'] ?? {};
-	assert.deepEqual({ fell, unsure }, { fell: null, unsure: null });
+	assert.equal(phaseOf(value.hosts.get('compute-4')), 'healthy');
 	await assertNotReported('compute-4', findingLinePattern('twin-nodes', 1, 'compute-4'));
 });
 
@@ -300,7 +303,7 @@ test('a compute host that is forged into a Raft peer is still monitored', async 
 test('a forged leave for a dead host is critical at once, and an operator can have the host recovered', async () => {
 	await powerOffAndForge('compute-5', async () => {
 		for (const network of networks) forgeGossip(network, () => [leaveMessage('compute-5')]);
-		await untilAllViews('compute-5', 'held', ({ held }) => 'leaving' in held);
+		await untilAllViews('compute-5', 'held', (state) => isHeldBy(state, 'leaving'));
 	});
 	await cloud.untilAllChecksMatch(
 		findingLinePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'),

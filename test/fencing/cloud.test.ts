@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import { lastReadingAt } from '../../handlers/lib/model/incident.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import {
@@ -121,8 +122,8 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 	await eventually(() => bmcOf(switchedOnHost).powerOffCount() > 0, { timeoutMs: 240_000 });
 	await masakari.stopListening();
 	await cloud.until('proven off a while ago', ({ incidents }) => {
-		const { proven_at, read_at = Infinity } = incidents[switchedOnHost]?.value.fencing ?? {};
-		return proven_at && Date.now() - read_at > 10_000;
+		const fencing = incidents[switchedOnHost]?.value.fencing;
+		return fencing?.proven_at && Date.now() - (lastReadingAt(fencing) ?? Infinity) > 10_000;
 	});
 	bmcOf(switchedOnHost).setPower('on');
 	await masakari.listenAgain();

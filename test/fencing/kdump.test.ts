@@ -54,7 +54,7 @@ test('only the messages of a host that is down on all networks have it reported,
 	const stored = await cloud.until('both failed for a while', (current) => {
 		const isFailed = (host: string) =>
 			Object.values(current.views).every(
-				({ value }) => systemClock.uptime() - (failedAt(value.hosts[host]) ?? Infinity) > 12,
+				({ value }) => systemClock.uptime() - (failedAt(value.hosts.get(host)) ?? Infinity) > 12,
 			);
 		return isFailed('compute-1') && isFailed('compute-2') && current;
 	});

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { HostState } from '../../handlers/lib/model/kv.ts';
+import type { HostState } from '../../handlers/lib/model/view.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
@@ -45,7 +45,7 @@ test('of four hosts that fail together, exactly the two without power are report
 		...unpowered.map((host) => cloud.powerOff(host)),
 		...unreachable.map((host) => cloud.nets.cut(host)),
 	]);
-	const hasPower = (power: string) => (state: HostState) => state.power?.says === power;
+	const hasPower = (power: string) => (state: HostState) => state.power?.answer === power;
 	const heldSeconds = 180;
 	const areHeld = (names: readonly string[], power: string, stored: Stored) =>
 		names.every((host) =>

@@ -8,7 +8,7 @@
 import type { Notification } from '../../handlers/lib/decide/recovery/notification.ts';
 import type { KvOperation } from '../../handlers/lib/io/consul/kv.ts';
 import type { ClosedIncident, Incident } from '../../handlers/lib/model/incident.ts';
-import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
+import type { KvEntry } from '../../handlers/lib/schema/kv/entry.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks } from '../fixtures/memory/world.ts';
 import {

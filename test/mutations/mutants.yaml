@@ -22,6 +22,12 @@
   replace: "false"
   test: "each way to give curl a login requires TLS for a mail"
 
+- name: fence-options-as-arguments
+  breaks: "A BMC's password shows in the list of processes."
+  find: "spawn(agent, [], {"
+  replace: "spawn(agent, [JSON.stringify(options)], {"
+  test: "options are passed on stdin, and none in the arguments or the environment"
+
 - name: rotation-trusts-gossip-alone
   breaks: "A rotation cuts off a host that is shut down, once gossip has forgotten it."
   find: "[...inSnapshot, ...inGossip]"
@@ -60,8 +66,8 @@
 
 - name: boot-ignored
   breaks: "A yield from before a reboot still applies after it."
-  find: "(ownView?.boot_id !== bootId || ownView.stands_back === null)"
-  replace: "(bootId === '' || !ownView?.stands_back)"
+  find: "const yielding = ownView(world)?.yielding;"
+  replace: "const yielding = stored.views[world.self]?.value.yielding;"
   test: "a yield from before a reboot is over"
 
 - name: grace-period-ignored
@@ -249,8 +255,8 @@
 
 - name: storm-proof-never-expires
   breaks: "A host in a storm is reported on readings that are minutes old."
-  find: "since: Math.max(since, read - timers.stormPowerOffProof + 1), read"
-  replace: "since, read"
+  find: "firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1), lastAt"
+  replace: "firstAt, lastAt"
   test: "five minutes of off are a proof only while the last reading is at most a minute old"
 
 - name: storm-gap-on-fast-device
@@ -269,14 +275,14 @@
 
 - name: proof-never-ages
   breaks: "A proof of any age counts."
-  find: "&& hasRecentReading(fencing, now);"
-  replace: ";"
+  find: "maxAgeOfLast: timers.fencingProofLifetime"
+  replace: "maxAgeOfLast: Infinity"
   test: "a failed host whose proof is older than a minute is read again"
 
 - name: proof-not-needed
   breaks: "The command to power off counts as the proof."
-  find: "fencing.readings >= settings.readings && hasRecentReading(fencing, now);"
-  replace: "fencing.offs > 0;"
+  find: "provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);"
+  replace: "fencing && fencing.offs > 0;"
   test: "a failed host is read after its power-off"
 
 - name: declared-off-against-bmc
@@ -289,7 +295,7 @@
 
 - name: alive-not-held
   breaks: "A host whose agent answers another controller is recovered."
-  find: "name !== host && hosts[host]?.answered"
+  find: "name !== host && hosts.get(host)?.answersProbe"
   replace: "false"
   test: "the gate alive holds a host whose agent answers another controller"
 
@@ -355,8 +361,8 @@
 
 - name: storm-not-held
   breaks: "Hosts that failed in a storm are recovered one after the other."
-  find: "(facts, context) => stormHold(facts, context),"
-  replace: "() => null,"
+  find: "check: stormHold,"
+  replace: "check: () => null,"
   test: "a host is held while another that failed within two minutes of it is down, or back for less than five"
 
 - name: unknown-disks-are-erased
@@ -461,7 +467,7 @@
 
 - name: commit-ignores-overrides
   breaks: "A commit does not check whether a pause or a maintenance was set meanwhile."
-  find: "unchangedCondition('paused', stored.paused), unchangedCondition(hostKeyIn('maintenance'), stored.maintenance[host]),"
+  find: "unchangedCondition('paused', stored.paused), unchangedCondition(hostKey(stored, 'maintenance', host), stored.maintenance[host]),"
   replace: ""
   test: "nothing is sent if an operator sets a pause (I4) between the revalidation and the commit"
 
@@ -577,8 +583,8 @@
 
 - name: grace-period-not-restarted
   breaks: "A host without storage is recovered at the moment when it becomes unreachable."
-  find: "hasBecomeUnreachable ? world.uptime : last.fell"
-  replace: "last.fell"
+  find: "hasBecomeUnreachable ? { ...ongoing, since: world.uptime } : ongoing"
+  replace: "ongoing"
   test: "the grace period restarts when a host becomes unreachable, however long storage was down before (I1)"
 
 - name: stale-reach-check-hides-switch
@@ -608,8 +614,8 @@
 
 - name: regained-is-kept
   breaks: "A neighbour whose first port is back no longer holds the others."
-  find: "wasLost = state.outage[network] !== undefined"
-  replace: "wasLost = Boolean(state.outage[network])"
+  find: "wasLost = state.outages[network] !== undefined"
+  replace: "wasLost = (state.outages[network] ?? 'regained') !== 'regained'"
   test: "a neighbour whose ports come back one by one does not count as having kept a network (I6)"
 
 - name: renamed-is-recovered
@@ -904,7 +910,7 @@
 
 - name: back-while-unseen
   breaks: "The time in which a controller could not observe a host counts as being back."
-  find: "|| last.unsure !== null)"
+  find: "|| last.undecidedSince !== null)"
   replace: ")"
   test: "the time since a host's return restarts if the controller could not observe it meanwhile"
 
@@ -916,26 +922,26 @@
 
 - name: outage-index-ignored
   breaks: "A host that was up between two cycles keeps its running grace period."
-  find: "!isNewOutage(facts, indexes, last.outage, world)"
-  replace: "indexes !== last.outage"
+  find: "!isNewOutage(facts, indexes, last.outages, world)"
+  replace: "indexes !== last.outages"
   test: "a new catalog index restarts the grace period, and the same index does not"
 
 - name: reboot-forgets
   breaks: "A controller that reboots loses its record of failed hosts."
-  find: "(isSameBoot) return last;"
-  replace: "(isSameBoot || last) return isSameBoot ? last : undefined;"
+  find: "if (ownView(world) && isFromThisBoot) return last;"
+  replace: "return ownView(world) && isFromThisBoot ? last : undefined;"
   test: "a vanished host stays failed for a controller that had it down there, unless any has seen it alive since"
 
 - name: second-failure-not-correlated
   breaks: "A host that fails again is no longer correlated with those of its first failure."
-  find: "began - timers.stormCooldown)"
-  replace: "began)"
+  find: "latest - timers.stormCooldown)"
+  replace: "latest)"
   test: "a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)"
 
 - name: stale-return-believed
   breaks: "A controller that ran no cycle for a while counts a host as back for all of that time."
   find: "lastAttemptAtMs) return probesEndedAt;"
-  replace: "lastAttemptAtMs) return last.back;"
+  replace: "lastAttemptAtMs) return backAt;"
   test: "a host that was recovered since this controller's last cycle counts as back only from now (I2)"
 
 - name: clients-do-not-vote
@@ -946,8 +952,8 @@
 
 - name: late-maintenance-is-planned
   breaks: "A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours."
-  find: "planned: (!isSameOutage || last.planned) &&"
-  replace: "planned:"
+  find: "isPlanned: (!ongoing || last?.isPlanned === true) &&"
+  replace: "isPlanned:"
   test: "a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)"
 
 # Following a recovery
@@ -1042,31 +1048,31 @@
 
 - name: no-cooldown
   breaks: "A host that was down a moment ago is no evidence of a failing switch."
-  find: "uptime - back >= timers.stormCooldown"
-  replace: "uptime - back >= -timers.stormCooldown"
+  find: "uptime - status.since >= timers.stormCooldown"
+  replace: "uptime - status.since >= -timers.stormCooldown"
   test: "a host is held while another that failed within two minutes of it is down, or back for less than five"
 
 - name: forgotten-host-not-correlated
   breaks: "A reported host that Consul has forgotten no longer holds those that failed with it."
-  find: "= isUnknownToConsul ? uptime"
-  replace: "= isUnknownToConsul && now < 0 ? uptime"
+  find: "failed_at === undefined || forgotten) return null;"
+  replace: "failed_at === undefined || now > 0) return null;"
   test: "a recovered host holds those that failed with it, even after Consul has forgotten it"
 
 - name: no-limit-per-hour
   breaks: "Any number of hosts is recovered within an hour, one after the other."
-  find: "recovered.length >= perHour"
-  replace: "recovered.length >= perHour + 99"
+  find: "others.length >= context.settings.storm.perHour"
+  replace: "others.length >= context.settings.storm.perHour + 99"
   test: "a host is held if two others were recovered within the last hour"
 
 - name: other-matrix-votes
   breaks: "Controllers with another matrix vote like all others."
-  find: "view.configuration === world.digest ? voteOf(view) : 'no'"
+  find: "view.digest === world.digest ? voteOf(view) : 'no'"
   replace: "voteOf(view)"
   test: "a failed host is held if both have another configuration"
 
 - name: planned-work-counts
   breaks: "Hosts in maintenance hold a host that crashes."
-  find: "name === host || state.planned"
+  find: "name === host || state.isPlanned"
   replace: "name === host"
   test: "planned outages do not count as correlated, but failures during a pause or outside a segment do"
 
@@ -1110,8 +1116,8 @@
 
 - name: heartbeats-are-no-vote
   breaks: "A controller that cannot reach Nova recovers a host that the others hold for its heartbeats."
-  find: "['together', 'leaving', 'alive']"
-  replace: "['together', 'leaving']"
+  find: "gates[gate].votesNo)"
+  replace: "gates[gate].votesNo && gate !== 'heartbeat' && gate !== 'alive')"
   test: "controllers that see heartbeats outvote one that cannot reach Nova"
 
 - name: total-gap-ignored
@@ -1128,7 +1134,7 @@
 
 - name: boot-is-no-gap
   breaks: "A controller that has just booted recovers the hosts that are still booting."
-  find: "if (view !== undefined && view.boot_id !== bootId) return { began: 0, ended: uptime };"
+  find: "if (view !== undefined && view.bootId !== bootId) return { began: 0, ended: uptime };"
   replace: ""
   test: "a controller holds an unreachable host for five minutes after its own boot"
 
@@ -1140,8 +1146,8 @@
 
 - name: forgotten-host-down-at-once
   breaks: "A host that Consul has forgotten is down after one reading of off."
-  find: "const isOff = hasLongBeenOff(unexpiredPowerReading(last, uptime));"
-  replace: "const isOff = last?.power?.says === 'off';"
+  find: "const isOff = hasLongBeenOff(unexpiredPowerSeries(last, uptime));"
+  replace: "const isOff = last?.power?.answer === 'off';"
   test: "whose BMC reads off for 290 s"
 
 - name: controller-probes-itself
@@ -1366,7 +1372,7 @@
 
 - name: block-despite-bmc
   breaks: "A host is blocked although its BMC answers."
-  find: "read_at === unansweredSentinel && isRecent"
+  find: "last_result?.kind === 'unanswered' && isRecent"
   replace: "isRecent"
   test: "a host whose BMC answers is powered off after a failed power-off"
 
@@ -1384,8 +1390,8 @@
 
 - name: block-after-old-failure
   breaks: "A reading that failed before a hold allows a block."
-  find: "unansweredSentinel && isRecent &&"
-  replace: "unansweredSentinel &&"
+  find: "'unanswered' && isRecent &&"
+  replace: "'unanswered' &&"
   test: "after a long hold the BMC is tried again before a block"
 
 - name: block-attempt-opens-gate

@@ -77,11 +77,11 @@ const isNotified = ({ masakari }: InstalledCloud, stored: Stored, host: string):
  * controller (I4, I6).
  */
 const isLeftAlone = (stored: Stored, host: string, outcome: ExpectedOutcome): boolean => {
-	if (stored.incidents[host]) return false;
+if (stored.incidents[host] || outcome === 'reported') return false;
 	if (outcome !== 'none') return heldBy(host, outcome)(stored);
-	return Object.values(stored.views).every(({ value: { hosts } }) => {
-		return hosts[host] === undefined || !isLastKnownFailed(hosts[host]);
-	});
+	return Object.values(stored.views).every(
+		({ value: { hosts } }) => hosts.get(host)?.status.kind !== 'failed',
+	);
 };
 
 /**
@@ -177,9 +177,11 @@ async function untilHealthy(cloud: InstalledCloud): Promise<void> {
 			Object.keys(incidents).length === 0 &&
 			Object.values(history).every(({ value }) => value.started?.state !== 'pending') &&
 			controllers.length === cloud.controllers.length &&
-			// `view.networks` holds each network's read error.
-			controllers.every((view) => Object.values(view.networks).every((error) => error === null)) &&
-			controllers.every((view) => !Object.values(view.hosts).some(isLastKnownFailed)) &&
+			// `view.networkErrors` holds each network's read error.
+			controllers.every((view) =>
+				Object.values(view.networkErrors).every((error) => error === null),
+			) &&
+			controllers.every((view) => ![...view.hosts.values()].some(isLastKnownFailed)) &&
 			cloud.networks.every((network) => isAllUp(snapshots[network]?.value))
 		);
 	});

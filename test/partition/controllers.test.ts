@@ -8,6 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isHeldByStormGates } from '../../handlers/lib/decide/host/state.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
@@ -77,7 +78,7 @@ async function untilReportedAfterOutage(host: string): Promise<Incident> {
 	// A controller behind a firewall has no leader, and cannot write.
 	const throughLeader = async () => ({ ...cloud, controllers: [await cloud.untilLeader()] });
 	const isHeld = ({ views }: Stored) =>
-		Object.values(views).some(({ value }) => value.hosts[host]?.held['together']);
+		Object.values(views).some(({ value }) => isHeldByStormGates(value.hosts.get(host)));
 	// One controller that holds the host may tie the vote, or be outvoted at any moment. `recover`
 	// is then refused, so each attempt reads KV again.
 	const releaseIfHeld = async () => {

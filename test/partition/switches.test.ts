@@ -48,7 +48,7 @@ test('a host that dies while another keeps flapping is eventually reported', slo
 		}
 	})();
 	await cloud.until('the port flaps', ({ views }) =>
-		Object.values(views).some(({ value }) => value.hosts['compute-1']),
+		Object.values(views).some(({ value }) => value.hosts.get('compute-1')),
 	);
 	await cloud.powerOff('compute-2');
 	await cloud.until('held', heldBy('compute-2', 'together'));

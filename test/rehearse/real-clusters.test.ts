@@ -9,6 +9,8 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, before, type TestContext, test } from 'node:test';
+import { lastOutageStart } from '../../handlers/lib/decide/host/state.ts';
+import type { GateCode } from '../../handlers/lib/model/hold.ts';
 import type { FailureReport } from '../../scripts/lib/rehearse/failure-report.ts';
 import type { FailureRow } from '../../scripts/lib/rehearse/report.ts';
 import { heldWithFailureOlderThan, runCli } from '../fixtures/clusters/holds.ts';
@@ -57,12 +59,12 @@ async function failAndAssertReportedInTime(
 	await forAllHosts(prediction, failHost);
 	for (const { host, after: predictedSeconds } of prediction.fates) {
 		const predictedDetection = prediction.states.find(({ hosts }) => hosts.includes(host))?.at;
-		const { fell_at, notified_at } = await cloud.untilReportedOnce(host);
-		assert.ok(predictedSeconds && predictedDetection && fell_at && notified_at);
+		const { failed_at, notified_at } = await cloud.untilReportedOnce(host);
+		assert.ok(predictedSeconds && predictedDetection && failed_at && notified_at);
 		const stalledSeconds = (await readCpuStallSeconds()) - stalledBefore;
 		const secondsSinceStart = (at: number) => ((at - startedAt) / 1000).toFixed(1);
-		const text = `noticed after ${secondsSinceStart(fell_at)} s (predicted: ${predictedDetection}), reported after ${secondsSinceStart(notified_at)} s (predicted: ${predictedSeconds}), busy for ${stalledSeconds.toFixed(1)} s`;
-		const lateSeconds = (notified_at - fell_at) / 1000 - (predictedSeconds - predictedDetection);
+		const text = `noticed after ${secondsSinceStart(failed_at)} s (predicted: ${predictedDetection}), reported after ${secondsSinceStart(notified_at)} s (predicted: ${predictedSeconds}), busy for ${stalledSeconds.toFixed(1)} s`;
+		const lateSeconds = (notified_at - failed_at) / 1000 - (predictedSeconds - predictedDetection);
 		t.diagnostic(text);
 		assert.ok(
 			lateSeconds >= -toleranceSeconds && lateSeconds <= toleranceSeconds + stalledSeconds,
@@ -78,7 +80,7 @@ async function failAndAssertReportedInTime(
  */
 async function failAndAssertHeld(
 	prediction: FailureReport,
-	gate: string,
+	gate: GateCode,
 	referenceId: string,
 	failHost: (host: string) => Promise<void>,
 ) {
@@ -132,7 +134,7 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 		.slice(-2)
 		.map(({ notification }) => notification.hostname);
 	const failureTimes = Object.values(views).map(({ value }) =>
-		order.map((host) => value.hosts[host]?.began),
+		order.map((host) => lastOutageStart(value.hosts.get(host))),
 	);
 	assert.ok(
 		failureTimes.some(([first, second]) => first && second && first <= second),

@@ -17,8 +17,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
+import { isHeldBy } from '../../handlers/lib/decide/host/state.ts';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { decodeValue, type KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
+import type { KvEntry } from '../../handlers/lib/schema/kv/entry.ts';
+import { decodeValue } from '../../handlers/lib/schema/kv/entry.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { helpOf } from '../../scripts/lib/cli/help.ts';
 import { loadOrCreateSecrets } from '../../scripts/lib/install/secrets.ts';
@@ -80,9 +82,8 @@ async function runFailures(testbed: Testbed): Promise<void> {
 	await openstack.masakari.stopListening();
 	await testbed.runCheck(cloud.host('controller-1'), 'masakari');
 	await cloud.host('compute-2').kill();
-	await until(
-		'a hold',
-		({ views }) => views['controller-1']?.value.hosts['compute-2']?.held['masakari'],
+	await until('a hold', ({ views }) =>
+		isHeldBy(views['controller-1']?.value.hosts.get('compute-2'), 'masakari'),
 	);
 	await runCli(testbed, 'recover', 'compute-2', '--reason', 'its power supply burned');
 	await openstack.masakari.listenAgain();

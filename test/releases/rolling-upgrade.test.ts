@@ -223,7 +223,7 @@ test(`${source.version} can read every value that was stored, and all controller
 		[],
 	);
 	const views = values.flatMap((stored) => Object.values(stored.views));
-	assert.equal(new Set(views.map(({ value }) => value.configuration)).size, 1);
+	assert.equal(new Set(views.map(({ value }) => value.digest)).size, 1);
 });
 
 test('no check was critical, or mentioned anything but the dead hosts and the pause', (t) => {

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { openContext } from '../../handlers/lib/context.ts';
 import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
+import { openContext } from '../../handlers/lib/open-context.ts';
 import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
 import { serveJson } from '../fixtures/servers/json-server.ts';
 import { extendTimeouts } from '../fixtures/timeouts.ts';

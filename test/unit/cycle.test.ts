@@ -24,6 +24,7 @@ import {
 	throwConsulTimeout,
 } from '../fixtures/memory/sandbox.ts';
 import {
+	closedGatesOf,
 	healthyHosts,
 	notifiedIncidentOf,
 	powerOffFencing,
@@ -249,7 +250,7 @@ test('cycles that cannot read the hub leave an observation gap in the next view 
 	assert.equal(sandbox.open().hubOutage.read(), null);
 	sandbox.advanceSeconds(60);
 	const { plan } = await runOneCycle(sandbox);
-	assert.deepEqual(Object.keys(plan.view.hosts['n1']?.held ?? {}), ['together']);
+	assert.deepEqual(closedGatesOf(plan), ['gap']);
 });
 
 test('a notification that another run sends after KV was read is not taken for a foreign one', async () => {

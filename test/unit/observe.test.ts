@@ -122,17 +122,17 @@ test('a controller whose probes all fail on a network does not trust its reading
 	await runOneCycle(sandbox);
 	const { world } = await observeOnce(sandbox, { probe: async () => 'silent' });
 	const { view } = plan(world);
-	assert.deepEqual(view.networks['storage'], reasons.noProbeAnswered);
+	assert.deepEqual(view.networkErrors['storage'], reasons.noProbeAnswered);
 	assert.equal(
-		viewIn(sandbox)?.networks['storage'],
+		viewIn(sandbox)?.networkErrors['storage'],
 		null,
 		'the stored view still trusts the network',
 	);
-	assert.ok(view.hosts['n1']?.unsure);
+	assert.ok(view.hosts.get('n1')?.undecidedSince);
 	const allDown = readsOf(withSameHealth(Object.keys(healthyHosts), 'down/down/down'));
 	const isolated = { readNetworks: async () => allDown, probe: async () => 'silent' as const };
-	const { networks } = plan((await observeOnce(sandbox, isolated)).world).view;
-	assert.equal(networks['storage'], reasons.noProbeAnswered, 'also if all hosts are down');
+	const { networkErrors } = plan((await observeOnce(sandbox, isolated)).world).view;
+	assert.equal(networkErrors['storage'], reasons.noProbeAnswered, 'also if all hosts are down');
 });
 
 test('if no compute host is up, the other servers show that a network works', async () => {
@@ -147,7 +147,7 @@ test('if no compute host is up, the other servers show that a network works', as
 		probe: async (address) => (address === 'other' ? 'answered' : 'silent'),
 	});
 	assert.deepEqual(
-		[plan(world).view.networks['storage'], addresses.includes('own')],
+		[plan(world).view.networkErrors['storage'], addresses.includes('own')],
 		[null, false],
 	);
 });
@@ -158,7 +158,7 @@ test('hosts that have left or are in maintenance do not make a network unreadabl
 		n3: 'down/down/down',
 	});
 	putInKv(sandbox, 'maintenance/n3', overrideOf());
-	assert.equal((await runOneCycle(sandbox)).plan.view.networks['storage'], null);
+	assert.equal((await runOneCycle(sandbox)).plan.view.networkErrors['storage'], null);
 });
 
 test('observeWithMasakari reads Masakari even if no host has failed', async () => {

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { closedIncident } from '../../handlers/lib/decide/recovery/closing.ts';
 import { InputError, WriteError } from '../../handlers/lib/errors.ts';
 import type { HostOverride } from '../../handlers/lib/model/kv.ts';
+import { viewText } from '../../handlers/lib/schema/kv/codecs/view.ts';
 import { parseHostOverride } from '../../handlers/lib/schema/kv/stored.ts';
 import {
 	putSnapshot,
@@ -177,7 +178,7 @@ test('of two processes of one controller, the second to write its view has to ob
 	assert.equal(sandbox.kv.sessions().length, 1, 'its session is gone');
 	const second = storedIn(sandbox);
 	assert.ok(await putView(sandbox.open(), { stored: second }, observingView));
-	const other = { ...view, configuration: 'other' };
+	const other = { ...view, digest: 'other' };
 	assert.equal(await putView(sandbox.open(), { stored: second }, other), false, 'both changed it');
 	assert.equal(viewIn(sandbox)?.mode, 'observe');
 });
@@ -186,12 +187,16 @@ test('a cycle starts over if another process of this controller writes the view 
 	await runOneCycle(sandbox);
 	sandbox.advanceSeconds(16);
 	sandbox.after('readNetworks', () => {
-		const stands_back = { until: uptime + 40, reason: 'connection refused' };
-		putInKv(sandbox, 'controllers/c1', { ...viewIn(sandbox), stands_back });
+		const yielding = { until: uptime + 40, reason: 'connection refused' };
+		putInKv(
+			sandbox,
+			'controllers/c1',
+			viewText({ ...(viewIn(sandbox) ?? assert.fail()), yielding }),
+		);
 	});
 	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 0, 'the controller yields');
-	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
+	assert.equal(viewIn(sandbox)?.yielding?.reason, 'connection refused');
 });
 test('a cycle gives up if others keep writing its view', async () => {
 	const sandbox = createSandbox(healthyHosts);
@@ -200,10 +205,11 @@ test('a cycle gives up if others keep writing its view', async () => {
 	const context = sandbox.open();
 	let observations = 0;
 	const readNetworks: typeof context.readNetworks = (...args) => {
-		putInKv(sandbox, 'controllers/c1', {
-			...viewIn(sandbox),
-			configuration: `other-${++observations}`,
-		});
+		putInKv(
+			sandbox,
+			'controllers/c1',
+			viewText({ ...(viewIn(sandbox) ?? assert.fail()), digest: `other-${++observations}` }),
+		);
 		return context.readNetworks(...args);
 	};
 	await assert.rejects(runOneCycle(sandbox, 'c1', { readNetworks }), WriteError);

@@ -181,7 +181,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 		if (obstacle) throw new WriteError(`${host}: ${obstacle.why}`);
 	});
 	const annotationFailures = await inBatches([...plan.hosts.values()], async (facts) => {
-		const annotation = missingRepairAnnotation(facts, plan.view.hosts[facts.host], world);
+		const annotation = missingRepairAnnotation(facts, plan.view.hosts.get(facts.host), world);
 		if (annotation) await putAnnotation(context, world.stored, 'in-repair', facts.host, annotation);
 	});
 	const trimFailures = await inBatches([world], (current) => deleteOutdatedKeys(current, context));

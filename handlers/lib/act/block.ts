@@ -6,7 +6,6 @@
 
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
-import { annotationKey } from '../decide/recovery/annotations.ts';
 import {
 	addressToBlock,
 	incidentsUnderBlock,
@@ -28,8 +27,7 @@ import type { Stored } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
-import { parseBlock } from '../schema/kv/stored-annotations.ts';
-import { deleteAnnotation, updateClosedIncident, updateKey } from '../store.ts';
+import { deleteAnnotation, updateAnnotation, updateClosedIncident } from '../store.ts';
 import { makeLeaseRenewer, recordInRound, whileLeased } from './fencing-round.ts';
 
 const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
@@ -42,7 +40,7 @@ const updateBlock = (
 	{ uninterruptibleKv }: Context,
 	host: string,
 	update: (block: Block | null) => Block | null,
-) => updateKey(uninterruptibleKv, annotationKey('blocked', host), parseBlock, update);
+) => updateAnnotation(uninterruptibleKv, 'blocked', host, update);
 
 /** Returns null once Ceph lists the block, and otherwise the reason why there is no proof. */
 async function setBlock(job: FencingJob, context: Context): Promise<string | null> {

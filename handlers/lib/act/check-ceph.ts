@@ -4,7 +4,6 @@
  */
 
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
-import { annotationKey } from '../decide/recovery/annotations.ts';
 import { hostIpIn, noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
 import type { Ceph } from '../io/ceph/ceph.ts';
 import type { Kv } from '../io/consul/kv.ts';
@@ -13,8 +12,7 @@ import type { Snapshot } from '../model/kv.ts';
 import type { Settings } from '../model/settings.ts';
 import { isSameJson } from '../model/world.ts';
 import { type CephReading, decideCephCheck } from '../report/block-findings.ts';
-import { parseBlock, parseCephClients } from '../schema/kv/stored-annotations.ts';
-import { readStored, updateKey } from '../store.ts';
+import { readStored, updateAnnotation } from '../store.ts';
 
 /** The rights are tested with a host's address, because a capability can be limited to a subnet. */
 async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<CephReading> {
@@ -42,7 +40,7 @@ export async function checkCeph(
 	const stored = await readStored({ kv });
 	const snapshot = currentSnapshots(settings, {}, stored)[network] ?? emptySnapshot;
 	if (recordAs !== undefined) {
-		await updateKey(kv, annotationKey('ceph-clients', network), parseCephClients, (last) => {
+		await updateAnnotation(kv, 'ceph-clients', network, (last) => {
 			const { [recordAs]: _, ...errors } = last?.errors ?? {};
 			const record = last ?? noCephClients;
 			const next = reading.ok
@@ -59,7 +57,7 @@ export async function checkCeph(
 		for (const [host, { value }] of unchangedBlocks) {
 			const listed = reading.blocks.includes(value.address);
 			if (listed === value.listed) continue;
-			await updateKey(kv, annotationKey('blocked', host), parseBlock, (last) =>
+			await updateAnnotation(kv, 'blocked', host, (last) =>
 				isSameJson(last, value) ? { ...value, listed } : last,
 			);
 		}

@@ -1,7 +1,7 @@
 /** Closes incidents, maintains the history, and notifies Masakari that a host is back (STARTED). */
 
 import type { Context } from '../context.ts';
-import { finishedShutdownKeys } from '../decide/host/shutdown.ts';
+import { isOwnShutdownOver } from '../decide/host/shutdown.ts';
 import { outdatedAnnotations } from '../decide/recovery/annotations.ts';
 import {
 	closedIncident,
@@ -12,16 +12,11 @@ import { buildNotification, generatedTimeAt } from '../decide/recovery/notificat
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { ClosedIncident } from '../model/incident.ts';
-import { escapeForKey } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
-import { actualKey, correctedWallTime, isClockInSync, type World } from '../model/world.ts';
+import { correctedWallTime, isClockInSync, type World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
-import { incidentKey, updateClosedIncident } from '../store.ts';
+import { updateClosedIncident } from '../store.ts';
 import { addHeldOutage, deleteIfUnchanged, moveToHistory } from '../transactions.ts';
-
-/** History keys sort by time: `20261122T120000Z-n1`. */
-const newHistoryKey = (now: number, host: string) =>
-	`${generatedTimeAt(now).replace(/[-:]/g, '')}-${escapeForKey(host)}`;
 
 /**
  * Moves an incident to the history in one transaction. Returns false if the incident has changed
@@ -36,10 +31,10 @@ export async function closeIncident(
 	const entry = stored.incidents[host];
 	if (entry === undefined) return false;
 	const now = correctedWallTime(clock.now(), masakari);
-	const key = `history/${newHistoryKey(now, host)}`;
+
 	const closed = closedIncident(entry.value, reason, now);
-	const openKey = actualKey(stored, incidentKey(host));
-	const committed = await moveToHistory(kv, openKey, entry.index, key, closed, lock);
+
+	const committed = await moveToHistory(kv, stored, host, closed, lock);
 	if (committed.ok) log('info', journalTexts.closed(reason), { host });
 	return committed.ok;
 }
@@ -50,24 +45,21 @@ export async function recordHeldOutage(
 	lock: Lock,
 	{ kv, log }: Context,
 ): Promise<void> {
-	const key = `history/${newHistoryKey(outage.closed_at, host)}`;
-	const committed = await addHeldOutage(kv, key, outage, lock);
-	if (committed.ok) log('info', journalTexts.wasHeld(Object.keys(outage.held)), { host });
+	const committed = await addHeldOutage(kv, host, outage, lock);
+	if (committed.ok)
+		log('info', journalTexts.wasHeld(outage.holds.map(({ gate }) => gate)), { host });
 }
 
 /**
  * Deletes outdated history records, annotations, and the maintenance of a shutdown that is over.
  * This needs no lock: nothing depends on these keys, and one that has changed is not deleted.
  */
-export async function deleteOutdatedKeys(world: World, { kv }: Context): Promise<void> {
-	const { stored, now } = world;
-	const records = outdatedHistoryKeys(stored, now).map((key) => {
-		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
-		return { key: `history/${key}`, index };
+export const deleteOutdatedKeys = (world: World, { kv }: Context): Promise<void> =>
+	deleteIfUnchanged(kv, world.stored, {
+		records: outdatedHistoryKeys(world.stored, world.now),
+		annotations: outdatedAnnotations(world),
+		maintenances: isOwnShutdownOver(world) ? [world.self] : [],
 	});
-	const entries = [...records, ...outdatedAnnotations(world), ...finishedShutdownKeys(world)];
-	if (entries.length > 0) await deleteIfUnchanged(kv, entries);
-}
 
 /**
  * Claims the next try of STARTED by counting it in KV. The first try sets the `generated_time`.

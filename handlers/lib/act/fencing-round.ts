@@ -7,7 +7,7 @@
 import type { Context } from '../context.ts';
 import { evaluateGates } from '../decide/gates/gates.ts';
 import { failedAt } from '../decide/host/state.ts';
-import { type Plan, plan } from '../decide/plan.ts';
+import { contextOf, type Plan, plan } from '../decide/plan.ts';
 import {
 	isCurrentRound,
 	type PowerReading,
@@ -101,12 +101,12 @@ export function makeRequestGuard(
  * Whether the host has been failed ever since this round's commit, and no gate holds it. The gates
  * that the commit has opened count again, because the power is still on (I6, I11).
  */
-function isStillFailed(job: FencingJob, { hosts, view, world }: Plan): boolean {
+function isStillFailed(job: FencingJob, current: Plan): boolean {
+	const { hosts, view } = current;
 	const facts = hosts.get(job.host);
 	if (facts?.verdict !== 'recovery' || !isCurrentRound(facts.incident, job)) return false;
-	if ((failedAt(view.hosts[job.host]) ?? Infinity) > job.deadline) return false;
-	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
-	return evaluateGates(facts, context, { hasCommittedPowerOff: false }).length === 0;
+	if ((failedAt(view.hosts.get(job.host)) ?? Infinity) > job.deadline) return false;
+	return evaluateGates(facts, contextOf(current), { hasCommittedPowerOff: false }).length === 0;
 }
 
 /** Powers the host off. Returns whether this round goes on to read the BMC. */

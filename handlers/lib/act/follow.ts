@@ -14,10 +14,10 @@ import { mustStayOff } from '../decide/recovery/early-return.ts';
 import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
-import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../io/openstack/nova-client.ts';
-import { vmRecoveryText } from '../messages/hosts.ts';
+import { vmRecoveryText } from '../messages/text.ts';
 import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
 import { isSameJson, type World } from '../model/world.ts';
+import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 

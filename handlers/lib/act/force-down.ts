@@ -5,6 +5,7 @@
 
 import { type Context, withPatientNova } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
+import { contextOf } from '../decide/plan.ts';
 import {
 	awaitsForceDown,
 	type ForceDownOutcome,
@@ -79,10 +80,10 @@ const renewLease = ({ uninterruptibleKv, clock }: Context, { host, openedAt }: F
 
 /** Whether the host is still failed and proven off, and no gate holds it. */
 async function isStillProven(job: FencingJob, current: Plan, context: Context): Promise<boolean> {
-	const { hosts, holds, view, world } = current;
+	const { hosts, holds, world } = current;
 	const host = hosts.get(job.host);
 	if (host?.verdict !== 'recovery' || !awaitsForceDown(host.incident, job.openedAt)) return false;
-	const proof = proofOf(host, { ...world, states: new Map(Object.entries(view.hosts)) });
+	const proof = proofOf(host, contextOf(current));
 	if (proof === null || holds.get(job.host)?.length !== 0) return false;
 	// The reading ends before `latestRequestStart`, which is always past in a process that sends no POST.
 	const reader = { ...context, latestRequestStart: context.fenceEndDeadline };

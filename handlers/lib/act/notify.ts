@@ -5,8 +5,7 @@
  */
 
 import type { Context } from '../context.ts';
-import { outageIndexes } from '../decide/host/outage.ts';
-import { emptyState } from '../decide/host/state.ts';
+import { datedOutages, outageIndexes } from '../decide/host/outage.ts';
 import {
 	type AttemptOutcome,
 	decideAttemptOutcome,
@@ -54,13 +53,13 @@ function incidentForAttempt(step: NotifyStep, world: World, context: Context): I
 	const recoverOverride = stored.recover[facts.host]?.value;
 	const start = newAttemptStart(world, context);
 	const incident = withNewAttempt(previousIncident, facts, start);
-	// When the outage began, and when this controller last observed the host before it.
-	const { fell_at, seen_at } = facts.last ?? emptyState;
+	const status = facts.last?.status;
+	const { failedAtMs = null, lastSeenAtMs = null } = status?.kind === 'failed' ? status : {};
 	const described: Incident = {
-		...(fell_at !== null && { fell_at }),
-		...(seen_at !== null && { seen_at }),
+		...(failedAtMs !== null && { failed_at: failedAtMs }),
+		...(lastSeenAtMs !== null && { last_seen_at: lastSeenAtMs }),
 		...incident,
-		outages: outageIndexes(facts, world),
+		outages: datedOutages(outageIndexes(facts, world)),
 		...(recoverOverride && {
 			recover: { who: recoverOverride.who, why: recoverOverride.why, at: recoverOverride.at },
 		}),

@@ -71,7 +71,7 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 	if (polled.length === 0) return;
 	// Hosts of which Masakari was notified count too. Otherwise the last host on a PDU would seem to
 	// have it to itself, and every controller would start a new series of readings of that host.
-	const counts = await countHostsOnDevices(Object.keys(view.hosts), context);
+	const counts = await countHostsOnDevices([...view.hosts.keys()], context);
 	const hosts = polled.filter(
 		(host) => !skipsStormReading(host, counts.get(host) !== 1, view, world),
 	);
@@ -105,8 +105,8 @@ const seriesSeconds = ({ readings }: EnabledFencing) =>
 /** Reads a BMC as often as a proof needs, or until a reading is not `off`, and stores the result. */
 async function readSeries(host: string, settings: EnabledFencing, context: Context) {
 	const { clock, fence } = context;
-	const since = clock.uptime();
-	let readAt = since;
+	const firstAt = clock.uptime();
+	let readAt = firstAt;
 	let reading = await fence.readPower(host, timersMs.bmcResponse);
 	for (let left = settings.readings - 1; left > 0 && reading.kind === 'off'; left--) {
 		await sleepUntilNextReading(context, readAt);
@@ -115,11 +115,10 @@ async function readSeries(host: string, settings: EnabledFencing, context: Conte
 	}
 	// The device was busy, so the next cycle tries again.
 	if (reading.kind === 'error' && reading.isDeviceBusy) return false;
-	// `says` is the reported state, and `read` the time of the last reading.
-	const says = reading.kind === 'error' ? 'nothing' : reading.kind;
-	const power = { says, since, read: clock.uptime() } as const;
+	const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
+	const power = { answer, firstAt, lastAt: clock.uptime() } as const;
 	await updateView(context, (current) => withHostPower(current, host, power));
-	return says === 'off';
+	return answer === 'off';
 }
 
 /**

@@ -9,7 +9,6 @@
 
 import { type Context, withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
-import { annotationKey } from '../decide/recovery/annotations.ts';
 import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import {
 	needsServiceForPowerOff,
@@ -33,8 +32,7 @@ import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
-import { parseEarlyReturn } from '../schema/kv/stored-annotations.ts';
-import { putAnnotation, readStored, updateIncident, updateKey } from '../store.ts';
+import { putAnnotation, readStored, updateAnnotation, updateIncident } from '../store.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
 import { makeRequestGuard, whileLeased } from './fencing-round.ts';
@@ -88,7 +86,7 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const incident = incidents[host]?.value;
 	const name = incident?.name ?? host;
 	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
-		updateKey(kv, annotationKey('early-return', host), parseEarlyReturn, (current) =>
+		updateAnnotation(kv, 'early-return', host, (current) =>
 			current && isSameRound(current, job) ? update(current) : current,
 		);
 	const renew = () =>

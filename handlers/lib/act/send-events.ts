@@ -1,7 +1,6 @@
 /**
  * Maintains the outbox, a queue of events for the operator's event program, and sends those that
- * are due. Only `checks/events` does this, so no recovery waits for it. The stored name of the
- * queue is `letters`.
+ * are due. Only `checks/events` does this, so no recovery waits for it.
  */
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -12,15 +11,15 @@ import { successfulEvacuations } from '../decide/recovery/vms.ts';
 import type { Kv } from '../io/consul/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
-import type { QueuedEvent } from '../model/event.ts';
+import type { Outbox, QueuedEvent } from '../model/event.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import type { EventObservation } from '../report/event-triggers.ts';
-import { decideQueue, eventAfterTry, nextEventWithLease, type Outbox } from '../report/outbox.ts';
-import { parseOutbox } from '../schema/kv/stored-annotations.ts';
+import { decideQueue, eventAfterTry, nextEventWithLease } from '../report/outbox.ts';
+import { outboxKey, parseOutbox } from '../schema/kv/outbox.ts';
 import { parseJson } from '../schema/parse.ts';
 import { updateKey } from '../store.ts';
 
-type Queue = Outbox['letters'];
+type Queue = Outbox['events'];
 
 /**
  * Applies `update` to the stored queue, and returns the result. `update` is called again after a
@@ -28,19 +27,16 @@ type Queue = Outbox['letters'];
  */
 export type UpdateQueue = (update: (queue: Queue) => Queue) => Promise<Queue>;
 
-/** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
-export const outboxKey = 'events/';
-
 /** The outbox that all controllers share. */
 export const queueInKv =
 	(kv: Kv): UpdateQueue =>
 	async (update) => {
 		const outbox = await updateKey<Outbox>(kv, outboxKey, parseOutbox, (previous) => {
-			const queue = update(previous?.letters ?? []);
+			const queue = update(previous?.events ?? []);
 			if (queue.length === 0) return null;
-			return isSameJson(queue, previous?.letters) ? previous : { version: 1, letters: queue };
+			return isSameJson(queue, previous?.events) ? previous : { version: 1, events: queue };
 		});
-		return outbox?.letters ?? [];
+		return outbox?.events ?? [];
 	};
 
 /**
@@ -52,14 +48,18 @@ export const queueOnDisk =
 	async (update) => {
 		const file = join(directory, 'events.json');
 		const previous = await readFile(file, 'utf8')
-			.then((text) => parseOutbox(parseJson(text, file), file).letters)
+			.then((text) => parseOutbox(parseJson(text, file), file).events)
 			.catch(() => []);
 		const queue = update(previous);
 		if (isSameJson(queue, previous)) return queue;
 		await mkdir(directory, { recursive: true, mode: 0o700 });
-		await writeFile(`${file}.${process.pid}`, JSON.stringify({ version: 1, letters: queue }), {
-			flag: 'wx',
-		});
+		await writeFile(
+			`${file}.${process.pid}`,
+			parseOutbox.stringify({ version: 1, events: queue }),
+			{
+				flag: 'wx',
+			},
+		);
 		await rename(`${file}.${process.pid}`, file);
 		return queue;
 	};

@@ -5,10 +5,9 @@
  * `powerOffObjection` then checks Masakari's and Nova's latest answers.
  */
 
-import { causeText } from '../messages/holds.ts';
+import { causeText } from '../messages/hold-causes.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
-import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
@@ -20,19 +19,6 @@ import type { StepOf } from './steps.ts';
 
 /** A host that keeps coming back is probably being switched on by a person. */
 const maxPowerOffs = 3;
-
-/**
- * The gates that forbid any power-off. Nothing opens them here, not even `recover`. The others only
- * ask whether the host has failed, or whether Masakari can be notified.
- */
-const powerOffGates: readonly GateName[] = [
-	'unreadable',
-	'paused',
-	'maintenance',
-	'power',
-	'quorum',
-	'mode',
-];
 
 /** Returns why a host that has returned early is left running, or null if it is not. */
 export function reasonNotToRefence(
@@ -49,7 +35,8 @@ export function reasonNotToRefence(
 	if (earlyReturn.doubt) return reasons.bmcForeign;
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
 	const context = { ...world, states: new Map() };
-	const [cause] = powerOffGates.flatMap((gate) => gates[gate].check(facts, context) ?? []);
+	const forbidding = Object.values(gates).filter((gate) => gate.forbidsSecondPowerOff);
+	const [cause] = forbidding.flatMap((gate) => gate.check(facts, context) ?? []);
 	return cause ? causeText(cause) : null;
 }
 

@@ -5,8 +5,8 @@
 
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
-import type { HostState } from '../model/kv.ts';
 import type { NotificationRow } from '../model/openstack.ts';
+import type { HostState } from '../model/view.ts';
 import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
 import { ownNotification } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';

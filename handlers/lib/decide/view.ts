@@ -4,10 +4,11 @@
  */
 
 import { reasons } from '../messages/reasons.ts';
-import type { HostState, View, Yield } from '../model/kv.ts';
 import { timers } from '../model/timers.ts';
+import type { HostState, View, Yield } from '../model/view.ts';
 import type { World } from '../model/world.ts';
-import { isLastKnownFailed } from './host/state.ts';
+import { storedBytesOfState } from '../schema/kv/codecs/view.ts';
+import { isLastKnownFailed, ownView } from './host/state.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
 
@@ -23,7 +24,7 @@ const maxBytes = 480 * 1024;
 export function statesThatFit(
 	states: ReadonlyMap<string, HostState>,
 	{ stored }: Pick<World, 'stored'>,
-): Readonly<Record<string, HostState>> {
+): View['hosts'] {
 	const rank = (host: string, state: HostState) => {
 		if (stored.recover[host] || stored.incidents[host]) return 0;
 		return isLastKnownFailed(state) ? 1 : 2;
@@ -31,14 +32,14 @@ export function statesThatFit(
 	const ranked = [...states].sort(([a, stateA], [b, stateB]) => rank(a, stateA) - rank(b, stateB));
 	let bytes = 0;
 	const firstOverLimit = ranked.findIndex(([host, state]) => {
-		bytes += Buffer.byteLength(JSON.stringify({ [host]: state }));
+		bytes += storedBytesOfState(host, state);
 		return bytes > maxBytes;
 	});
-	return Object.fromEntries(firstOverLimit < 0 ? states : ranked.slice(0, firstOverLimit));
+	return firstOverLimit < 0 ? states : new Map(ranked.slice(0, firstOverLimit));
 }
 
 /** Returns, by network, why this controller cannot read it, or null if it can. */
-export function networkErrorsOf({ settings, reads }: World): View['networks'] {
+export function networkErrorsOf({ settings, reads }: World): View['networkErrors'] {
 	return Object.fromEntries(
 		settings.networks.map((network) => {
 			const reading = reads[network];
@@ -75,11 +76,9 @@ export function noLongerFailedReason(name: string, { reads }: Pick<World, 'reads
 	return reasons.noLongerFailed(name, unreadable);
 }
 
-/**
- * Whether no other controller could act now: there is none, or all of them yield (`stands_back`).
- */
+/** Whether no other controller could act now: there is none, or all of them yield. */
 export const isOnlyActiveController = (world: World): boolean =>
-	otherViews(world).every(([, { stands_back }]) => stands_back !== null);
+	otherViews(world).every(([, { yielding }]) => yielding !== null);
 
 /**
  * Returns a reason to yield if another controller may get a better answer from Masakari; else null.
@@ -95,12 +94,13 @@ export function reasonToYield(answer: PostAnswer, host: string, world: World): Y
  * Returns this controller's yield if it still applies. It ends early once Masakari turns out to
  * have accepted the POST.
  */
-export function activeYield({ self, bootId, stored, uptime }: World): Yield | null {
-	const ownView = stored.views[self]?.value;
-	if (ownView?.boot_id !== bootId || ownView.stands_back === null) return null;
-	const { until, host } = ownView.stands_back;
+export function activeYield(world: World): Yield | null {
+	const { stored, uptime } = world;
+	const yielding = ownView(world)?.yielding;
+	if (!yielding) return null;
+	const { until, host } = yielding;
 	const isAccepted = host !== undefined && stored.incidents[host]?.value.state === 'notified';
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	const isOver = until <= uptime || until - uptime > timers.yieldAfterLostAnswer;
-	return isAccepted || isOver ? null : ownView.stands_back;
+	return isAccepted || isOver ? null : yielding;
 }

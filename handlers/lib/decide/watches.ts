@@ -1,13 +1,13 @@
 /**
  * Detects a Consul watch that has stopped running its handler. Each cycle computes a fingerprint of
- * the data that each watch covers, stored as `saw`. If the fingerprint changes and the handler does
+ * the data that each watch covers. If the fingerprint changes and the handler does
  * not complete a run in time, the watch is reported as dead. Times are seconds since boot.
  */
 
-import type { HandlerRuns, Snapshot, View } from '../model/kv.ts';
+import type { HandlerRuns, Snapshot } from '../model/kv.ts';
+import type { View, WatchState } from '../model/view.ts';
 import type { Stored, World } from '../model/world.ts';
-import { isGapKey } from './gates/observation-gaps.ts';
-import { isFlapsKey } from './host/flapping.ts';
+import { ownView } from './host/state.ts';
 
 /** The name of the `keyprefix` watch on the hub. */
 export const aggregateWatch = 'aggregate-hosts';
@@ -37,18 +37,16 @@ const maxReportSeconds = 3600;
 /** A check detects a change at most this late: its interval plus its longest run. */
 const detectionLagSeconds = 35;
 
-type WatchState = View['watches'][string];
-
 /**
- * Whether the handler has run since a check detected the change (at `changed`), or ran shortly
- * before that and had the same fingerprint (`saw`).
+ * Whether the handler has run since a check detected the change, or ran shortly before that and had
+ * the same fingerprint.
  */
-function isHandled({ saw, changed }: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
-	if (changed === null) return true;
+function isHandled(watch: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
+	const { fingerprint, pendingSince } = watch;
+	if (pendingSince === null) return true;
 	if (lastRun === undefined) return false;
-	return (
-		lastRun.at >= changed || (lastRun.saw === saw && lastRun.at >= changed - detectionLagSeconds)
-	);
+	const lagSeconds = lastRun.saw === fingerprint ? detectionLagSeconds : 0;
+	return lastRun.at >= pendingSince - lagSeconds;
 }
 
 function ownHandlerRuns({ stored, self, bootId }: World): HandlerRuns['ran'] {
@@ -61,12 +59,11 @@ function ownHandlerRuns({ stored, self, bootId }: World): HandlerRuns['ran'] {
  * An unreadable network keeps its last fingerprint.
  */
 export function decideWatches(world: World): View['watches'] {
-	const { settings, reads, snapshots, stored, self, bootId, uptime } = world;
-	const ownView = stored.views[self]?.value;
-	const storedWatches = ownView?.boot_id === bootId ? ownView.watches : {};
+	const { settings, reads, snapshots, stored, uptime } = world;
+	const storedWatches = ownView(world)?.watches ?? {};
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	const isFromEarlierBoot = Object.values(storedWatches).some(
-		({ changed }) => changed !== null && changed > uptime,
+		({ pendingSince }) => pendingSince !== null && pendingSince > uptime,
 	);
 	const previous = isFromEarlierBoot ? {} : storedWatches;
 	const lastRuns = ownHandlerRuns(world);
@@ -79,15 +76,20 @@ export function decideWatches(world: World): View['watches'] {
 	for (const [watch, fingerprint] of fingerprints) {
 		const before = previous[watch];
 		if (before === undefined) {
-			if (fingerprint !== null) next[watch] = { saw: fingerprint, changed: null };
+			if (fingerprint !== null) next[watch] = { fingerprint, pendingSince: null };
 			continue;
 		}
 		const isPending =
-			!isHandled(before, lastRuns[watch]) && uptime - (before.changed ?? 0) < maxReportSeconds;
-		const updated = { saw: fingerprint ?? before.saw, changed: isPending ? before.changed : null };
-		const newlyChanged = { ...updated, changed: uptime };
+			!isHandled(before, lastRuns[watch]) && uptime - (before.pendingSince ?? 0) < maxReportSeconds;
+		const updated = {
+			fingerprint: fingerprint ?? before.fingerprint,
+			pendingSince: isPending ? before.pendingSince : null,
+		};
+		const newlyChanged = { ...updated, pendingSince: uptime };
 		const isNewChange =
-			!isPending && updated.saw !== before.saw && !isHandled(newlyChanged, lastRuns[watch]);
+			!isPending &&
+			updated.fingerprint !== before.fingerprint &&
+			!isHandled(newlyChanged, lastRuns[watch]);
 		next[watch] = isNewChange ? newlyChanged : updated;
 	}
 	return next;
@@ -97,10 +99,9 @@ export function decideWatches(world: World): View['watches'] {
 export function deadWatches(watches: View['watches'], world: World): string[] {
 	const lastRuns = ownHandlerRuns(world);
 	return Object.entries(watches).flatMap(([watch, state]) => {
-		if (isGapKey(watch) || isFlapsKey(watch)) return [];
 		const timeoutSeconds =
 			watch === aggregateWatch ? aggregateTimeoutSeconds : snapshotTimeoutSeconds;
-		const isOverdue = world.uptime - (state.changed ?? world.uptime) > timeoutSeconds;
+		const isOverdue = world.uptime - (state.pendingSince ?? world.uptime) > timeoutSeconds;
 		return isOverdue && !isHandled(state, lastRuns[watch]) ? [watch] : [];
 	});
 }

@@ -4,15 +4,17 @@
  */
 
 import type { Health, Vector } from '../model/health.ts';
-import type { Hold } from '../model/hold.ts';
+import type { ShownHold } from '../model/hold.ts';
+import { shownHold } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
-import type { View } from '../model/kv.ts';
+import type { Verdict } from '../model/matrix.ts';
 import { decideVerdict } from '../model/matrix.ts';
+import type { HostState, View } from '../model/view.ts';
 import type { HostFacts, PlanContext, ProbeResult, Stored, World } from '../model/world.ts';
 import { evaluateGates } from './gates/gates.ts';
 import { addressChanges } from './host/address.ts';
 import { consulHealthOn, evaluateHost, verdictOn } from './host/evaluate.ts';
-import { emptyState, lastState, stateSinceBoot } from './host/state.ts';
+import { emptyState, failedSinceBoot, lastState } from './host/state.ts';
 import { majorityDigest, otherViews } from './host/vote.ts';
 import { plan } from './plan.ts';
 import { withNewAttempt, withOutcome } from './recovery/attempts.ts';
@@ -23,24 +25,27 @@ import { type RecoveryStep, recoveryStepIn } from './steps.ts';
 /** A host's hypothetical facts, the gates that would hold it, and the altered world behind both. */
 export interface WhatIf {
 	readonly facts: HostFacts;
-	readonly holds: readonly Hold[];
+	readonly holds: readonly ShownHold[];
 	readonly context: PlanContext;
 }
 
-const phaseForVerdict = { none: 'healthy', recovery: 'failed', undecided: 'unknown' } as const;
+const stateForVerdict: Readonly<Record<Verdict, HostState>> = {
+	none: emptyState,
+	recovery: { ...emptyState, status: failedSinceBoot },
+	undecided: { ...emptyState, status: failedSinceBoot, undecidedSince: 0 },
+};
 
 /**
  * Returns the view that a controller would have after observing this vector for long enough.
- * Networks for which `view.networks` holds a read error stay `unknown`.
+ * Networks that it cannot read stay `unknown`.
  */
 function hypotheticalView(host: string, vector: Vector, view: View, { settings }: World): View {
 	const observable = Object.entries(vector).map(([network, health]): [string, Health] => [
 		network,
-		view.networks[network] ? 'unknown' : health,
+		view.networkErrors[network] ? 'unknown' : health,
 	]);
 	const verdict = decideVerdict(settings.matrix, Object.fromEntries(observable));
-	const state = stateSinceBoot(phaseForVerdict[verdict]);
-	return { ...view, hosts: { [host]: state } };
+	return { ...view, hosts: new Map([[host, stateForVerdict[verdict]]]) };
 }
 
 /**
@@ -94,13 +99,13 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
 		}),
 	);
 	const down = settings.networks.filter((network) => vector[network] === 'down');
-	const outage = Object.fromEntries(down.map((network) => [network, Infinity]));
-	const { lives_on } = current.last ?? emptyState;
-	const states = new Map(context.states).set(host, { ...emptyState, outage, lives_on });
+	const outages = Object.fromEntries(down.map((network) => [network, Infinity]));
+	const { runsWithout } = current.last ?? emptyState;
+	const states = new Map(context.states).set(host, { ...emptyState, outages, runsWithout });
 	// The VMs of healthy hosts are not read from Nova, so they are assumed to be none.
 	const vms = new Map([[host, context.vms?.get(host) ?? { ok: true as const, value: [] }]]);
 	const hypothetical = { ...context, states, vms, stored: { ...stored, views } };
-	return { facts, holds: evaluateGates(facts, hypothetical), context: hypothetical };
+	return { facts, holds: evaluateGates(facts, hypothetical).map(shownHold), context: hypothetical };
 }
 
 /**
@@ -112,9 +117,7 @@ export function asActingController(world: World): World {
 	const others = otherViews(world).map(([, view]) => view);
 	if (others.length === 0) return world;
 	const digest = majorityDigest(world);
-	const hasActingPeer = others.some(
-		({ configuration, mode }) => configuration === digest && mode === 'act',
-	);
+	const hasActingPeer = others.some((view) => view.digest === digest && view.mode === 'act');
 	return {
 		...world,
 		digest,
@@ -143,13 +146,12 @@ function notifiedIncident(
  */
 function viewsWithoutOverdueVotes({ stored }: World): Stored['views'] {
 	const views = Object.entries(stored.views).map(([name, entry]) => {
-		const hosts = Object.entries(entry.value.hosts).map(([host, state]) => {
-			// Compat 0.2.0: `overdue` is stored as `leaving`. A host that really left is still held by
-			// this controller's own gate.
-			const { leaving: _, ...held } = state.held;
-			return [host, { ...state, held }];
+		const hosts = [...entry.value.hosts].map(([host, state]): [string, HostState] => {
+			// A host that has really left is still held by this controller's own gate.
+			const holds = state.holds.filter(({ gate }) => gate !== 'overdue' && gate !== 'leaving');
+			return [host, { ...state, holds }];
 		});
-		return [name, { ...entry, value: { ...entry.value, hosts: Object.fromEntries(hosts) } }];
+		return [name, { ...entry, value: { ...entry.value, hosts: new Map(hosts) } }];
 	});
 	return Object.fromEntries(views);
 }
@@ -162,7 +164,7 @@ export function hostsRecoveredWithoutDelay(world: World): readonly HostFacts[] {
 	const ownView = stored.views[self];
 	// If this controller yields, another one recovers the host, so the yield is ignored.
 	const views = ownView && {
-		[self]: { ...ownView, value: { ...ownView.value, stands_back: null } },
+		[self]: { ...ownView, value: { ...ownView.value, yielding: null } },
 	};
 	const recovered = new Map<string, HostFacts>();
 	let incidents = stored.incidents;

@@ -1,7 +1,7 @@
 /** Messages about groups of hosts that have failed together. */
 
 import type { Finding, GroupFacts } from '../model/finding.ts';
-import type { Power } from '../model/kv.ts';
+import type { BmcAnswer } from '../model/view.ts';
 import {
 	countText,
 	diskLossNote,
@@ -74,7 +74,7 @@ export const sameFindingMessage = (group: GroupFacts, example: Finding): Message
 const readingTexts = { off: 'power off', on: 'power on', nothing: 'no answer' } as const;
 
 /** `Their BMCs: power off (8), no answer (2).` */
-function readingsText(readings: readonly Power['says'][]): string {
+function readingsText(readings: readonly BmcAnswer[]): string {
 	const parts = Object.entries(readingTexts).flatMap(([reading, text]) => {
 		const count = readings.filter((other) => other === reading).length;
 		return count > 0 ? [`${text} (${count})`] : [];
@@ -91,7 +91,7 @@ const maxHostsInCommand = 5;
 
 /** What one host's BMC reports, and whether Ceph could block that host instead. */
 interface StormReading {
-	readonly power: Power['says'];
+	readonly power: BmcAnswer;
 	readonly isBlockable: boolean;
 }
 

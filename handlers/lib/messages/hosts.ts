@@ -6,8 +6,9 @@ import type {
 	IncidentProgress,
 	NotifiedHostFacts,
 } from '../model/finding.ts';
-import type { NonPowerProof, VmCount } from '../model/incident.ts';
-import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
+import type { NonPowerProof } from '../model/incident.ts';
+import { causesText, causeText } from './hold-causes.ts';
+import { heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
 	agentAccessNote,
@@ -22,18 +23,8 @@ import {
 	networksText,
 	shellQuote,
 	timeText,
+	vmRecoveryText,
 } from './text.ts';
-
-/**
- * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`
- * A VM is ACTIVE also if it does not boot, or if each of its writes fails.
- */
-export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
-	if (total === 0) return 'it had no running VMs';
-	const more = failed > failureReasons.length ? ' and others' : '';
-	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
-	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
-}
 
 /** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
 export const masakariWaitAdvice = (seconds: number): string =>

@@ -1,6 +1,6 @@
 /** Describes the gates that do not hold a host, for `hostmonitor explain`. */
 
-import type { GateName } from '../model/hold.ts';
+import type { GateCode } from '../model/hold.ts';
 
 /** The facts that the descriptions of open gates need. */
 interface OpenGateFacts {
@@ -10,7 +10,7 @@ interface OpenGateFacts {
 	readonly segment: string | undefined;
 }
 
-const openGateTexts: Readonly<Record<GateName, (facts: OpenGateFacts) => string>> = {
+const openGateTexts: Readonly<Record<GateCode, (facts: OpenGateFacts) => string>> = {
 	unreadable: () => 'the KV keys that concern it can be parsed',
 	paused: () => 'recoveries are not paused',
 	maintenance: () => 'it is not in maintenance',
@@ -33,5 +33,5 @@ const openGateTexts: Readonly<Record<GateName, (facts: OpenGateFacts) => string>
 };
 
 /** Describes the condition that holds while this gate is open. */
-export const openGateText = (gate: GateName, facts: OpenGateFacts): string =>
+export const openGateText = (gate: GateCode, facts: OpenGateFacts): string =>
 	openGateTexts[gate](facts);

@@ -1,10 +1,10 @@
 /** Summarises a recovery for its event: the failure, the power-off, the VMs, and the next step. */
 
 import { type ClosedIncident, type Incident, nonPowerProofOf } from '../model/incident.ts';
-import { proofTexts, vmRecoveryText } from './hosts.ts';
-import { fixes, lostNetworksText, type Message, timeText } from './text.ts';
+import { proofTexts } from './hosts.ts';
+import { fixes, lostNetworksText, type Message, timeText, vmRecoveryText } from './text.ts';
 
-const failedAt = ({ fell_at, opened_at }: Incident): number => fell_at ?? opened_at;
+const failedAt = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
 /** `45 s`, `3 min 20 s` */
 function elapsedText(ms: number): string {

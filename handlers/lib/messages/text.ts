@@ -4,6 +4,7 @@
  */
 
 import type { Vector } from '../model/health.ts';
+import type { VmCount } from '../model/incident.ts';
 import type { Override } from '../model/kv.ts';
 
 /**
@@ -229,3 +230,14 @@ export const ambiguousName = {
 		`its name does not identify one host in Masakari (candidates: ${nameListText(names)})`,
 	advice: "Set the node_name of its Consul agents to the host's name in Nova.",
 };
+
+/**
+ * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`
+ * A VM is ACTIVE also if it does not boot, or if each of its writes fails.
+ */
+export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
+	if (total === 0) return 'it had no running VMs';
+	const more = failed > failureReasons.length ? ' and others' : '';
+	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
+	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
+}

@@ -1,8 +1,6 @@
 /**
- * Annotations are facts about a host that have a KV key of their own, `<kind>/<host>/`.
- *
- * Compat 0.2.0: that release refuses unknown fields and keys, but skips a key that ends with `/` as
- * a folder.
+ * Annotations are further facts about a host, each in a KV value of its own. They are stored as they
+ * are, so their keys cannot be renamed.
  */
 
 import * as shape from '../shape.ts';
@@ -150,3 +148,10 @@ export type AnnotationValues = {
 export type Annotations = {
 	readonly [Kind in AnnotationKind]: Readonly<Record<string, Entry<AnnotationValues[Kind]>>>;
 };
+
+/** Names one annotation, as it was read. */
+export interface AnnotationId {
+	readonly kind: AnnotationKind;
+	readonly host: string;
+	readonly index: number;
+}

@@ -1,57 +1,59 @@
-/** An event in the queue from which events are sent to operators. */
+/** The queue from which events are sent to operators. Times are wall time in ms. */
 
-import * as shape from '../shape.ts';
+export interface Outbox {
+	readonly version: 1;
+	readonly events: readonly QueuedEvent[];
+}
 
-/** The hosts of an event that is about several. `report/group-events.ts` maintains the lists. */
-export type EventGroup = shape.TypeOf<typeof eventGroupShape>;
-const eventGroupShape = shape.object({
-	/** The hosts whose outage lasts. */
-	hosts: shape.listOf(shape.name),
-	/** The hosts whose outage is over. */
-	ended: shape.listOf(shape.name),
-	/** How many hosts it had when its message was written. */
-	count: shape.count,
-	/** Whether the hosts were down on all networks. */
-	unreachable: shape.boolean,
-	/** When the last host joined it while it was `young`. */
-	grown_at: shape.time,
-	/** The lists are incomplete, because they did not fit into KV. */
-	is_cut: shape.optional(shape.boolean),
-	/** In an all-clear: the id of the event that it ends. */
-	ends: shape.optional(shape.text),
-});
-
-/**
- * One event and the progress of its delivery. Times are wall time in ms. `at` is when it was
- * queued. `seen_at` and `seen_by` record when and by which controller its trigger was last
- * observed.
- */
-export type QueuedEvent = shape.TypeOf<typeof queuedEventShape>;
-export const queuedEventShape = shape.object({
-	id: shape.text,
-	/** The key of its trigger. While a queued event has this key, the trigger queues no other. */
-	key: shape.text,
-	kind: shape.text,
-	host: shape.orNull(shape.text),
-	level: shape.text,
-	code: shape.orNull(shape.text),
+/** One event and the progress of its delivery. */
+export interface QueuedEvent {
+	readonly id: string;
+	/**
+	 * For a trigger that can recur: its key, for as long as this event's outage lasts. Null after
+	 * that, and for any other trigger, whose key is the id.
+	 */
+	readonly ongoing: string | null;
+	readonly kind: string;
+	readonly host: string | null;
+	readonly level: string;
+	readonly code: string | null;
 	/** The message. It is emptied once the event is sent. */
-	text: shape.text,
-	fix: shape.orNull(shape.text),
+	readonly text: string;
+	readonly fix: string | null;
 	/**
 	 * `young`: its trigger has not lasted long enough yet. `due`: it is to be sent. `lost`: all
 	 * attempts have failed.
 	 */
-	state: shape.oneOf('young', 'due', 'sent', 'lost'),
-	at: shape.time,
-	seen_at: shape.time,
-	seen_by: shape.text,
+	readonly state: 'young' | 'due' | 'sent' | 'lost';
+	/** When it was queued. */
+	readonly at: number;
+	/** When and by which controller its trigger was last observed. */
+	readonly seen_at: number;
+	readonly seen_by: string;
 	/** The controller that tries first, or that tried last. */
-	sender: shape.text,
-	tries: shape.count,
-	next_try: shape.time,
-	error: shape.orNull(shape.text),
+	readonly sender: string;
+	readonly tries: number;
+	readonly next_try: number;
+	readonly error: string | null;
 	/** In a `host-waits` for one host: it was down on all networks. */
-	unreachable: shape.optional(shape.boolean),
-	group: shape.optional(eventGroupShape),
-});
+	readonly unreachable?: boolean;
+	readonly group?: EventGroup;
+}
+
+/** The hosts of an event that is about several. `report/group-events.ts` maintains the lists. */
+export interface EventGroup {
+	/** The hosts whose outage lasts. */
+	readonly hosts: readonly string[];
+	/** The hosts whose outage is over. */
+	readonly ended: readonly string[];
+	/** How many hosts it had when its message was written. */
+	readonly count: number;
+	/** Whether the hosts were down on all networks. */
+	readonly unreachable: boolean;
+	/** When the last host joined it while it was `young`. */
+	readonly grown_at: number;
+	/** The lists are incomplete, because they did not fit into KV. */
+	readonly is_cut?: boolean;
+	/** In an all-clear: the id of the event that it ends. */
+	readonly ends?: string;
+}

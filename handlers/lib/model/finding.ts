@@ -6,7 +6,7 @@
 
 import type { Shortage } from '../capacity/forecast.ts';
 import type { AddressChange, Vector } from './health.ts';
-import type { GateName, Hold } from './hold.ts';
+import type { GateCode, ShownHold } from './hold.ts';
 import type { Attempt, Fencing, NonPowerProof, NotificationStatus, VmCount } from './incident.ts';
 import type { Override } from './kv.ts';
 import type { Refusal } from './openstack.ts';
@@ -26,7 +26,7 @@ type NoFacts = Record<never, never>;
  * - `gone`: no network lists the host as up or down, so `forget` would accept it.
  */
 export type HeldHostFacts = AboutHost<{
-	holds: readonly Hold[];
+	holds: readonly ShownHold[];
 	dead: boolean;
 	only?: Vector;
 	gone?: true;
@@ -75,7 +75,7 @@ export type IncidentProgress =
  * health on the networks where it is not up, `gone` means that `forget` would accept the host, and
  * `key` is a KV key.
  */
-export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHostFacts> {
+export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHostFacts> {
 	'maintenance-ends': AboutHost<{ until: number }>;
 	'pause-ends': AboutHost<{ until: number }>;
 	/** The host is failed, and Masakari is about to be notified. */
@@ -94,7 +94,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'host-dead': AboutHost;
 	/** `lives`: the host is up on at least one network. */
 	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
-	'storm-limit': { hold: Hold };
+	'storm-limit': { hold: ShownHold };
 	'host-reported': NotifiedHostFacts;
 	/** Masakari was notified, and Nova will refuse, because the host still sends heartbeats. */
 	'needs-power-off': AboutHost<{ uuid: string | null; ill: Vector }>;

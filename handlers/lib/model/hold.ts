@@ -1,9 +1,9 @@
 /**
  * The names of the gates, and the causes for which they hold a failed host. `decide/gates/gates.ts`
- * has their rules. Names, kinds and keys appear in KV or in `status --json`, and cannot be renamed.
+ * has their rules. Codes, kinds and keys appear in `status --json`, and cannot be renamed.
  */
 
-import type { Override, Power } from './kv.ts';
+import type { Override } from './kv.ts';
 
 /** All gates, in the order in which they are evaluated and shown. `together` is the storm gate. */
 export const gateNames = [
@@ -14,6 +14,8 @@ export const gateNames = [
 	'leaving',
 	'power',
 	'together',
+	'gap',
+	'hourly-limit',
 	'heartbeat',
 	'quorum',
 	'outvoted',
@@ -25,6 +27,15 @@ export const gateNames = [
 ] as const;
 
 export type GateName = (typeof gateNames)[number];
+
+/** A gate's name in findings, metrics and commands. */
+export type GateCode = Exclude<GateName, 'gap' | 'hourly-limit'>;
+
+/** The three gates against mass evacuations (I6) share one code. */
+export const codeOfGate = (gate: GateName): GateCode =>
+	gate === 'gap' || gate === 'hourly-limit' ? 'together' : gate;
+
+export const gateCodes: readonly GateCode[] = [...new Set(gateNames.map(codeOfGate))];
 
 /** The facts of each kind of cause. `said` is always the override that an operator has set. */
 export interface Causes {
@@ -45,7 +56,7 @@ export interface Causes {
 	 * Other hosts failed at about the same time. `others` are the first few of them, and `power` is
 	 * the last reading of the held host's BMC.
 	 */
-	'fell-together': { others: readonly string[]; power: Power['says'] | null };
+	'fell-together': { others: readonly string[]; power: 'on' | 'off' | 'nothing' | null };
 	/** The host lost this network during or near an observation gap. */
 	'fell-in-gap': { network: string };
 	/** The host became unreachable during or near an observation gap on all networks. */
@@ -95,3 +106,8 @@ export type Cause<Of extends keyof Causes = keyof Causes> = {
 
 /** A closed gate and its cause. */
 export type Hold = Cause & { readonly gate: GateName };
+
+/** A hold as operators see it. */
+export type ShownHold = Cause & { readonly gate: GateCode };
+
+export const shownHold = (hold: Hold): ShownHold => ({ ...hold, gate: codeOfGate(hold.gate) });

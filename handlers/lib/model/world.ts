@@ -15,19 +15,18 @@ import type {
 	Entry,
 	HandlerRuns,
 	HostOverride,
-	HostState,
 	NotifyFaults,
 	Override,
 	Pauses,
 	Snapshot,
 	Totals,
 	Unreadable,
-	View,
 } from './kv.ts';
 import type { Verdict } from './matrix.ts';
 import type { MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
+import type { HostState, View } from './view.ts';
 
 /** Whether two values serialise to the same JSON, so that replacing one in KV would be needless. */
 export const isSameJson = (a: unknown, b: unknown): boolean =>
@@ -58,19 +57,9 @@ export interface Stored {
 	/** When the lock's holder took it, in wall ms by its own clock; null if the lock is free. */
 	readonly lockedAt: number | null;
 	readonly unreadable: readonly Unreadable[];
-	/**
-	 * Compat 0.1.0: maps a current key to the one under which that release stored the host's value.
-	 * Absent if no key differs.
-	 */
+	/** Only for `actualKey` in `schema/kv/stored-keys.ts`. */
 	readonly legacyKeys?: ReadonlyMap<string, string>;
 }
-
-/**
- * Returns the key under which a value is actually stored. Compat 0.1.0: a value stays under the key
- * that it was first written to.
- */
-export const actualKey = ({ legacyKeys }: Stored, key: string): string =>
-	legacyKeys?.get(key) ?? key;
 
 /**
  * The result of a TCP probe of a host's agent.

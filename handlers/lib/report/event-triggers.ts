@@ -19,7 +19,7 @@ import {
 	hostOfRecord,
 	type Incident,
 } from '../model/incident.ts';
-import type { View } from '../model/kv.ts';
+import type { View } from '../model/view.ts';
 import { correctedWallTime, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
@@ -198,7 +198,7 @@ function controllerTriggers(world: World): EventTrigger[] {
 		),
 		// A view's `networks` holds each network's read error, or null if it is readable.
 		...settings.networks.flatMap((network) =>
-			firstAffected((_, view) => view.networks[network]).map(({ level, why: facts }) =>
+			firstAffected((_, view) => view.networkErrors[network]).map(({ level, why: facts }) =>
 				controllerProblemTrigger(
 					finding('network-unreadable', level, { ...facts, network }),
 					network,
@@ -230,7 +230,7 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 		const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
 		return maintenance || !isListed ? 'excluded' : 'failed';
 	}
-	if (phaseOf(view.hosts[host], world.uptime) === 'cooldown') return 'returning';
+	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
 	return hasVmAlert(host, findings) ? 'unsettled' : 'back';
 }
 
@@ -281,7 +281,9 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			// A host that may be flapping has to complete its cooldown.
 			if (hasFailedRepeatedly(host, plan)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
-			return (uptime - (returnedAt(view.hosts[host]) ?? -Infinity)) * 1000 >= settings.confirmMs;
+			return (
+				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
+			);
 		},
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,

@@ -8,7 +8,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { BmcProgress } from '../model/annotations.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
-import { type BmcFaults, foreignBmcFault } from '../model/kv.ts';
+import type { BmcFault, BmcFaults } from '../model/kv.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';
@@ -114,13 +114,13 @@ export function findBmcFaults(
 	readings: BmcReadings,
 	vectors: Vectors,
 	obstacles: ReadonlyMap<string, string> = new Map(),
-): Readonly<Record<string, string>> {
-	const faults: Record<string, string> = {};
+): BmcFaults['faults'] {
+	const faults: Record<string, BmcFault> = {};
 	for (const [host, reading] of readings) {
 		const readError = reading?.kind === 'error' ? reasons.bmcUnreadable(reading.error) : undefined;
-		const fault = obstacles.get(host) ?? readError;
-		if (fault !== undefined) faults[host] = fault;
-		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmcFault;
+		const error = obstacles.get(host) ?? readError;
+		if (error !== undefined) faults[host] = { kind: 'unusable', error };
+		if (isContradicted(host, reading, vectors)) faults[host] = { kind: 'foreign' };
 	}
 	return faults;
 }
@@ -139,20 +139,19 @@ export function mergeBmcFaults(
 		const reading = readings.get(host);
 		return (
 			reading === null ||
-			(fault === foreignBmcFault && reading !== undefined && reading.kind !== 'on')
+			(fault.kind === 'foreign' && reading !== undefined && reading.kind !== 'on')
 		);
 	});
 	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
 	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
-	const after: BmcFaults = { version: 1, faults: Object.fromEntries(sorted) };
+	const after: BmcFaults = { faults: Object.fromEntries(sorted) };
 	return before && JSON.stringify(before) === JSON.stringify(after) ? before : after;
 }
 
-/** Returns the finding for a BMC fault as it is stored in KV. */
-export const bmcFaultFinding = (name: string, fault: string, level: Level): Finding =>
-	fault === foreignBmcFault
+export const bmcFaultFinding = (name: string, fault: BmcFault, level: Level): Finding =>
+	fault.kind === 'foreign'
 		? finding('bmc-foreign', level, { name })
-		: finding('bmc-unreadable', level, { name, error: fault });
+		: finding('bmc-unreadable', level, { name, error: fault.error });
 
 /** Reports BMC problems before fencing is needed. */
 export function decideBmcFindings(

@@ -28,7 +28,7 @@ const minUnreachableMs = 30_000;
  */
 export function staysDownAfterFlapping(host: string, { hosts, view, world }: Plan): boolean {
 	const { uptime, settings } = world;
-	const [state, vector] = [view.hosts[host], hosts.get(host)?.vector];
+	const [state, vector] = [view.hosts.get(host), hosts.get(host)?.vector];
 	if (!state || !isLastKnownFailed(state) || failuresInSeries(host, view) < flappingFailures)
 		return false;
 	if (uptime - (lastOutageStart(state) ?? uptime) >= timers.stormCooldown) return true;
@@ -43,13 +43,13 @@ export function flappingFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, maintenance, incident } = facts;
 	const { settings, stored, now } = world;
-	const [failures, state] = [failuresInSeries(host, view), view.hosts[host]];
+	const [failures, state] = [failuresInSeries(host, view), view.hosts.get(host)];
 	if (failures < flappingFailures || !state || maintenance || incident) return null;
 	if (staysDownAfterFlapping(host, plan)) return null;
 	const isPaused = Object.values(stored.paused?.value.pauses ?? {}).some((pause) =>
 		isInForce(pause, now),
 	);
-	const networks = settings.networks.filter((network) => network in state.outage);
+	const networks = settings.networks.filter((network) => network in state.outages);
 	const level = isPaused || settings.mode === 'observe' ? 1 : 2;
 	return finding('host-flapping', level, { name, failures, networks });
 }

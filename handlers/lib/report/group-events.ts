@@ -4,9 +4,6 @@
  *
  * An open event "covers" the hosts in `group.hosts`. A host moves to `group.ended` once it has been
  * back for `timers.stormCooldown`, or is evacuated. Its next failure is then a new one.
- *
- * Compat 0.3.0: that release shares the queue. It keeps `group`, and sends such an event like any
- * other without a host.
  */
 
 import { groupEndMessage } from '../messages/groups.ts';
@@ -21,7 +18,7 @@ type GroupEvent = QueuedEvent & { readonly group: EventGroup };
 
 /** Whether this is a group's event that is due or sent, and whose outage is not over. */
 export const isOpenGroupEvent = (event: QueuedEvent): event is GroupEvent =>
-	event.group !== undefined && event.state !== 'young' && event.key !== event.id;
+	event.group !== undefined && event.state !== 'young' && event.ongoing !== null;
 
 /** Returns the hosts that a trigger is about. */
 export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[] =>
@@ -154,6 +151,6 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 function withEnded(event: GroupEvent, hasEnded: (host: string) => boolean, mayClose: boolean) {
 	const hosts = event.group.hosts.filter((host) => !hasEnded(host));
 	const ended = [...event.group.ended, ...event.group.hosts.filter(hasEnded)];
-	const key = mayClose && hosts.length === 0 ? event.id : event.key;
-	return { ...event, key, group: { ...event.group, hosts, ended } };
+	const ongoing = mayClose && hosts.length === 0 ? null : event.ongoing;
+	return { ...event, ongoing, group: { ...event.group, hosts, ended } };
 }

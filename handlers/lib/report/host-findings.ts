@@ -1,6 +1,6 @@
 /** Decides which finding checks/pipeline reports for one failed or degraded host, and its level. */
 
-import { gates, holdsFromStored } from '../decide/gates/gates.ts';
+import { gates } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
 import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
@@ -8,10 +8,10 @@ import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import { isPlannedOutage } from '../decide/host/probes.ts';
 import {
 	failedAt,
+	isHeldBy,
 	isLastKnownFailed,
 	lastOutageStart,
 	returnedAt,
-	unknownSince,
 } from '../decide/host/state.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
@@ -43,8 +43,8 @@ import {
 	isPowerOffCommitted,
 	nonPowerProofOf,
 } from '../model/incident.ts';
-import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
+import type { HostState } from '../model/view.ts';
 import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { flappingFinding } from './flapping.ts';
@@ -63,14 +63,15 @@ function failedHostLevel(
 	{ host, left, vector, incident }: HostFacts,
 	world: World,
 ): 0 | 1 | 2 {
-	const { held } = hostState;
+	const { holds } = hostState;
 	const outageStart = lastOutageStart(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
-	const mayBeFenced = isPowerOffCommitted(incident) && !('maintenance' in held);
-	if (!mayBeFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
-	if ('leaving' in held && mayBeInRepair(host, hostState, world)) return 2;
-	if ('leaving' in held) {
+	const mayBeFenced = isPowerOffCommitted(incident) && !isHeldBy(hostState, 'maintenance');
+	if (!mayBeFenced && holds.some(({ gate }) => gates[gate].isIntentional)) return 1;
+	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
+	if (isDownOnPurpose && mayBeInRepair(host, hostState, world)) return 2;
+	if (isDownOnPurpose) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
 		const wasForcedOut = left.some((network) => hasCatalogOutageOn(network, hostState));
 		return wasForcedOut || ageSeconds >= leftCriticalSeconds
@@ -81,7 +82,7 @@ function failedHostLevel(
 	}
 	// A host that no gate holds is only waiting for its grace period.
 	const { settings } = world;
-	const isUnheld = Object.keys(held).length === 0;
+	const isUnheld = holds.length === 0;
 	const waitMs = Math.max(
 		settings.confirmMs,
 		isUnheld ? gracePeriodMs(mayBeFenced && incident ? incident.vector : vector, settings) : 0,
@@ -190,7 +191,7 @@ function progressOf(incident: Incident): IncidentProgress {
 /** Returns the finding for an open incident: its progress, and what blocks it. */
 export function incidentFinding(host: string, incident: Incident, plan: Plan): Finding {
 	const { hosts, view, world } = plan;
-	const [facts, hostState] = [hosts.get(host), view.hosts[host]];
+	const [facts, hostState] = [hosts.get(host), view.hosts.get(host)];
 	const { name, state, opened_at } = incident;
 	const isBack = facts?.verdict === 'none';
 	if (state === 'notified') {
@@ -241,7 +242,7 @@ function undecidedHostLevel(
 	// The probe result `none` means that no valid probe was possible.
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
 	if (hostState && isLastKnownFailed(hostState)) return failedHostLevel(hostState, facts, world);
-	const unknownForMs = (uptime - (unknownSince(hostState) ?? uptime)) * 1000;
+	const unknownForMs = (uptime - (hostState?.undecidedSince ?? uptime)) * 1000;
 	// Reach checks cannot be read, so the host may have lost its storage network.
 	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
 		return 2;
@@ -324,7 +325,7 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, vector, verdict, upDespiteConsul, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;
-	const hostState = view.hosts[host];
+	const hostState = view.hosts.get(host);
 	const affectedNetworks = affectedNetworksOf(vector);
 	if (verdict === 'recovery') {
 		if (!hostState || !isLastKnownFailed(hostState)) {

@@ -8,7 +8,7 @@
  */
 
 import { mayOmitFlappingHosts } from '../decide/host/flapping.ts';
-import { failedAt, unknownSince } from '../decide/host/state.ts';
+import { failedAt } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
 import type { Finding, GroupFacts } from '../model/finding.ts';
@@ -40,7 +40,7 @@ const holdsOf = ({ why: facts }: Finding): readonly Hold[] => ('holds' in facts 
 const isUnevaluated = ({ code, host }: Finding, { view }: Plan): boolean =>
 	code === 'host-undecided' ||
 	code === 'host-lost' ||
-	(code === 'to-be-reported' && !view.hosts[host ?? '']);
+	(code === 'to-be-reported' && !view.hosts.get(host ?? ''));
 
 /** Returns what the hosts of a group have in common, or null if the finding is never grouped. */
 function causeOf(found: Finding, plan: Plan): string | null {
@@ -61,10 +61,10 @@ function causeOf(found: Finding, plan: Plan): string | null {
  */
 function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): number | null {
 	if (code === 'vms-stopped') return (facts.since ?? 0) / 1000;
-	const state = view.hosts[host ?? ''];
+	const state = view.hosts.get(host ?? '');
 	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
-	return unknownSince(state) ?? failedAt(state);
+	return state?.undecidedSince ?? failedAt(state);
 }
 
 type FailureTime = (found: Finding) => number | null;

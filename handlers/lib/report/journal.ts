@@ -1,9 +1,59 @@
 /** The messages for the systemd journal: what a controller decided, and what it did. */
 
-import { causesText } from '../messages/holds.ts';
+import { emptyState, isLastKnownFailed } from '../decide/host/state.ts';
+import { causesText } from '../messages/hold-causes.ts';
 import { networksText } from '../messages/text.ts';
-import type { Change } from './changes.ts';
+import type { ShownHold } from '../model/hold.ts';
+import { codeOfGate, gateNames, shownHold } from '../model/hold.ts';
+import type { HostState, View } from '../model/view.ts';
+
 import type { FailureCounts } from './pipeline-check.ts';
+
+/** One change of a host's state or of a network's readability. `released`: no gate holds it now. */
+export type Change = { readonly level: 'info' | 'warn' } & (
+	| { readonly kind: 'dead'; readonly host: string; readonly networks: readonly string[] }
+	| { readonly kind: 'held'; readonly host: string; readonly holds: readonly ShownHold[] }
+	| { readonly kind: 'alive' | 'released'; readonly host: string }
+	| { readonly kind: 'unreadable'; readonly network: string; readonly error: string }
+	| { readonly kind: 'readable'; readonly network: string }
+);
+
+function hostChange(host: string, before: HostState, after: HostState): Change[] {
+	if (!isLastKnownFailed(after))
+		return isLastKnownFailed(before) ? [{ level: 'info', kind: 'alive', host }] : [];
+	const networks = Object.keys(after.outages).filter((name) => after.outages[name] !== 'regained');
+	const dead: Change[] = isLastKnownFailed(before)
+		? []
+		: [{ level: 'warn', kind: 'dead', host, networks }];
+	// Compare only the gate names: the causes contain numbers that may change in every cycle.
+	const codesOf = ({ holds }: HostState) => holds.map(({ gate }) => codeOfGate(gate)).join();
+	if (codesOf(after) === codesOf(before)) return dead;
+	const holds = gateNames
+		.flatMap((name) => after.holds.filter(({ gate }) => gate === name))
+		.map(shownHold);
+	if (holds.length === 0) return [...dead, { level: 'warn', kind: 'released', host }];
+	return [...dead, { level: 'warn', kind: 'held', host, holds }];
+}
+
+/** Returns the changes between a controller's last view and its next. A healthy cloud has none. */
+export function changesBetweenViews(before: View | undefined, after: View): Change[] {
+	const networkChanges = Object.entries(after.networkErrors).flatMap(
+		([network, readError]): Change[] => {
+			const wasReadable = (before?.networkErrors[network] ?? null) === null;
+			if (wasReadable === (readError === null)) return [];
+			return readError === null
+				? [{ level: 'info', kind: 'readable', network }]
+				: [{ level: 'warn', kind: 'unreadable', network, error: readError }];
+		},
+	);
+	const hosts = new Set([...(before?.hosts.keys() ?? []), ...after.hosts.keys()]);
+	return [
+		...networkChanges,
+		...[...hosts].flatMap((host) =>
+			hostChange(host, before?.hosts.get(host) ?? emptyState, after.hosts.get(host) ?? emptyState),
+		),
+	];
+}
 
 const holdCodesText = (gates: readonly string[]): string =>
 	gates.map((gate) => `[held-by-${gate}]`).join(' ');

@@ -80,7 +80,7 @@ function hostMetrics(plan: Plan): Metric[] {
 			return { labels: { network, state }, value: Object.keys(snapshot[state]).length };
 		}),
 	);
-	const holdingGates = Object.keys(view.hosts).flatMap((host) => {
+	const holdingGates = [...view.hosts.keys()].flatMap((host) => {
 		const closedGates = holdsOn(host, plan).map(({ gate }) => gate);
 		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
 		return closedGates.find((gate) => gates[gate].isIntentional) ?? closedGates.slice(0, 1);
@@ -120,7 +120,7 @@ function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
 	const { digest, stored, now } = world;
 	const pauses = Object.values(stored.paused?.value.pauses ?? {});
 	const isPaused = pauses.some((pause) => isInForce(pause, now));
-	const readable = Object.entries(view.networks).map(([network, readError]) => {
+	const readable = Object.entries(view.networkErrors).map(([network, readError]) => {
 		return { labels: { network }, value: readError === null ? 1 : 0 };
 	});
 	return [
@@ -198,35 +198,4 @@ export function checkRunMetrics(check: string, run: CheckRun): Metric[] {
 		gauge('check_status', samplesOf(exit)),
 		gauge('check_findings', findingCounts),
 	];
-}
-
-/** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
-export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, result: string];
-
-/** Returns the counter increments that this change of an incident causes. */
-export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
-	const { outcome } = after.attempt;
-	const { masakari_status: status, fencing } = after;
-	const isFinal = status !== undefined && finalStatuses.includes(status);
-	const isProven = fencing?.proven_at !== undefined && before.fencing?.proven_at === undefined;
-	const hasFailed = (fencing?.failures ?? 0) > (before.fencing?.failures ?? 0);
-	return [
-		...(outcome && outcome !== before.attempt.outcome ? [['notifications', outcome] as const] : []),
-		...(isFinal && status !== before.masakari_status ? [['recoveries', status] as const] : []),
-		...(isProven ? [['fencing', 'proven'] as const] : []),
-		...(hasFailed ? [['fencing', 'failed'] as const] : []),
-	];
-}
-
-/** Returns the totals with these increments added. */
-export function addIncrements(
-	before: Totals | null,
-	increments: readonly CounterIncrement[],
-): Totals {
-	let totals: Totals = before ?? { version: 1, notifications: {}, recoveries: {}, fencing: {} };
-	for (const [name, result] of increments) {
-		const counts = totals[name];
-		totals = { ...totals, [name]: { ...counts, [result]: (counts[result] ?? 0) + 1 } };
-	}
-	return totals;
 }

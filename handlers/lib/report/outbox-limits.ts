@@ -5,6 +5,7 @@
 
 import { overflowMessage } from '../messages/groups.ts';
 import type { QueuedEvent } from '../model/event.ts';
+import { storedBytesOfEvents } from '../schema/kv/codecs/outbox.ts';
 import { hostsOfTrigger } from './group-events.ts';
 import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
@@ -22,8 +23,6 @@ const maxQueueBytes = 420 * 1024;
 
 /** The size of a queued event without its message and its hosts. */
 const eventOverheadBytes = 500;
-
-const byteCount = (queue: EventQueue): number => Buffer.byteLength(JSON.stringify(queue));
 
 /** Sorts critical events first, and `info` last. */
 export const severityRank = ({ level }: { readonly level: string }): number =>
@@ -44,7 +43,7 @@ export function fittingTriggers(
 	const counts = new Map<string, number>();
 	const count = (kind: string) => counts.set(kind, (counts.get(kind) ?? 0) + 1);
 	for (const { kind } of queue) count(kind);
-	let bytes = byteCount(queue);
+	let bytes = storedBytesOfEvents(queue);
 	const fitting: EventTrigger[] = [];
 	const leftOut = new Map<string, EventTrigger[]>();
 	for (const trigger of triggers.toSorted((a, b) => rankOf(a) - rankOf(b))) {
@@ -92,7 +91,7 @@ export function withListsCut(queue: EventQueue): EventQueue {
 	const lengthOf = ({ group }: QueuedEvent) =>
 		Math.max(group?.hosts.length ?? 0, group?.ended.length ?? 0);
 	const length = Math.floor(Math.max(0, ...queue.map(lengthOf)) / 2);
-	if (length < minListLength || byteCount(queue) <= maxQueueBytes) return queue;
+	if (length < minListLength || storedBytesOfEvents(queue) <= maxQueueBytes) return queue;
 	const cut = queue.map((event) => {
 		const { group } = event;
 		if (!group || lengthOf(event) <= length) return event;

@@ -6,10 +6,10 @@
 
 import { maxGroupMessageLength, maxMessageLength } from '../messages/groups.ts';
 import { shortenMessage } from '../messages/text.ts';
-import { type QueuedEvent, queuedEventShape } from '../model/event.ts';
+import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { timersMs } from '../model/timers.ts';
-import * as shape from '../shape.ts';
+
 import { type EventObservation, hostBackTrigger } from './event-triggers.ts';
 import { finding } from './findings.ts';
 import {
@@ -23,15 +23,7 @@ import {
 import { fittingTriggers, severityRank, withListsCut } from './outbox-limits.ts';
 import type { EventTrigger } from './trigger.ts';
 
-/**
- * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. The stored key
- * `letters` holds the list of queued events.
- */
-export type Outbox = shape.TypeOf<typeof outboxShape>;
-export const outboxShape = shape.kvValue({ letters: shape.listOf(queuedEventShape) });
-
-/** The queued events, which are stored under the key `letters`. */
-type EventQueue = Outbox['letters'];
+type EventQueue = readonly QueuedEvent[];
 
 /** The controller that runs this cycle, and its wall time in ms. */
 export interface CycleStamp {
@@ -61,6 +53,9 @@ export const eventLimits = {
 
 const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
 
+/** While an event is queued, the trigger with this key queues no other. */
+const keyOfEvent = ({ ongoing, id }: QueuedEvent): string => ongoing ?? id;
+
 /**
  * Creates the queued event for a new trigger. Its state is `young`, in which it is not sent, until
  * the trigger has lasted `minDurationMs`. Then it is `due`.
@@ -75,11 +70,12 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		: kind === 'recovery-failed'
 			? 800
 			: maxMessageLength;
+	// `host-waits` (a failed host is not evacuated), `controller-fails` and groups can recur with the
+	// same key, so their ids include the time. The other keys are unique to their outage.
+	const canRecur = kind === 'host-waits' || kind === 'controller-fails' || isGrowing;
 	return {
-		// `host-waits` (a failed host is not evacuated), `controller-fails` and groups can recur with
-		// the same key, so their ids include the time. The other keys are unique to their outage.
-		id: kind === 'host-waits' || kind === 'controller-fails' || isGrowing ? `${key}:${now}` : key,
-		key,
+		id: canRecur ? `${key}:${now}` : key,
+		ongoing: canRecur ? key : null,
 		kind,
 		host,
 		level,
@@ -149,18 +145,12 @@ function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 			event.group?.unreachable === isUnreachable &&
 			event.group.hosts.some((host) => hosts.has(host)),
 	);
-	if (young) return { ...trigger, about: [young.key.slice(kind.length + 1)] };
+	if (young) return { ...trigger, about: [keyOfEvent(young).slice(kind.length + 1)] };
 	const about = ['group', group.hosts[0] ?? '', level];
-	const isTaken = () => queue.some(({ key }) => key === [kind, ...about].join(':'));
+	const isTaken = () => queue.some((event) => keyOfEvent(event) === [kind, ...about].join(':'));
 	while (isTaken()) about.push('again');
 	return { ...trigger, about };
 }
-
-/**
- * Whether the event's outage continues. When it ends, `decideQueue` sets `key` to `id`. Valid only
- * for events whose id includes the time.
- */
-const isOutageOngoing = ({ key, id }: QueuedEvent): boolean => key !== id;
 
 /**
  * Reuses the key of the host's open alert of the same level, unless the host is now unreachable and
@@ -176,10 +166,10 @@ function withHostKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 			event.host === host &&
 			event.level === level &&
 			event.state !== 'young' &&
-			isOutageOngoing(event) &&
+			event.ongoing !== null &&
 			(event.unreachable || !isUnreachable),
 	);
-	return open ? { ...trigger, about: [open.key.slice(kind.length + 1)] } : trigger;
+	return open ? { ...trigger, about: [keyOfEvent(open).slice(kind.length + 1)] } : trigger;
 }
 
 /** Updates the open events of groups. Returns the queue, and the all-clears of those that ended. */
@@ -217,7 +207,7 @@ export function decideQueue(
 	stamp: CycleStamp,
 ): EventQueue {
 	const { queue: before, allClears } = updateOpenGroups(stored, observation, stamp);
-	const queuedKeys = new Set(before.map(({ key }) => key));
+	const queuedKeys = new Set(before.map(keyOfEvent));
 	const keyed = (trigger: EventTrigger) =>
 		(trigger.group ? withGroupKey : withHostKey)(trigger, before);
 	const triggers = fittingTriggers(
@@ -229,20 +219,21 @@ export function decideQueue(
 	const coveredHosts = new Set(before.filter(isOpenGroupEvent).flatMap(({ group }) => group.hosts));
 	const returnedHosts = new Map<string, number>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
-		const { id, key, kind, host, state, seen_at, seen_by, at } = event;
+		const { kind, host, state, seen_at, seen_by, at } = event;
+		const key = keyOfEvent(event);
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
 		if (trigger) return [refreshEvent(event, trigger, stamp)];
-		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && isOutageOngoing(event);
+		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && event.ongoing !== null;
 		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
 		if (isBack) returnedHosts.set(host, at);
 		// The host has joined a group since. Its own event still needs its own all-clear.
 		else if (isCurrentHostAlert && coveredHosts.has(host ?? ''))
 			return [{ ...withLastSeen(event, stamp), seen_by }];
 		if (!staysQueued(event, stamp)) return [];
-		// Replace the key, so that this event does not suppress the one for the next outage.
+		// This event must not suppress the one for the next outage.
 		return isBack || stamp.now - seen_at >= eventLimits.dedupWindowMs
-			? [{ ...event, key: id }]
+			? [{ ...event, ongoing: null }]
 			: [event];
 	});
 	const add = (trigger: EventTrigger) => queue.push(queuedEventOf(trigger, stamp));

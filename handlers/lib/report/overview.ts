@@ -25,11 +25,11 @@ function peerFindings({ world }: Plan): Finding[] {
 	const findings: Finding[] = controllersWithoutView(world).map((controller) =>
 		finding('controller-silent', 1, { controller }),
 	);
-	for (const [controller, { networks: readErrors, stands_back: yielding }] of otherViews(world)) {
+	for (const [controller, { networkErrors, yielding }] of otherViews(world)) {
 		for (const error of stored.notifiers[controller]?.value.faults ?? []) {
 			findings.push(finding('controller-cannot-notify', 1, { controller, error }));
 		}
-		for (const [network, error] of Object.entries(readErrors)) {
+		for (const [network, error] of Object.entries(networkErrors)) {
 			if (error) findings.push(finding('network-unreadable', 1, { controller, network, error }));
 		}
 		if (yielding) {

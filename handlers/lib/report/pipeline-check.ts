@@ -14,7 +14,7 @@ import { problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
-import { gateNames } from '../model/hold.ts';
+import { gateCodes } from '../model/hold.ts';
 import { escapeForKey, hostIdOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { blockedHostFindings } from './block-findings.ts';
@@ -108,7 +108,7 @@ function hostEntryFindings(world: World): Finding[] {
 function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] {
 	const { stored, reads, now, digest } = world;
 	const findings: Finding[] = [];
-	for (const [network, readError] of Object.entries(view.networks)) {
+	for (const [network, readError] of Object.entries(view.networkErrors)) {
 		if (readError) findings.push(finding('network-unreadable', 2, { network, error: readError }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
@@ -119,9 +119,8 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	for (const [pause, override] of Object.entries(stored.paused?.value.pauses ?? {})) {
 		if (isInForce(override, now)) findings.push(finding('paused', 1, { pause, said: override }));
 	}
-	for (const [controller, { configuration }] of otherViews(world)) {
-		if (configuration !== digest)
-			findings.push(finding('configuration-differs', 1, { controller }));
+	for (const [controller, other] of otherViews(world)) {
+		if (other.digest !== digest) findings.push(finding('configuration-differs', 1, { controller }));
 	}
 	for (const [name, { value }] of Object.entries(stored.recover)) {
 		const key = `${kvPrefix}/recover/${escapeForKey(name)}`;
@@ -130,9 +129,8 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	for (const watch of deadWatches(view.watches, world)) {
 		findings.push(finding('watch-dead', 1, { watch }));
 	}
-	// `stands_back`: this controller yields recoveries to the others after an error.
-	if (view.stands_back)
-		findings.push(finding('stands-back', 1, { error: view.stands_back.reason }));
+	// `yielding`: this controller yields recoveries to the others after an error.
+	if (view.yielding) findings.push(finding('stands-back', 1, { error: view.yielding.reason }));
 	return findings;
 }
 
@@ -165,7 +163,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 }
 
 const unrecoveredCodes: readonly Code[] = [
-	...gateNames.map((gate) => `held-by-${gate}` as const),
+	...gateCodes.map((gate) => `held-by-${gate}` as const),
 	'to-be-reported',
 	'not-reported-yet',
 	'host-lost',
@@ -218,9 +216,9 @@ export interface FailureCounts {
 
 /** Counts the failed and the held hosts after a cycle. */
 export function countFailedAndHeld({ view }: Plan): FailureCounts {
-	const states = Object.values(view.hosts);
+	const states = [...view.hosts.values()];
 	return {
 		failed: states.filter(isLastKnownFailed).length,
-		held: states.filter(({ held }) => Object.keys(held).length > 0).length,
+		held: states.filter(({ holds }) => holds.length > 0).length,
 	};
 }

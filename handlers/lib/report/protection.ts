@@ -11,8 +11,8 @@ import { holdsOn, type Plan } from '../decide/plan.ts';
 import { reasonNotBlockable } from '../decide/recovery/block-address.ts';
 import { asActingController, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
 import type { Finding } from '../model/finding.ts';
-import type { GateName } from '../model/hold.ts';
-import { foreignBmcFault } from '../model/kv.ts';
+import type { GateCode } from '../model/hold.ts';
+import type { BmcFault } from '../model/kv.ts';
 import type { PlanContext, World } from '../model/world.ts';
 import { bmcFaultFinding } from './fencing-check.ts';
 import { finding } from './findings.ts';
@@ -23,7 +23,7 @@ import { stuckLockFindings } from './pipeline-check.ts';
  * Why a host is unprotected, as the label of a metric. The last four apply to all hosts at once.
  */
 type Reason =
-	| GateName
+	| GateCode
 	| 'dead'
 	| 'unseen'
 	| 'moved'
@@ -63,7 +63,7 @@ function cloudWideReason(
  * Returns the fault of a host's BMC if every controller that has polled it found one. Returns null
  * if any of them can power the host off.
  */
-function bmcFault(host: string, world: World): string | null {
+function bmcFault(host: string, world: World): BmcFault | null {
 	const { settings, stored } = world;
 	if (settings.fencing.mode === 'none') return null;
 	const reports = liveViews(world).flatMap(([name]) => {
@@ -126,12 +126,15 @@ function runningHostReason(
 	if (fault === null && isBmcUnread(host, context))
 		return { reason: 'bmc', ...finding('bmcs-unread', 1, { names: [name] }) };
 	if (fault === null) return null;
-	if (context.settings.fencing.block === undefined || fault === foreignBmcFault)
+	if (context.settings.fencing.block === undefined || fault.kind === 'foreign')
 		return { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };
 	const obstacle = reasonNotBlockable(host, context);
 	return obstacle === null
 		? null
-		: { reason: 'bmc', ...bmcFaultFinding(name, `${fault}, and ${obstacle}`, 1) };
+		: {
+				reason: 'bmc',
+				...bmcFaultFinding(name, { ...fault, error: `${fault.error}, and ${obstacle}` }, 1),
+			};
 }
 
 /** Returns the reason for a host whose VMs would be evacuated, and then could not write. */
@@ -172,7 +175,9 @@ export function decideProtection(
 	const context: PlanContext = { ...asActingController(world), states: new Map() };
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	// A view's `networks` holds each network's read error, or null if it is readable.
-	const unreadable = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
+	const unreadable = settings.networks.filter((n) =>
+		views.every(({ networkErrors }) => networkErrors[n]),
+	);
 	return new Map(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {
 			const unprotected =

@@ -40,7 +40,7 @@ function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incide
 	return stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
 }
 
-const failureTimeMs = ({ fell_at, opened_at }: Incident): number => fell_at ?? opened_at;
+const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
 /** Whether enough hosts that failed at that time have an incident to form a group. */
 const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>

@@ -4,8 +4,9 @@
  */
 
 import { type InputError, LaterReleaseError, ValueError } from '../errors.ts';
-import type { ObjectShape, Shape } from '../shape.ts';
+import type { Shape } from '../shape.ts';
 import { compile } from './compile.ts';
+import { type Codec, unknownFieldsOf } from './kv/codecs/codec.ts';
 import { quote, truncate, valueAt } from './validate.ts';
 
 /** Validates a value as a T, or throws an InputError that names `key`, the value's origin. */
@@ -54,34 +55,33 @@ export const isObject = (value: unknown): value is JsonObject =>
  */
 export type Upgrade = (value: JsonObject) => JsonObject;
 
-/** Parses one kind of KV value. */
+/** Parses one kind of KV value to its plain form. */
 export interface KvValueParser<T> extends Parse<T> {
 	/**
-	 * Returns the fields of a value that this release does not define. Code that rewrites the value
-	 * must preserve them.
+	 * Returns the text to store for a value. If that replaces `before`, it gets the fields of
+	 * `before` that this release does not define.
 	 */
-	unknownFieldsOf(value: T): JsonObject;
+	stringify(value: T, before?: T | null): string;
 }
 
 /**
  * Returns a parser for a KV value that any release may have written. A higher `version` throws a
  * LaterReleaseError.
  */
-export function versionedParser<T extends { readonly version: 1 }>(
+export function versionedParser<Stored extends { readonly version: 1 }, Plain>(
 	name: string,
-	shape: ObjectShape<T>,
+	{ shape, decode, encode }: Codec<Stored, Plain>,
 	upgrade: Upgrade = (value) => value,
-): KvValueParser<T> {
-	const { properties } = shape;
+): KvValueParser<Plain> {
 	const parseCurrent = parserOf(name, shape);
-	const parse: Parse<T> = (value, key) => {
+	const parse: Parse<Plain> = (value, key) => {
 		const version = valueAt(value, '/version');
 		if (typeof version === 'number' && version > 1) throw new LaterReleaseError(key, version);
-		return parseCurrent(isObject(value) ? upgrade(value) : value, key);
+		return decode(parseCurrent(isObject(value) ? upgrade(value) : value, key));
 	};
-	const unknownFieldsOf = (value: T) =>
-		Object.fromEntries(Object.entries(value).filter(([key]) => !Object.hasOwn(properties, key)));
-	return Object.assign(parse, { unknownFieldsOf: unknownFieldsOf });
+	const stringify = (value: Plain, before?: Plain | null) =>
+		JSON.stringify({ ...encode(value), ...(before && unknownFieldsOf(encode(before), shape)) });
+	return Object.assign(parse, { stringify });
 }
 
 /** The nesting limit for JSON. The data of Consul, Masakari and hostmonitor stays far below it. */

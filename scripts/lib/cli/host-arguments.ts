@@ -24,7 +24,7 @@ export function hostsInKv(stored: Stored): ReadonlySet<string> {
 		...snapshotLists.flatMap((state) => Object.keys(value[state])),
 		...value.maintenance,
 	]);
-	const inViews = Object.values(views).flatMap(({ value }) => Object.keys(value.hosts));
+	const inViews = Object.values(views).flatMap(({ value }) => [...value.hosts.keys()]);
 	const withOwnKey = [incidents, maintenance, recover].flatMap((byHost) => Object.keys(byHost));
 	return new Set([...inSnapshots, ...inViews, ...withOwnKey]);
 }

@@ -3,16 +3,18 @@
  * KV, and a dry-run mode in which the changes stay in memory.
  */
 
-import { type Context, openContext } from '../../../handlers/lib/context.ts';
+import type { Context } from '../../../handlers/lib/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
 import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
 import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { observeWithMasakari } from '../../../handlers/lib/observe.ts';
+import { openContext } from '../../../handlers/lib/open-context.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
-import { decodeValue, type KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
+import { decodeValue } from '../../../handlers/lib/schema/kv/entry.ts';
 import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
 import {
 	checkWritable,
@@ -123,7 +125,7 @@ export async function writePauseOrMaintenance<T>(
 	} catch (error) {
 		const { kv, log } = operator;
 		const entry = isMalformed(error) ? await kv.read(await readStoredKeyName(kv, key)) : null;
-		if (!entry || !(await replaceMalformed(kv, entry, next(null)))) throw error;
+		if (!entry || !(await replaceMalformed(kv, entry, parse.stringify(next(null))))) throw error;
 		log('warn', `Replaced the invalid value of the KV key ${key}. It was: ${decodeValue(entry)}`);
 	}
 }

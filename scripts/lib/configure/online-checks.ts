@@ -46,11 +46,9 @@ import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { unreadableKeyFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
-import {
-	type KvEntry,
-	parseAdvertisedAddress,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { parseAdvertisedAddress } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
@@ -220,7 +218,7 @@ function checkKv({ kvPrefix, digest }: Config, stored: Stored): CheckResult {
 	const { views } = stored;
 	const live = Object.keys(views);
 	const passed = [`KV: readable, active controllers: ${live.join(', ') || 'none'}`];
-	const differing = live.filter((item) => views[item]?.value.configuration !== digest);
+	const differing = live.filter((item) => views[item]?.value.digest !== digest);
 	const warnings = differing.map((controller) =>
 		finding('configuration-differs', 1, { controller }),
 	);

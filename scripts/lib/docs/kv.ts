@@ -1,6 +1,5 @@
 /** Generates docs/reference/kv.md: what each key in Consul's KV store is for, with an example. */
 
-import { outboxKey } from '../../../handlers/lib/act/send-events.ts';
 import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import { annotationShapes } from '../../../handlers/lib/model/annotations.ts';
@@ -8,6 +7,8 @@ import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import { hostBackTrigger } from '../../../handlers/lib/report/event-triggers.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
+import { outboxCodec } from '../../../handlers/lib/schema/kv/codecs/outbox.ts';
+import { outboxKey } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { knownTopLevelKeys } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { durationText } from '../cli/tables.ts';
 import { anchorOf, code, codeBlock, page, requireDescriptions, table } from './markdown.ts';
@@ -221,15 +222,15 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 		deletion:
 			'Yes. Queued events may be lost, and recent ones may be sent again. No recovery depends on it.',
 		example: outboxKey,
-		value: {
+		value: outboxCodec.encode({
 			version: 1,
-			letters: [
+			events: [
 				queuedEventOf(hostBackTrigger('compute-1', exampleTime - 600_000), {
 					self: 'controller-1',
 					now: exampleTime,
 				}),
 			],
-		},
+		}),
 	},
 	'handlers/NAME': {
 		summary: "When each of a controller's watch handlers last ran, in seconds since it booted.",

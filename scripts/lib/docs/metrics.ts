@@ -2,7 +2,7 @@
 
 import { parse } from 'yaml';
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { gateNames } from '../../../handlers/lib/model/hold.ts';
+import { gateCodes } from '../../../handlers/lib/model/hold.ts';
 import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
 import { helpTexts, type MetricName } from '../../../handlers/lib/report/prometheus.ts';
 import { code, page, plainText, requireDescriptions, table } from './markdown.ts';
@@ -53,7 +53,7 @@ const labelValues: readonly (readonly [label: string, values: string])[] = [
 		'Labels of `hostmonitor_outage_hosts`',
 		'`networks` lists the lost networks, with commas. Only a single host has `host`. A group has `rack` if the names of its hosts show that they share one.',
 	],
-	['`gate`', `${codeList(gateNames)}. Each has a [finding](findings.md) \`held-by-GATE\`.`],
+	['`gate`', `${codeList(gateCodes)}. Each has a [finding](findings.md) \`held-by-GATE\`.`],
 	[
 		'`reason`',
 		'A gate that would hold the host; `dead` (it has already failed), `unseen` (its health is unknown on a network), `moved` (its address has changed), `matrix` (the matrix would not evacuate it), `bmc` (its BMC has a fault) or `ceph` (its VMs could not write after an evacuation). `controllers`, `lock`, `notifiers` and `networks` affect all hosts: no controller is running, the lock is stuck, no controller can notify Masakari, or a network is unreadable.',

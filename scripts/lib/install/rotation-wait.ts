@@ -14,12 +14,9 @@ import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import {
-	parseEntry,
-	parseMembers,
-	parseNodes,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { parseMembers, parseNodes } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { parseSnapshot } from '../../../handlers/lib/schema/kv/stored.ts';
 
 /** One network's Consul cluster, through this controller's agent. */

@@ -3,21 +3,22 @@
  * other tools rely on its keys.
  */
 
-import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
+import { gates, votesOnRecovery } from '../../../handlers/lib/decide/gates/gates.ts';
 import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { gracePeriodMs, hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
-import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
-import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
+import { otherViews } from '../../../handlers/lib/decide/host/vote.ts';
+import { contextOf, holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
 import {
 	keepsHeartbeats,
 	needsPowerOff,
 } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
-import { causeText, remedyFor, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
+import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import { openGateText } from '../../../handlers/lib/messages/open-gates.ts';
 import {
 	diskLossNote,
@@ -27,7 +28,7 @@ import {
 } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
-import { type GateName, gateNames } from '../../../handlers/lib/model/hold.ts';
+import { codeOfGate, type GateCode, gateCodes } from '../../../handlers/lib/model/hold.ts';
 import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
@@ -41,7 +42,7 @@ import { durationText } from '../cli/tables.ts';
 
 /** One gate, with the reason why it is open or closed. */
 interface GateState {
-	readonly gate: GateName;
+	readonly gate: GateCode;
 	readonly holds: boolean;
 	readonly text: string;
 	/**
@@ -90,8 +91,8 @@ function outvotedText(
 	firstGate: string,
 	context: PlanContext,
 ): string {
-	const isHeldBySameGate = otherViews(context).every(
-		([, { hosts }]) => hosts[host]?.held[firstGate] !== undefined,
+	const isHeldBySameGate = otherViews(context).every(([, { hosts }]) =>
+		hosts.get(host)?.holds.some(({ gate }) => codeOfGate(gate) === firstGate),
 	);
 	return isHeldBySameGate ? 'the other controllers hold it for the same reason' : defaultText;
 }
@@ -107,7 +108,7 @@ function gateStatesOf({ facts, holds, context }: WhatIf, isHypothetical: boolean
 		offsetMs: masakari?.offsetMs ?? null,
 		segment: masakari?.hosts.get(host)?.segment,
 	};
-	return gateNames.map((gate) => {
+	return gateCodes.map((gate) => {
 		const { isOpenedByRecover } = gates[gate];
 		const hold = holds.find((candidate) => candidate.gate === gate);
 		const withText = (text: string) => ({ gate, holds: !!hold, text, advice: null, fix: null });
@@ -153,7 +154,7 @@ function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome, isHypothetical: boole
 /** Describes the host's current health, and for how long it has been failed. */
 function healthOf(facts: HostFacts, { view, world }: Plan): Explanation['health'] {
 	const { host, name, vector, upDespiteConsul, verdict } = facts;
-	const outageStart = verdict === 'recovery' ? lastOutageStart(view.hosts[host]) : null;
+	const outageStart = verdict === 'recovery' ? lastOutageStart(view.hosts.get(host)) : null;
 	const seconds = outageStart === null ? null : Math.round(world.uptime - outageStart);
 	const since = seconds === null ? '' : ` It failed ${seconds} s ago.`;
 	const text = `${name}: ${healthText(vector, upDespiteConsul)}.${since}`;
@@ -185,9 +186,9 @@ export function explainHost(
 	faults: readonly Finding[] = [],
 	kvPrefix?: string,
 ): Explanation {
-	const { world, view } = currentPlan;
+	const { world } = currentPlan;
 	const facts = evaluateHost(host, world);
-	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const context = contextOf(currentPlan);
 	const health = healthOf(facts, currentPlan);
 	const explained = (
 		premise: Explanation['decision']['premise'],

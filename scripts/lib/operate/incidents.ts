@@ -9,7 +9,6 @@ import {
 	withoutHost,
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
 import { needsPowerOff } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
@@ -30,14 +29,12 @@ import { observe } from '../../../handlers/lib/observe.ts';
 import { rewrittenHealthCheckFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import {
+	annotationParsers,
 	parseHostOverride,
 	parseIncident,
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
-import {
-	parseEarlyReturn,
-	parseVmWatch,
-} from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
@@ -269,7 +266,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 		await updateKvValue(
 			operator,
 			key,
-			parseVmWatch,
+			annotationParsers['vm-watch'],
 			(watch) => watch && { ...watch, acknowledged },
 		);
 	}
@@ -281,7 +278,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 		await updateKvValue(
 			operator,
 			key,
-			parseEarlyReturn,
+			annotationParsers['early-return'],
 			(current) => current && { ...current, acknowledged },
 		);
 	}

@@ -3,7 +3,11 @@
  * `explain`. Each prints the new name in its last line.
  */
 
-import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
+import {
+	isHeldBy,
+	isHeldByStormGates,
+	liveViews,
+} from '../../../handlers/lib/decide/host/state.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
@@ -28,15 +32,15 @@ import { requestRecovery } from './recover.ts';
  * is in doubt.
  */
 function mayApprove(host: string, { hosts, view }: Plan): boolean {
-	const held = view.hosts[host]?.held ?? {};
-	return hosts.get(host)?.verdict === 'recovery' && !('leaving' in held || 'power' in held);
+	const needsRecover = isHeldBy(view.hosts.get(host), 'leaving', 'overdue', 'power');
+	return hosts.get(host)?.verdict === 'recovery' && !needsRecover;
 }
 
 /** Returns the hosts that the storm gate (`together`) holds on any live controller. */
 function heldByStormGate({ world, hosts }: Plan): string[] {
 	const views = liveViews(world);
 	return [...hosts.keys()].filter((host) =>
-		views.some(([, view]) => view.hosts[host]?.held['together'] !== undefined),
+		views.some(([, view]) => isHeldByStormGates(view.hosts.get(host))),
 	);
 }
 

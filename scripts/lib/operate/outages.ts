@@ -3,17 +3,14 @@
  * of their `--json`, so other tools rely on its keys.
  */
 
-import { isLastKnownFailed, liveViews } from '../../../handlers/lib/decide/host/state.ts';
+import { failedAtMs, liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import {
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
-import {
-	masakariWaitAdvice,
-	proofTexts,
-	vmRecoveryText,
-} from '../../../handlers/lib/messages/hosts.ts';
-import { healthText, timeText } from '../../../handlers/lib/messages/text.ts';
+import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
+import { masakariWaitAdvice, proofTexts } from '../../../handlers/lib/messages/hosts.ts';
+import { healthText, timeText, vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import {
 	type ClosedIncident,
 	type CommandRecord,
@@ -23,9 +20,14 @@ import {
 	nonPowerProofOf,
 } from '../../../handlers/lib/model/incident.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { storedNameOf } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
 
 /** A host that gates hold now. It has no record yet, and is only in the controllers' views. */
-type CurrentHold = Pick<HeldOutage, 'held' | 'fell_at'>;
+type CurrentHold = Pick<HeldOutage, 'holds' | 'failed_at'>;
+
+/** The message of each gate. As in KV, some gates go by the name of another. */
+const heldOf = ({ holds }: CurrentHold): Outage['held'] =>
+	Object.fromEntries(holds.map(({ gate, text }) => [storedNameOf(gate), text]));
 
 type OutageRecord = Incident | ClosedIncident | HeldOutage | CurrentHold;
 
@@ -100,11 +102,11 @@ function proofText(record: Incident): string {
  */
 function timelineOf(record: OutageRecord): TimelineEvent[] {
 	if (!('attempt' in record)) {
-		const gatesThatHeld = Object.entries(record.held).map(
+		const gatesThatHeld = Object.entries(heldOf(record)).map(
 			([gate, why]) => `${why} [held-by-${gate}]`,
 		);
 		return [
-			[record.fell_at, `failed, and not evacuated: ${gatesThatHeld.join('; ')}`],
+			[record.failed_at, `failed, and not evacuated: ${gatesThatHeld.join('; ')}`],
 			['closed_at' in record ? record.closed_at : undefined, 'up again'],
 		];
 	}
@@ -112,8 +114,11 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
 	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
 	return [
-		[record.seen_at, 'last seen up'],
-		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
+		[record.last_seen_at, 'last seen up'],
+		[
+			record.failed_at,
+			record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down',
+		],
 		[record.opened_at, `failure confirmed: ${healthText(record.vector)}`],
 		operatorCommandEvent('recovery requested', record.recover),
 		// The force-down step starts only after a proof of power-off, so its start dates an earlier
@@ -157,7 +162,7 @@ function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
 const secondsBetween = (from: number, to: number) => Math.max(0, Math.round((to - from) / 1000));
 
 const startOf = (record: OutageRecord): number =>
-	'attempt' in record ? (record.fell_at ?? record.opened_at) : record.fell_at;
+	'attempt' in record ? (record.failed_at ?? record.opened_at) : record.failed_at;
 
 function outageOf(host: string, record: OutageRecord, now: number): Outage {
 	const incident = 'attempt' in record ? record : undefined;
@@ -176,7 +181,7 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 		duration_seconds: secondsBetween(start, closed?.closed_at ?? now),
 		outcome: outcomeOf(record, now),
 		networks: vector ? Object.keys(vector).filter((network) => vector[network] === 'down') : null,
-		held: 'held' in record ? record.held : {},
+		held: 'holds' in record ? heldOf(record) : {},
 		powered_off:
 			fencing?.proven_at !== undefined && fencing.offs > 0 && !nonPowerProofOf({ fencing }),
 		notification: incident?.uuid ?? null,
@@ -203,14 +208,13 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 function currentHolds(stored: Stored): Map<string, CurrentHold> {
 	const holds = new Map<string, CurrentHold>();
 	for (const [, view] of liveViews({ stored })) {
-		for (const [host, state] of Object.entries(view.hosts)) {
-			const { fell_at, held } = state;
-			const isHeld = isLastKnownFailed(state) && Object.keys(held).length > 0;
-			if (!isHeld || fell_at === null || stored.incidents[host]) continue;
+		for (const [host, state] of view.hosts) {
+			const failed_at = failedAtMs(state);
+			if (state.holds.length === 0 || failed_at === null || stored.incidents[host]) continue;
 			const other = holds.get(host);
 			holds.set(host, {
-				held: { ...other?.held, ...held },
-				fell_at: Math.min(fell_at, other?.fell_at ?? fell_at),
+				holds: [...(other?.holds ?? []), ...state.holds.map(describeHold)],
+				failed_at: Math.min(failed_at, other?.failed_at ?? failed_at),
 			});
 		}
 	}

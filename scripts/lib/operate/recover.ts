@@ -11,10 +11,10 @@ import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-overrid
 import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import { majorityDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
-import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
+import { contextOf, holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { causeText, heldByTemplate } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
+import { heldByTemplate } from '../../../handlers/lib/messages/holds.ts';
 import { healthText, networksText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -24,8 +24,8 @@ import type { HostFacts, PlanContext, World } from '../../../handlers/lib/model/
 import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { addressChangeFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
-import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { parseDeclaredOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { annotationParsers, parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
+import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import {
 	type Call,
 	type Command,
@@ -44,8 +44,7 @@ import { diskLossLines } from './capacity.ts';
  * a network that another controller can read.
  */
 function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[] {
-	// A view's `networks` holds each network's read error, or null if it was read.
-	const otherNetworkErrors = otherViews(world).map(([, { networks }]) => networks);
+	const otherNetworkErrors = otherViews(world).map(([, { networkErrors }]) => networkErrors);
 	return Object.keys(vector).filter((network) => {
 		const isReadByOthers = otherNetworkErrors.some((errors) => errors[network] === null);
 		return (
@@ -205,7 +204,7 @@ export async function requestRecovery(
 				await updateKvValue(
 					target,
 					annotationKey('said-off', host),
-					parseDeclaredOff,
+					annotationParsers['said-off'],
 					() => annotation,
 				);
 			}
@@ -220,7 +219,7 @@ export async function requestRecovery(
 	await storeOverrides(dryRun);
 	const currentPlan = plan(await observe(dryRun, observed));
 	const facts = hosts.flatMap((host) => currentPlan.hosts.get(host) ?? []);
-	const context = { ...currentPlan.world, states: new Map(Object.entries(currentPlan.view.hosts)) };
+	const context = contextOf(currentPlan);
 	const refusals = facts.flatMap(
 		(hostFacts) =>
 			reasonToRefuse(hostFacts, context, { hasIsOffOption: values['is-off'] ?? false }) ?? [],

@@ -14,12 +14,15 @@ import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine, levelNames } from '../../../handlers/lib/messages/findings.ts';
 import { groupNamesText } from '../../../handlers/lib/messages/groups.ts';
-import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import { countText, nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
+import {
+	countText,
+	nameListText,
+	timeText,
+	vmRecoveryText,
+} from '../../../handlers/lib/messages/text.ts';
 import type { Finding, GroupFacts } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
-import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import type { HostState, Override, View } from '../../../handlers/lib/model/kv.ts';
+import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
@@ -33,6 +36,12 @@ import {
 } from '../../../handlers/lib/report/overview.ts';
 import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import type { StoredHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import { encodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import type { StoredIncident } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
+import { incidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
+import type { StoredView } from '../../../handlers/lib/schema/kv/codecs/view.ts';
+import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
@@ -52,11 +61,11 @@ interface HostStatus {
 	/** Whether any controller with a view in KV considers the host failed. */
 	readonly due: boolean;
 	/** For each gate that holds the host on any live controller, the reason. */
-	readonly held: HostState['held'];
-	readonly incident: Incident | null;
+	readonly held: StoredHolds;
+	readonly incident: StoredIncident | null;
 }
 
-/** The output of `hostmonitor status --json`. Other tools rely on its keys. */
+/** The output of `hostmonitor status --json`. Other tools rely on its keys, which are those of KV. */
 interface Status {
 	/** For each monitored host: null if it is protected, or else the reason why it is not. */
 	readonly protection: Readonly<Record<string, UnprotectedFinding | null>>;
@@ -66,7 +75,7 @@ interface Status {
 	readonly notes: readonly Note[];
 	/** The hosts that have failed together. `findings` has each of them, too. */
 	readonly groups: readonly (GroupFacts & Pick<Finding, 'code' | 'level' | 'fix' | 'text'>)[];
-	readonly controllers: Readonly<Record<string, View>>;
+	readonly controllers: Readonly<Record<string, StoredView>>;
 	readonly networks: Readonly<Record<string, NetworkStatus>>;
 	readonly hosts: Readonly<Record<string, HostStatus>>;
 	/** By host, the address that may be blocked in Ceph. */
@@ -107,16 +116,17 @@ export function composeJsonStatus(
 		settings.networks.map((network) => [network, 'unknown' as const]),
 	);
 	const hosts = [...hostsInKv(stored)].sort().map((host): [string, HostStatus] => {
-		const hostStates = views.flatMap(([, view]) => view.hosts[host] ?? []);
+		const hostStates = views.flatMap(([, view]) => view.hosts.get(host) ?? []);
 		const vector = vectors.get(host) ?? allUnknown;
+		const incident = stored.incidents[host]?.value;
 		return [
 			host,
 			{
 				vector,
 				verdict: decideVerdict(settings.matrix, vector),
 				due: hostStates.some(isLastKnownFailed),
-				held: Object.assign({}, ...hostStates.map(({ held }) => held)),
-				incident: stored.incidents[host]?.value ?? null,
+				held: Object.assign({}, ...hostStates.map(({ holds }) => encodeHolds(holds))),
+				incident: incident ? incidentCodec.encode(incident) : null,
 			},
 		];
 	});
@@ -127,7 +137,7 @@ export function composeJsonStatus(
 		groups: withHostGroups(findings, currentPlan).flatMap(({ code, level, group, fix, text }) =>
 			group ? [{ code, level, ...group, fix, text }] : [],
 		),
-		controllers: Object.fromEntries(views),
+		controllers: Object.fromEntries(views.map(([name, view]) => [name, viewCodec.encode(view)])),
 		networks: Object.fromEntries(networks),
 		hosts: Object.fromEntries(hosts),
 		paused: stored.paused?.value.pauses ?? {},
@@ -193,7 +203,7 @@ function networksText({ settings, snapshots }: Plan['world']): string {
 function hasLessAccessThanChecks({ self, stored, reads, masakari }: Plan['world']): boolean {
 	const ownView = stored.views[self]?.value;
 	if (ownView === undefined) return false;
-	const checkReadErrors = ownView.networks;
+	const checkReadErrors = ownView.networkErrors;
 	const missesNetwork = Object.entries(reads).some(
 		([network, { ok }]) => !ok && checkReadErrors[network] === null,
 	);

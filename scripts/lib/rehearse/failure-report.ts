@@ -3,7 +3,7 @@
  * output and the HTML page show for it.
  */
 
-import { causeText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';

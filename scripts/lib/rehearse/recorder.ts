@@ -7,6 +7,7 @@ import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
+import { shownHold } from '../../../handlers/lib/model/hold.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
@@ -63,14 +64,11 @@ class HostHistory<T extends string | readonly string[]> {
 function stateOf(host: string, { incidents, views }: Stored, last: RecoveryState): RecoveryState {
 	const fencing = incidents[host]?.value.fencing;
 	if (fencing) return fencing.failures > 0 || last === 'unproven' ? 'unproven' : 'fencing';
-	const states = Object.values(views).map(({ value }) => value.hosts[host]);
+	const states = Object.values(views).map(({ value }) => value.hosts.get(host));
 	const failed = states.flatMap((state) => (state && isLastKnownFailed(state) ? [state] : []));
 	if (failed.length * 2 <= states.length) return 'calm';
-	// `held` has the closed gates. The first controller to detect a failure is outvoted for a
-	// moment, which is no real hold.
-	const holding = failed.filter(({ held }) =>
-		Object.keys(held).some((gate) => gate !== 'outvoted'),
-	);
+	// The first controller to detect a failure is outvoted for a moment, which is no real hold.
+	const holding = failed.filter(({ holds }) => holds.some(({ gate }) => gate !== 'outvoted'));
 	return holding.length * 2 > failed.length ? 'held' : 'suspect';
 }
 
@@ -136,7 +134,7 @@ export class Recorder {
 
 	#recordCheck(at: number, plan: Plan | null): void {
 		for (const [host, [hold]] of plan?.holds ?? []) {
-			if (hold && hold.gate !== 'outvoted') this.lastHolds.set(host, hold);
+			if (hold && hold.gate !== 'outvoted') this.lastHolds.set(host, shownHold(hold));
 		}
 		const { unhealthyHosts } = this.#testbed.input;
 		const all = plan ? decidePipelineFindings(plan) : hubUnreachableFindings;

@@ -111,7 +111,7 @@ function canThrottle({ testbed, recorder: { lostNetworks, states, checks } }: Ac
 	const { holds, view } = testbed.firstWorkingController?.lastPlan ?? {};
 	const isAboutToBeReported = (host: string) =>
 		['suspect', 'fencing'].includes(states.currentOf(host)) ||
-		view?.hosts[host]?.power?.says === 'off';
+		view?.hosts.get(host)?.power?.answer === 'off';
 	return (
 		testbed.elapsedSeconds > 0 &&
 		testbed.elapsedSeconds < testbed.operatorArrivesAt - 10 &&
@@ -187,7 +187,7 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	);
 	if (isUnmonitored) return outcome('alone', 'unmonitored');
 	if (plan.hosts.get(host)?.verdict === 'none') return outcome('alone', 'matrix');
-	const readErrors = plan.view.networks;
+	const readErrors = plan.view.networkErrors;
 	return outcome(waitingKind, lost.some((network) => readErrors[network]) ? 'blind' : null);
 }
 

@@ -5,8 +5,10 @@
 
 import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
-import { foreignBmcFault, type Power } from '../../../handlers/lib/model/kv.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
+import type { BmcAnswer } from '../../../handlers/lib/model/view.ts';
+import { bmcFaultsCodec } from '../../../handlers/lib/schema/kv/codecs/bmc-faults.ts';
+import { closedIncidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
@@ -29,7 +31,7 @@ interface CutOptions {
 	/** All networks are lost, but the machine keeps running. */
 	readonly keepsRunning?: true;
 	/** The BMC's reading from then on. */
-	readonly bmc?: Power['says'];
+	readonly bmc?: BmcAnswer;
 }
 
 /** The controllers observe a healthy cloud for this long before a failure begins. */
@@ -49,7 +51,7 @@ export class Testbed {
 	/** When the operator arrives. */
 	readonly operatorArrivesAt: number;
 	readonly injectedEvents: InjectedEvent[] = [];
-	readonly #bmcReadings = new Map<string, Power['says']>();
+	readonly #bmcReadings = new Map<string, BmcAnswer>();
 
 	constructor(input: RehearsalInput, affected: readonly string[], operatorArrivesAt: number) {
 		const { controllers, now, stored } = input;
@@ -75,7 +77,7 @@ export class Testbed {
 			Object.assign(controller, { hasWatches, clockOffsetMs: 0 });
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
-			if (faults?.[host] === foreignBmcFault) return 'off';
+			if (faults?.[host]?.kind === 'foreign') return 'off';
 			const isBroken = faults
 				? Object.hasOwn(faults, host)
 				: input.hostsWithBrokenBmc.includes(host);
@@ -110,12 +112,11 @@ export class Testbed {
 		const { stored, recentIncidents, controllers, settings } = this.input;
 		if (stored.paused) cloud.put('paused', stored.paused.value);
 		for (const [key, record] of Object.entries(recentIncidents))
-			cloud.put(`history/${key}`, record);
-		for (const folder of ['maintenance', 'bmcs'] as const) {
-			for (const name of [...cloud.hosts, ...controllers]) {
-				const entry = stored[folder][name];
-				if (entry) cloud.put(`${folder}/${escapeForKey(name)}`, entry.value);
-			}
+			cloud.put(`history/${key}`, closedIncidentCodec.encode(record));
+		for (const name of [...cloud.hosts, ...controllers]) {
+			const [maintenance, bmcs] = [stored.maintenance[name]?.value, stored.bmcs[name]?.value];
+			if (maintenance) cloud.put(`maintenance/${escapeForKey(name)}`, maintenance);
+			if (bmcs) cloud.put(`bmcs/${escapeForKey(name)}`, bmcFaultsCodec.encode(bmcs));
 		}
 		for (const network of settings.networks) {
 			const listed = stored.snapshots[network]?.value.maintenance ?? [];

@@ -9,7 +9,6 @@ import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
-import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import {
 	noCephClients,
 	withCephClients,
@@ -19,6 +18,7 @@ import { listenForCrashKernels } from '../../../handlers/lib/kdump-listener.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
+import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
 import { assumedTimes } from './assumed-times.ts';

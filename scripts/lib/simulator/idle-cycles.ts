@@ -7,8 +7,8 @@ import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/cras
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
-import { isSameJson } from '../../../handlers/lib/model/world.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { viewText } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 
 /** Returns the plan for the same observation, this many seconds later. */
 export function planAfter({ world }: Plan, seconds: number): Plan {
@@ -42,7 +42,7 @@ export function idleSeconds(current: Plan): number {
 			.join();
 	const isUnchanged = (future: Plan) =>
 		future.steps.length === 0 &&
-		isSameJson(future.view, view) &&
+		viewText(future.view) === viewText(view) &&
 		findingLevels(future) === findingLevels(current);
 	// Only a cycle starts the listener for crash kernels again.
 	const spans = kdumpCandidatesByAddress(world).size > 0 ? [40] : [280, 40];

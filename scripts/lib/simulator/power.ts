@@ -5,9 +5,9 @@
 
 import type { Outlet } from '../../../handlers/lib/io/fence/power-control.ts';
 import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import type { Power } from '../../../handlers/lib/model/kv.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import type { BmcAnswer } from '../../../handlers/lib/model/view.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
@@ -24,7 +24,7 @@ export class VirtualPower {
 	 * Returns the power state that a controller reads from a host's BMC, unless a fence agent has cut
 	 * the power. `nothing` is a dead BMC, which neither answers nor acts.
 	 */
-	bmcReading: (host: string, controller: string) => Power['says'] = () => 'on';
+	bmcReading: (host: string, controller: string) => BmcAnswer = () => 'on';
 	/** By host, how long each operation of its slow BMC takes. */
 	readonly slowBmcSeconds = new Map<string, number>();
 	/** By host, how long a power-off takes, if that is longer than a reading. */

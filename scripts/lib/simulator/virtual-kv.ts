@@ -10,7 +10,7 @@ import type {
 	SessionOptions,
 	TransactionResult,
 } from '../../../handlers/lib/io/consul/kv.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import type { Timeline } from './timeline.ts';
 
 /** The synchronous form of `Kv`: every call takes effect at once, and none blocks. */

@@ -3,7 +3,7 @@
  * for one milestone and prints it.
  */
 
-import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
+import { isLastKnownFailed, isSeenAlive } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
@@ -69,7 +69,7 @@ export async function awaitDetection(
 
 /** Whether this controller's own view has the host failed. */
 export function hasFailedIn({ views }: Stored, controller: string, host: string): boolean {
-	const state = views[controller]?.value.hosts[host];
+	const state = views[controller]?.value.hosts.get(host);
 	return state !== undefined && isLastKnownFailed(state);
 }
 
@@ -132,9 +132,8 @@ export async function awaitReturnDetected(
 	timeline.log('serf_passing', 'serfHealth is passing on all networks.');
 	const controller = await untilStored(cloud, `${host} back in a view`, ({ views }) =>
 		Object.keys(views).find((name) => {
-			const state = views[name]?.value.hosts[host];
-			// `back` is set once the controller has seen the host return.
-			return state && state.back !== null && !isLastKnownFailed(state);
+			const state = views[name]?.value.hosts.get(host);
+			return state && isSeenAlive(state);
 		}),
 	);
 	const text = `${controller} has detected its return. The incident is closed if it stays up.`;

@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { failedAt, isHeldByStormGates } from '../../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
@@ -119,8 +120,7 @@ then the VMs would still be running. An operator confirms that both hosts are of
 /** Waits until the storm gate holds the host. Returns the uptime at which the host failed. */
 function awaitStormHold({ cloud }: Demo, host: string): Promise<number> {
 	return untilStored(cloud, `${host} held in a view`, ({ views }) => {
-		const states = Object.values(views).map(({ value }) => value.hosts[host]);
-		// `together` is the stored name of the storm gate, and `fell` the uptime at the failure.
-		return states.find((state) => state && 'together' in state.held)?.fell ?? undefined;
+		const states = Object.values(views).map(({ value }) => value.hosts.get(host));
+		return failedAt(states.find(isHeldByStormGates)) ?? undefined;
 	});
 }

@@ -254,8 +254,8 @@ export async function untilControllersReady({
 		);
 		const haveViewsNoReadError = controllers.every(({ name }) => {
 			const view = views[name]?.value;
-			// `view.networks` holds each network's read error, or null if there was none.
-			return view && networks.every((network) => view.networks[network] === null);
+			// `view.networkErrors` holds each network's read error, or null if there was none.
+			return view && networks.every((network) => view.networkErrors[network] === null);
 		});
 		return (isUp && haveViewsNoReadError) || undefined;
 	});

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { notifyHostStarted } from '../../../handlers/lib/act/close.ts';
 import { closedIncident, historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
 import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { causeText } from '../../../handlers/lib/messages/holds.ts';
+import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
 import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
 import {
 	createSandbox,
@@ -178,11 +178,12 @@ test('a host that a gate held until it came back is recorded once, by all contro
 	for (const self of ['c1', 'c2', 'c1']) await runOneCycle(sandbox, self);
 	assert.deepEqual(heldOutagesIn(sandbox), [
 		{
-			version: 1,
 			name: 'n1',
 			reason: 'held',
-			held: { paused: causeText({ kind: 'paused', pause: 'deploy', said: overrideOf() }) },
-			fell_at: now,
+			holds: [
+				describeHold({ gate: 'paused', kind: 'paused', pause: 'deploy', said: overrideOf() }),
+			],
+			failed_at: now,
 			closed_at: now + 30_000,
 		},
 	]);
@@ -202,11 +203,10 @@ test('the records of an old storm are deleted, and displace no incidents', async
 	const sandbox = createSandbox(healthyHosts);
 	const closedAt = now - historyLimits.retentionMs - 60_000;
 	const held: HeldOutage = {
-		version: 1,
 		name: 'n1',
 		reason: 'held',
-		held: { together: 'fell together with n2' },
-		fell_at: closedAt - 30_000,
+		holds: [{ gate: 'together', text: 'fell together with n2' }],
+		failed_at: closedAt - 30_000,
 		closed_at: closedAt,
 	};
 	const { started: _, ...closed } = closedIncident(

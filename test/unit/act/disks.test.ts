@@ -16,7 +16,7 @@ import {
 	fourHealthyHosts,
 } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { runOneCycle, viewIn } from '../../fixtures/memory/sandbox.ts';
+import { gatesIn, runOneCycle } from '../../fixtures/memory/sandbox.ts';
 
 const post = 'POST n1 NORMAL';
 const fromImage: Vm = { id: 'db', name: 'db', status: 'SHUTOFF', fault: null };
@@ -42,7 +42,7 @@ test('a host with a local disk is neither powered off nor reported, and is criti
 	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
 	const [finding] = decidePipelineFindings((await runOneCycle(sandbox)).plan);
 	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
-	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['masakari']);
+	assert.deepEqual(gatesIn(sandbox, 'n1'), ['masakari']);
 });
 
 test('recover accepts the loss of local disks only with --yes', async () => {

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
 } from '../../fixtures/memory/fencing.ts';
-import { incidentIn, putInKv, runOneCycle, viewIn } from '../../fixtures/memory/sandbox.ts';
+import { holdsIn, incidentIn, putInKv, runOneCycle } from '../../fixtures/memory/sandbox.ts';
 import { overrideOf, powerOffFencing, withSameHealth } from '../../fixtures/memory/world.ts';
 
 const posts = (sandbox: FencingSandbox) =>
@@ -185,7 +185,7 @@ test('a host that is switched on just before the POST is neither reported nor po
 	switchOn(sandbox);
 	await sandbox.runCycles(20);
 	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], []]);
-	assert.deepEqual(viewIn(sandbox)?.hosts['n1']?.held, {
+	assert.deepEqual(holdsIn(sandbox), {
 		power: causeText({ kind: 'stored', text: reasons.bmcOnAgain }),
 	});
 	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/up' };

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import {
 	createFencingSandbox,
@@ -14,11 +14,12 @@ import {
 	makeNovaBusy,
 } from '../../fixtures/memory/fencing.ts';
 import {
+	gatesIn,
+	holdsIn,
 	incidentIn,
 	loseLockToPeer,
 	putInKv,
 	runOneCycle,
-	viewIn,
 } from '../../fixtures/memory/sandbox.ts';
 import { overrideOf, powerOffFencing, withSameHealth } from '../../fixtures/memory/world.ts';
 
@@ -175,7 +176,7 @@ test('a host with heartbeats after its power-off has the wrong BMC, and is not r
 	const sandbox = await sandboxProvenOff();
 	await runWithHeartbeats(sandbox, 60);
 	assert.deepEqual(requests(sandbox), []);
-	assert.deepEqual(viewIn(sandbox)?.hosts['n1']?.held, {
+	assert.deepEqual(holdsIn(sandbox), {
 		power: causeText({ kind: 'stored', text: reasons.offButSendsHeartbeats }),
 	});
 });
@@ -210,7 +211,7 @@ test('hosts that lost power in a storm are forced down too', async () => {
 	sandbox.nova.service = null;
 	await sandbox.runCycles(40);
 	assert.equal(incidentIn(sandbox)?.nova?.error, 'Nova has no nova-compute service on n1');
-	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), []);
+	assert.deepEqual(gatesIn(sandbox, 'n1'), []);
 	await sandbox.runCycles(30);
 	assert.deepEqual(requests(sandbox), [notifyRequest]);
 	assert.deepEqual(incidentIn(sandbox, 'n2')?.state, 'notified');

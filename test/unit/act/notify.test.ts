@@ -108,7 +108,7 @@ for (const { name, change, yieldReason } of changesAtRevalidation) {
 		const { result } = await runOneCycle(sandbox);
 		assertNothingSent(sandbox);
 		assert.equal(lockHolderOf(sandbox), undefined, 'the lock is free');
-		const reason = viewIn(sandbox)?.stands_back?.reason;
+		const reason = viewIn(sandbox)?.yielding?.reason;
 		if (yieldReason) assert.match(reason ?? '', yieldReason);
 		else assert.equal(reason, undefined);
 		assert.deepEqual(
@@ -148,7 +148,7 @@ test('a controller that cannot connect yields to its peers, and retries after 45
 	const sandbox = await sandboxWithFailedHost();
 	publishPeerView(sandbox, 'c2', agreeingView);
 	await runWithoutMasakari(sandbox);
-	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
+	assert.equal(viewIn(sandbox)?.yielding?.reason, 'connection refused');
 	sandbox.advanceSeconds(44);
 	await runOneCycle(sandbox);
 	assertNothingSent(sandbox);
@@ -159,7 +159,7 @@ test('a controller that cannot connect yields to its peers, and retries after 45
 test('a controller that cannot connect retries at once if no peer could act', async () => {
 	for (const others of [
 		{},
-		{ c2: { ...agreeingView, stands_back: { until: 1e9, reason: 'the same' } } },
+		{ c2: { ...agreeingView, yielding: { until: 1e9, reason: 'the same' } } },
 	]) {
 		const sandbox = await sandboxWithFailedHost();
 		for (const [self, view] of Object.entries(others)) publishPeerView(sandbox, self, view);
@@ -368,7 +368,7 @@ for (const [answer, yields] of refusals) {
 		const sandbox = await sandboxWithFailedHost();
 		sandbox.postAnswers.push(answer);
 		const { result } = await runOneCycle(sandbox);
-		const hasYielded = viewIn(sandbox)?.stands_back != null;
+		const hasYielded = viewIn(sandbox)?.yielding != null;
 		assert.deepEqual([hasYielded, result.failures.length], [yields, yields ? 1 : 0]);
 	});
 }

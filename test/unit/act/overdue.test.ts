@@ -11,7 +11,7 @@ import {
 	fourHealthyHosts,
 } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { putInKv, runOneCycle, viewIn } from '../../fixtures/memory/sandbox.ts';
+import { gatesIn, putInKv, runOneCycle } from '../../fixtures/memory/sandbox.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -39,7 +39,7 @@ for (const healths of ['down/down/down', 'left/left/left']) {
 			[sandbox.requests(), findings?.code, findings?.level],
 			[[], 'held-by-overdue', 2],
 		);
-		assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['leaving']);
+		assert.deepEqual(gatesIn(sandbox, 'n1'), ['leaving']);
 		await runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'the board is dead');
 		await sandbox.runCycles(4);
 		assert.ok(sandbox.requests().includes(notifyRequest));
@@ -78,7 +78,7 @@ test('clearing the maintenance of an overdue host needs --yes', async () => {
 test('a host stays held if it failed just before its maintenance ended, and gossip detected it later (I4)', () => {
 	// It is first seen down 15 s after the end.
 	const kv = { maintenance: { n1: overrideOf(-75) } };
-	assert.deepEqual(closedGatesOf(planAfter(60, { ...dead, kv })), ['leaving']);
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...dead, kv })), ['overdue']);
 });
 
 test('a host is held neither by a maintenance that ended before its failure, nor by an expired pause', () => {

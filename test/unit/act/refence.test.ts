@@ -5,10 +5,10 @@ import { test } from 'node:test';
 import { powerOffObjection } from '../../../handlers/lib/decide/recovery/early-return.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
-import { foreignBmcFault } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { parseBmcFaults } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
 	createFencingSandbox,
 	fourHealthyHosts,
@@ -183,7 +183,7 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 		Object.assign(given.settings, { fencing: { ...powerOffFencing, mode: 'verify' } }),
 	'the hub needs it for its quorum': ({ given }) => Object.assign(given, { isQuorumTight: true }),
 	"its BMC is known to be another host's": ({ sandbox }) =>
-		putInKv(sandbox, 'bmcs/c1', { version: 1, faults: { n1: foreignBmcFault } }),
+		putInKv(sandbox, 'bmcs/c1', parseBmcFaults.stringify({ faults: { n1: { kind: 'foreign' } } })),
 	'its BMC has reported off while it was up': async ({ sandbox, run, boot }) => {
 		sandbox.bmcs['n1'] = { power: 'off' };
 		await run(3);

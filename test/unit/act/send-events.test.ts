@@ -14,7 +14,8 @@ import {
 	type EventObservation,
 } from '../../../handlers/lib/report/event-triggers.ts';
 import { eventLimits, unsentEventFindings } from '../../../handlers/lib/report/outbox.ts';
-import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { outboxCodec } from '../../../handlers/lib/schema/kv/codecs/outbox.ts';
+import { parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import {
 	healthyExcept,
 	masakariOf,
@@ -106,7 +107,8 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 	let time = now;
 	const tried: QueuedEvent[] = [];
 	const update: UpdateQueue = async (next) => {
-		({ letters: queue } = parseOutbox({ version: 1, letters: next(queue) }, 'events/'));
+		queue = next(queue);
+		parseOutbox(outboxCodec.encode({ version: 1, events: queue }), 'events/');
 		return queue;
 	};
 	const send = async (event: QueuedEvent) => {

@@ -13,6 +13,7 @@ import {
 	readsOf,
 	storedOf,
 	viewOf,
+	withHosts,
 } from '../../fixtures/memory/world.ts';
 
 const known = new Set(['compute-1', 'compute-2', 'compute-11', 'storage-1.example.org']);
@@ -39,7 +40,7 @@ test('every host in KV or Masakari can be given as an argument', () => {
 	const stored = storedOf({
 		snapshots: allUpSnapshotsOf(readsOf({ n1: 'up/up/up' })),
 		incidents: { n2: incidentOf('n2', 0) },
-		views: { c1: { ...viewOf({}), hosts: { n3: failedHostState(10) } } },
+		views: { c1: withHosts(viewOf({}), { n3: failedHostState(10) }) },
 		maintenance: { n4: overrideOf() },
 		recover: { n5: overrideOf(900) },
 	});

@@ -82,7 +82,7 @@ const fenced = { settings: { fencing: { ...powerOffFencing, forceDown: true } } 
 const notForcedDown = fencingIncidentOf(
 	'n1',
 	-200,
-	{ readings: 3, read_at: now },
+	{ readings: 3, last_result: { kind: 'reading', at: now } },
 	{ nova: { since: tomorrow } },
 );
 

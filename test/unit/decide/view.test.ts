@@ -2,9 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { failedSinceBoot } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { activeYield, statesThatFit } from '../../../handlers/lib/decide/view.ts';
-import type { HostState, Yield } from '../../../handlers/lib/model/kv.ts';
+import type { HostState, Yield } from '../../../handlers/lib/model/view.ts';
+import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import { viewCodec, viewText } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { parseView } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
 	failedHostState,
@@ -29,37 +32,44 @@ test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)
 	const { view } = plan(worldOf(spec));
 	const result = planFromView(spec, 10, view);
 	assert.deepEqual(plannedNotifications(result), []);
-	assert.ok(JSON.stringify(result.view).length < 512 * 1024);
-	parseView(result.view, 'controllers/c1');
+	assert.ok(viewText(result.view).length < 512 * 1024);
+	parseView(viewCodec.encode(result.view), 'controllers/c1');
 });
 
 /** Returns a state of about 700 bytes. */
 const largeState = (changes: Partial<HostState> = {}) =>
 	failedHostState(600, {
-		held: { together: 'x'.repeat(250), masakari: 'y'.repeat(250) },
+		holds: decodeHolds({
+			together: 'x'.repeat(200),
+			masakari: 'y'.repeat(200),
+			clock: 'z'.repeat(100),
+		}),
 		...changes,
 	});
+const back = { status: { kind: 'alive', since: uptime - 9 } } as const;
 test('if not all states fit, the least important are dropped', () => {
-	const alive = Object.fromEntries(
-		hostNames(500, 'a').map((h) => [h, largeState({ back: uptime - 9 })]),
-	);
+	const alive = Object.fromEntries(hostNames(500, 'a').map((h) => [h, largeState(back)]));
 	const dead = Object.fromEntries(hostNames(500, 'b').map((host) => [host, largeState()]));
 	// This host was back, and has failed again.
-	const again = { again: largeState({ back: uptime - 900 }) };
+	const again = {
+		again: largeState({
+			status: { ...failedSinceBoot, since: uptime - 600, previousReturn: uptime - 900 },
+		}),
+	};
 	const kv = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: overrideOf(600) } };
-	const urgent = { c1: largeState({ back: uptime - 9 }), c2: largeState({ back: uptime - 9 }) };
+	const urgent = { c1: largeState(back), c2: largeState(back) };
 	const states = new Map(Object.entries({ ...alive, ...dead, ...again, ...urgent }));
 	const fitting = statesThatFit(states, { stored: storedOf(kv) });
-	const text = JSON.stringify(fitting);
+	const text = viewText({ ...view, hosts: fitting });
 	assert.ok(text.length < 512 * 1024 && text.length > 400 * 1024, `${text.length} bytes`);
-	const names = Object.keys(fitting);
+	const names = [...fitting.keys()];
 	for (const host of [...Object.keys(dead), 'again', 'c1', 'c2']) assert.ok(names.includes(host));
 	assert.ok(names.filter((name) => name.startsWith('a0')).length < 400);
 });
 
 const view = planAfter(30, { hosts: { ...healthyHosts, n1: 'down/down/down' } }).view;
-const yieldOf = (stands_back: Yield, incidents = {}) =>
-	activeYield(withViews(worldOf({ kv: { incidents } }), { c1: { ...view, stands_back } }));
+const yieldOf = (yielding: Yield, incidents = {}) =>
+	activeYield(withViews(worldOf({ kv: { incidents } }), { c1: { ...view, yielding } }));
 const reason = 'Masakari resets its connections';
 for (const { name, storedYield, incidents, isOver } of [
 	{ name: 'until its time is over', storedYield: { until: uptime + 1, reason }, isOver: false },
@@ -81,12 +91,12 @@ for (const { name, storedYield, incidents, isOver } of [
 	});
 }
 test('a yield from before a reboot is over', () => {
-	const old = { ...view, boot_id: 'boot-0', stands_back: { until: uptime + 40, reason } };
+	const old = { ...view, bootId: 'boot-0', yielding: { until: uptime + 40, reason } };
 	assert.equal(activeYield(withViews(worldOf(), { c1: old })), null);
 });
 test('a controller that yields leaves a failed host to the others until the yield ends', () => {
 	const dead = { hosts: { ...healthyHosts, n1: 'down/down/down' } };
-	const yielding = { ...view, stands_back: { until: uptime + 40, reason } };
+	const yielding = { ...view, yielding: { until: uptime + 40, reason } };
 	const result = planFromView(dead, 10, yielding);
 	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 40]);
 	assert.deepEqual(plannedNotifications(planFromView(dead, 40, yielding)), ['n1']);

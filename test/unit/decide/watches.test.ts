@@ -10,7 +10,8 @@ import {
 	networkFingerprint,
 	snapshotWatch,
 } from '../../../handlers/lib/decide/watches.ts';
-import type { HandlerRuns, View } from '../../../handlers/lib/model/kv.ts';
+import type { HandlerRuns } from '../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../handlers/lib/model/view.ts';
 import {
 	healthyExcept,
 	healthyHosts,

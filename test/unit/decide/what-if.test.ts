@@ -9,7 +9,7 @@ import {
 } from '../../../handlers/lib/decide/what-if.ts';
 import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
-import type { View } from '../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../handlers/lib/model/view.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
 	healthyExcept,
@@ -36,7 +36,7 @@ function outcomeIf(
 	others: Readonly<Record<string, View>> = {},
 ) {
 	const { world, view } = planAfter(30, spec, others);
-	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const context = { ...world, states: view.hosts };
 	const { facts, holds } = whatIf('n1', changes, context);
 	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
@@ -68,7 +68,7 @@ test('a running host whose records were lost is held for an hour, and recover is
 	const { world, view } = planAfter(30, {
 		masakari: masakariOf(['n1'], [notificationRowOf('n1', -600)]),
 	});
-	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const context = { ...world, states: view.hosts };
 	const { holds } = whatIf('n1', { storage: 'down' }, context);
 	assert.deepEqual(
 		holds.map((hold) => [hold.kind, remedyFor({ name: 'n1' }, hold).fix]),
@@ -79,9 +79,9 @@ test('a running host whose records were lost is held for an hour, and recover is
 test('controllers that cannot read the deciding network abstain in a what-if', () => {
 	const storageUnreadable = {
 		...healthyView,
-		networks: { ...healthyView.networks, storage: 'no leader' },
+		networkErrors: { ...healthyView.networkErrors, storage: 'no leader' },
 	};
-	const otherConfiguration = { ...healthyView, configuration: 'other' };
+	const otherConfiguration = { ...healthyView, digest: 'other' };
 	const dead = { storage: 'down' } as const;
 	assert.deepEqual(outcomeIf(dead, {}, { c2: storageUnreadable, c3: storageUnreadable }), [
 		'recovery',
@@ -122,7 +122,12 @@ test('a host that must be powered off first also counts as recovered at once', (
 });
 
 test('a host that is proven off and must be forced down first also counts as recovered at once', () => {
-	const proof = { readings: 3, power: 'off', read_at: now, proven_at: now } as const;
+	const proof = {
+		readings: 3,
+		power: 'off',
+		last_result: { kind: 'reading', at: now },
+		proven_at: now,
+	} as const;
 	const spec = {
 		...healthyExcept({ n1: 'down/down/down' }),
 		settings: { fencing: { ...powerOffFencing, forceDown: true } },
@@ -134,10 +139,10 @@ test('a host that is proven off and must be forced down first also counts as rec
 test('a host counts as recovered if this controller cannot act and another can', () => {
 	const { world } = planAfter(60, healthyExcept({ n1: 'down/down/down' }), { c2: healthyView });
 	const ownView = world.stored.views['c1'] ?? assert.fail('no view');
-	const stands_back = { until: world.uptime + 30, reason: 'Masakari does not answer' };
+	const yielding = { until: world.uptime + 30, reason: 'Masakari does not answer' };
 	const dead = viewOf(healthyExcept({ n1: 'down/down/down' }));
 	const views = {
-		c1: { ...ownView, value: { ...ownView.value, stands_back } },
+		c1: { ...ownView, value: { ...ownView.value, yielding } },
 		c2: { ...ownView, value: dead },
 	};
 	const settings = { ...world.settings, mode: 'observe' } as const;

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import { variableRows } from '../../../scripts/lib/docs/ansible.ts';
 import { withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
 import { kvExampleBlock, kvKeys } from '../../../scripts/lib/docs/kv.ts';

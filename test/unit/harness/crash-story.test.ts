@@ -3,16 +3,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { emptyState } from '../../../handlers/lib/decide/host/state.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import {
 	buildNotification,
 	generatedTimeAt,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { incidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { failedHostState, viewOf, withHosts } from '../../fixtures/memory/world.ts';
 import { loadConfigFrom, minimalConfig } from '../../fixtures/samples/config.ts';
-import { incident, view } from '../../fixtures/samples/values.ts';
+import { incident } from '../../fixtures/samples/values.ts';
 import { tellCrashStory } from '../../harness/demo/crash-story.ts';
 import type { Timeline } from '../../harness/demo/terminal.ts';
 import type { ConsulObserver } from '../../harness/demo/testbed.ts';
@@ -42,8 +43,12 @@ test('the steps are printed in order, even if gossip on one network is the last 
 	const stored: Stored = {
 		...parseStored([], 1),
 		snapshots: folderOf(networks, snapshot),
-		views: folderOf(controllers, { ...view, hosts: { [host]: { ...emptyState, fell: 1 } } }),
-		incidents: folderOf([host], { ...incident, uuid: 'uuid', notified_at: 1 }),
+		views: folderOf(controllers, withHosts(viewOf({}), { [host]: failedHostState(1) })),
+		incidents: folderOf([host], {
+			...incidentCodec.decode(incident),
+			uuid: 'uuid',
+			notified_at: 1,
+		}),
 	};
 	let detectOnFirstNetwork = () => {};
 	const lateDetection = new Promise<void>((resolve) => {

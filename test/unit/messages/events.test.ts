@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
 import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
-import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
+import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
@@ -27,7 +27,7 @@ const provenOff: Fencing = {
 const recovered = notifiedIncidentOf('n1', -150, {
 	masakari_status: 'finished',
 	vector: { management: 'up', tenant: 'down', storage: 'down' },
-	fell_at: now - 200_000,
+	failed_at: now - 200_000,
 	status_at: now + 10_000,
 	vms: { total: 14, running: 14, failed: 0, why: [], last_at: now },
 });

@@ -10,7 +10,7 @@ import {
 	textForPeers,
 	textWithCode,
 } from '../../../handlers/lib/messages/findings.ts';
-import { whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
+import { whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
 import {
 	healthText,
 	nameListText,

@@ -13,7 +13,7 @@ import { withNonPowerProof } from '../../../handlers/lib/decide/recovery/proof.t
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import type { View } from '../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../handlers/lib/model/view.ts';
 import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {

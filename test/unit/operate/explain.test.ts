@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
-import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
+import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
+import { masakariWaitAdvice } from '../../../handlers/lib/messages/hosts.ts';
+import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
+import { gateCodes } from '../../../handlers/lib/model/hold.ts';
 import {
 	decisionText,
 	outagesText,
@@ -37,7 +39,7 @@ test('explain shows every gate in order, and treats a healthy host as if it cras
 		/^n1: management up, tenant up, storage up\.\nIf it failed now: evacuated after a grace period of 15s\.$/m,
 	);
 	const shown = [...output.matchAll(/^ {2}(\w+) +ok /gm)].map(([, gate]) => gate);
-	assert.deepEqual(shown, Object.keys(gates));
+	assert.deepEqual(shown, gateCodes);
 });
 
 test('explain shows what holds a failed host, for how long it has been failed, and the command to run', async () => {
@@ -152,7 +154,7 @@ test('outages are shown as timelines, the newest first', () => {
 	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };
 	const returned = {
 		...notifiedIncidentOf('N1', -3600, {
-			fell_at: now - 3616_000,
+			failed_at: now - 3616_000,
 			masakari_status: 'finished',
 			status_at: now - 3500_000,
 			recover: statement,
@@ -164,8 +166,8 @@ test('outages are shown as timelines, the newest first', () => {
 		version: 1,
 		name: 'N1',
 		reason: 'held',
-		held: { paused: 'night, by ann' },
-		fell_at: now - 7200_000,
+		holds: [{ gate: 'paused', text: 'night, by ann' }],
+		failed_at: now - 7200_000,
 		closed_at: now - 7100_000,
 	} as const;
 	const refused = incidentOf('N1', -60, { attempt: { number: 2, error: '503' } });
@@ -197,7 +199,7 @@ test('a timeline shows where the time went, and which Masakari setting made the 
 	const recovered = {
 		...fencingIncidentOf('N1', -3584, { proven_at: at(24), off_at: at(18) }),
 		state: 'notified',
-		fell_at: at(0),
+		failed_at: at(0),
 		nova: { since: at(24), down_at: at(25) },
 		notified_at: at(26),
 		uuid: 'u',

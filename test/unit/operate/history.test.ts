@@ -21,7 +21,7 @@ const hoursAgo = (hours: number) => now - hours * 3_600_000;
 
 const evacuated = (name: string, hours: number, failed = 0) => ({
 	...notifiedIncidentOf(name, -hours * 3600, {
-		fell_at: hoursAgo(hours),
+		failed_at: hoursAgo(hours),
 		masakari_status: 'finished',
 		vms: { total: 14, running: 14 - failed, failed, why: [], last_at: hoursAgo(hours) + 240_000 },
 	}),

@@ -6,10 +6,12 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
-import type { View } from '../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../handlers/lib/model/view.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
+import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
@@ -32,6 +34,7 @@ import {
 	storedOf,
 	viewOf,
 	type WorldSpec,
+	withHosts,
 	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
@@ -41,7 +44,9 @@ const noteOf = ({ world }: Plan) => powerOffNotes(world.settings)[0]?.text;
 test('status --json has exactly the shape that other tools rely on', () => {
 	const incident = notifiedIncidentOf('N2', -60);
 	const held = { together: 'fell together with n3' };
-	const view: View = { ...viewOf({}), hosts: { n1: failedHostState(60, { held }) } };
+	const view: View = withHosts(viewOf({}), {
+		n1: failedHostState(60, { holds: decodeHolds(held) }),
+	});
 	const { version: _, ...pause } = overrideOf();
 	const stored = storedOf({
 		snapshots: {
@@ -74,7 +79,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		protection: { n1: { reason: 'notifiers', ...expectedFinding } },
 		notes: [{ code: 'needs-power-off', text: noteOf(currentPlan) }],
 		groups: [],
-		controllers: { c1: view },
+		controllers: { c1: viewCodec.encode(view) },
 		networks: {
 			management: { ...empty, up: ['n1', 'n2'], maintenance: ['n2'] },
 			tenant: empty,
@@ -160,12 +165,12 @@ test('a pause is shown once, not once for each host', () => {
 });
 
 test('status names other controllers that have no view, cannot read a network, or yield to their peers', () => {
-	const stands_back = { until: 9999, reason: 'Masakari does not answer' };
-	const networks = { ...healthyView.networks, storage: 'no leader' };
+	const yielding = { until: 9999, reason: 'Masakari does not answer' };
+	const networkErrors = { ...healthyView.networkErrors, storage: 'no leader' };
 	const { c3: _, ...others } = controllers;
 	const text = statusTextAfterOneMinute(
 		{},
-		{ ...others, c2: { ...healthyView, networks, stands_back } },
+		{ ...others, c2: { ...healthyView, networkErrors, yielding } },
 	);
 	assert.match(text, findingLinePattern('controller-silent', 1, 'c3'));
 	assert.match(text, findingLinePattern('network-unreadable', 1, 'c2'));

@@ -2,18 +2,22 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesBetweenViews } from '../../../handlers/lib/report/changes.ts';
-import { failedHostState, viewOf } from '../../fixtures/memory/world.ts';
+import type { HostState } from '../../../handlers/lib/model/view.ts';
+import { changesBetweenViews } from '../../../handlers/lib/report/journal.ts';
+import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import { failedHostState, viewOf, withHosts } from '../../fixtures/memory/world.ts';
 
 const healthy = viewOf({});
-const failed = { ...healthy, hosts: { n1: failedHostState(20) } };
-const held = { ...healthy, hosts: { n1: failedHostState(20, { held: { together: 'with n2' } }) } };
-const heldWithNewCause = {
+const withN1 = (changes: Partial<HostState>) =>
+	withHosts(healthy, { n1: failedHostState(20, changes) });
+const failed = withN1({});
+const held = withN1({ holds: decodeHolds({ together: 'with n2' }) });
+const heldWithNewCause = withN1({ holds: decodeHolds({ together: 'with n2, n3' }) });
+const back = withN1({ status: { kind: 'alive', since: 5000 } });
+const storageUnreadable = {
 	...healthy,
-	hosts: { n1: failedHostState(20, { held: { together: 'with n2, n3' } }) },
+	networkErrors: { ...healthy.networkErrors, storage: 'no leader' },
 };
-const back = { ...healthy, hosts: { n1: { ...failedHostState(20), back: 5000 } } };
-const storageUnreadable = { ...healthy, networks: { ...healthy.networks, storage: 'no leader' } };
 
 const cases = [
 	['none while everything stays healthy', healthy, healthy, []],

@@ -25,6 +25,7 @@ import {
 	unreadBmcFindings,
 } from '../../../handlers/lib/report/fencing-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { parseBmcFaults } from '../../../handlers/lib/schema/kv/stored.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import {
 	closedGatesOf,
@@ -105,7 +106,8 @@ test('a BMC that was not polled is only counted, and is not a fault', () => {
 });
 
 test("a BMC's fault is kept until the BMC is polled again, or its host is gone", () => {
-	const before = { version: 1, faults: { n1: 'old', n2: 'old', n3: 'old' } } as const;
+	const old = { kind: 'unusable', error: 'old' } as const;
+	const before = { faults: { n1: old, n2: old, n3: old } };
 	const readings = new Map<string, PowerReading | null>([
 		['n1', null],
 		['n2', { kind: 'on' } as const],
@@ -114,8 +116,8 @@ test("a BMC's fault is kept until the BMC is polled again, or its host is gone",
 	const faults = findBmcFaults(readings, new Map());
 	const after = mergeBmcFaults(before, readings, faults);
 	assert.deepEqual(after.faults, {
-		n1: 'old',
-		n4: reasons.bmcUnreadable(error.error),
+		n1: old,
+		n4: { kind: 'unusable', error: reasons.bmcUnreadable(error.error) },
 	});
 	assert.equal(
 		mergeBmcFaults(after, readings, faults),
@@ -127,7 +129,7 @@ test("a BMC's fault is kept until the BMC is polled again, or its host is gone",
 test('a BMC of another host keeps that fault while the host is failed, until it reports on', () => {
 	// Compat 0.2.0: that release writes and reads exactly this text, whatever the messages show.
 	const foreign = "its BMC says off, but it is up: it is another host's BMC";
-	const before = { version: 1, faults: { n1: foreign } } as const;
+	const before = parseBmcFaults({ version: 1, faults: { n1: foreign } }, 'bmcs/c1');
 	assert.deepEqual(
 		findBmcFaults(new Map([['n1', { kind: 'off' }]]), new Map([['n1', up]])),
 		before.faults,

@@ -9,7 +9,8 @@ import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { decideQueue } from '../../../handlers/lib/report/outbox.ts';
 import type { EventTrigger } from '../../../handlers/lib/report/trigger.ts';
-import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { outboxCodec } from '../../../handlers/lib/schema/kv/codecs/outbox.ts';
+import { parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import {
 	type HealthByHost,
 	healthyExcept,
@@ -41,7 +42,8 @@ async function eventsOf(phases: readonly Phase[]) {
 	const sent: QueuedEvent[] = [];
 	let queue: readonly QueuedEvent[] = [];
 	const update: UpdateQueue = async (next) => {
-		({ letters: queue } = parseOutbox({ version: 1, letters: next(queue) }, 'events/'));
+		queue = next(queue);
+		parseOutbox(outboxCodec.encode({ version: 1, events: queue }), 'events/');
 		return queue;
 	};
 	const send = async (event: QueuedEvent) => {

@@ -5,14 +5,13 @@ import { test } from 'node:test';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
-	addIncrements,
 	checkRunMetrics,
 	decideMetrics,
-	incrementsOf,
 	masakariMetrics,
 } from '../../../handlers/lib/report/metrics.ts';
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { addIncrements, incrementsOf } from '../../../handlers/lib/report/totals.ts';
 import {
 	healthyExcept,
 	healthyHosts,

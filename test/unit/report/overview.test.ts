@@ -16,7 +16,7 @@ test("another controller's wrong clock or password is reported, but the same err
 	const clock = textForPeers(finding('clock-wrong', 2, { seconds: 95 }));
 	const refused = finding('masakari-unreadable', 2, { error: '401' });
 	const notifiers = { c2: [clock], c3: [textForPeers(refused)], c7: ['of one that is gone'] };
-	const c3 = { ...healthyView, stands_back: { until: 9999, reason: '401' } };
+	const c3 = { ...healthyView, yielding: { until: 9999, reason: '401' } };
 	const plan = planAfter(60, { kv: { notifiers } }, { ...controllers, c3 });
 	assert.deepEqual(decideOverview(plan, [refused]).findings, [
 		refused,

@@ -309,7 +309,7 @@ test('a notified host that was briefly up is reported as possibly failed again',
 // Controllers, networks and KV
 
 const viewWithOtherConfig = viewOf({ digest: 'other' });
-const stands_back = { until: uptime + 30, reason: 'connection refused' };
+const yielding = { until: uptime + 30, reason: 'connection refused' };
 for (const { name, result, expected, why } of [
 	{
 		name: 'a value in KV does not parse',
@@ -343,7 +343,7 @@ for (const { name, result, expected, why } of [
 	},
 	{
 		name: 'this controller yields to the others',
-		result: planFromView({}, 0, { ...planAfter(10, {}).view, stands_back }),
+		result: planFromView({}, 0, { ...planAfter(10, {}).view, yielding }),
 		expected: '1 stands-back',
 		why: { error: 'connection refused' },
 	},

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { View } from '../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../handlers/lib/model/view.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
@@ -22,11 +22,13 @@ import {
 
 const healthyView = viewOf({ hosts: healthyHosts });
 const dead = healthyExcept({ n1: 'down/down/down' });
-const other = { ...healthyView, configuration: 'other' };
+const other = { ...healthyView, digest: 'other' };
 const observingView: View = { ...healthyView, mode: 'observe' };
 const allHosts = Object.keys(healthyHosts);
 const peerWithUnreadable = (network: string) => {
-	return { c2: { ...healthyView, networks: { ...healthyView.networks, [network]: 'no leader' } } };
+	return {
+		c2: { ...healthyView, networkErrors: { ...healthyView.networkErrors, [network]: 'no leader' } },
+	};
 };
 
 /** Returns the unprotected hosts, by reason. */
@@ -82,7 +84,7 @@ const cases: readonly (readonly [
 		'both other controllers have different configurations',
 		{},
 		{ outvoted: allHosts },
-		{ c2: other, c3: { ...healthyView, configuration: 'x' } },
+		{ c2: other, c3: { ...healthyView, digest: 'x' } },
 	],
 	['this controller only observes', { settings: { mode: 'observe' } }, {}],
 	[
@@ -105,14 +107,14 @@ for (const [what, spec, expected, peerViews] of cases) {
 }
 
 test('protection: a host is unprotected if no controller can read its BMC', () => {
-	const faults = { n1: 'fence_ipmilan did not end within 10 s' };
-	const bmcTimeout = { version: 1, faults } as const;
+	const error = 'fence_ipmilan did not end within 10 s';
+	const bmcTimeout = { faults: { n1: { kind: 'unusable', error } } } as const;
 	const bmcs = { c1: bmcTimeout, c2: bmcTimeout };
 	assert.deepEqual(unprotectedHosts({ kv: { bmcs }, settings: { fencing: powerOffFencing } }), {
 		bmc: ['n1'],
 	});
 	assert.deepEqual(unprotectedHosts({ kv: { bmcs } }), {});
-	const other = { ...bmcs, c3: { version: 1, faults: {} } } as const;
+	const other = { ...bmcs, c3: { faults: {} } } as const;
 	assert.deepEqual(
 		unprotectedHosts({ kv: { bmcs: other }, settings: { fencing: powerOffFencing } }),
 		{},

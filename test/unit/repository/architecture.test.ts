@@ -1,12 +1,13 @@
 /**
- * Guards the layout that `handlers/README.md` describes: the direction of imports, and who writes
- * KV.
+ * Guards the layout that `handlers/README.md` describes: the direction of imports, the
+ * boundary of the kernel, and who writes KV.
  */
 
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { readSources, type Sources } from '../../fixtures/repository.ts';
+import { readSources, readText, type Sources } from '../../fixtures/repository.ts';
+import { readMutants } from '../../mutations/table.ts';
 
 const below = (folder: string, ...paths: string[]) => paths.map((path) => folder + path);
 
@@ -30,6 +31,7 @@ const layers: readonly (readonly string[])[] = [
 	below('handlers/lib/decide/', 'recovery/'),
 	below('handlers/lib/decide/', 'host/'),
 	below('handlers/lib/decide/', 'network/'),
+	below('handlers/lib/', 'schema/kv/codecs/'),
 	below('handlers/lib/', 'messages/'),
 	below('handlers/lib/', 'model/'),
 	below('handlers/lib/', 'capacity/'),
@@ -42,6 +44,7 @@ const pureFolders = below(
 	'handlers/lib/',
 	'report/',
 	'decide/',
+	'schema/kv/codecs/',
 	'messages/',
 	'model/',
 	'capacity/',
@@ -140,9 +143,71 @@ test('the pure folders import no package, and read neither the clock nor the pro
 	assert.deepEqual(impure, []);
 });
 
-test("only `state.ts` and `transition.ts` read the times from which a host's phase is derived", () => {
-	const readers = filesThat((_, text) => /\w\??\.(fell|unsure)\b/.test(text));
-	assert.deepEqual(readers, below('handlers/lib/decide/host/', 'state.ts', 'transition.ts'));
+/** Returns the files that Node loads for these. An `import type` loads nothing. */
+function loadedBy(roots: readonly string[]): string[] {
+	const withoutTypes = [...sources].map(
+		([file, text]) => [file, text.replace(/^import type [^;]*;/gm, '')] as const,
+	);
+	const imports = importsOf(new Map(withoutTypes));
+	const loaded = new Set(roots);
+	for (const file of loaded) for (const target of imports.get(file) ?? []) loaded.add(target);
+	return [...loaded].sort();
+}
+
+const kernel = loadedBy(below('handlers/lib/', 'decide/plan.ts', 'act/act.ts'));
+
+test('the kernel loads no findings, events, metrics, capacity forecast or client of a program', () => {
+	const allowed = below(
+		'handlers/lib/',
+		...['decide/', 'act/', 'model/', 'schema/kv/'],
+		...below('schema/', 'compile.ts', 'parse.ts', 'validate.ts'),
+		...below('report/', 'journal.ts', 'totals.ts'),
+		...below('messages/', 'hold-causes.ts', 'reasons.ts', 'text.ts'),
+		...['context.ts', 'observe.ts', 'store.ts', 'transactions.ts', 'lock.ts'],
+		...['errors.ts', 'limits.ts', 'shape.ts'],
+	);
+	const isOutside = (file: string) =>
+		!allowed.some((path) => file.startsWith(path)) || /finding|event|outbox|capacity/.test(file);
+	assert.deepEqual(kernel.filter(isOutside), []);
+});
+
+test('the kernel is small enough to be read in a day', () => {
+	const lines = kernel.map((file) => (sources.get(file) ?? '').split('\n').length - 1);
+	const total = lines.reduce((sum, count) => sum + count, 0);
+	assert.ok(kernel.length <= 90 && total <= 13_500, `${kernel.length} files, ${total} lines`);
+});
+
+const guide = readText('handlers/README.md');
+const codeIn = (text = '') => [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code);
+
+test("the reviewer's path names every decision and action of the kernel, and no other file", () => {
+	const [, path] = /## The kernel, in reading order(.*?)\n## /s.exec(guide) ?? [];
+	const named = below('handlers/lib/', ...codeIn(path).filter((code) => code.endsWith('.ts')));
+	const missing = kernel.filter((file) => /\/(decide|act)\//.test(file) && !named.includes(file));
+	assert.deepEqual([missing, named.filter((file) => !sources.has(file))], [[], []]);
+});
+
+test('each invariant names functions and mutants that exist', () => {
+	const code = [...sources.values()].join();
+	const mutants = readMutants().map(({ name }) => name);
+	const rows = [...guide.matchAll(/^\| I\d+ \|.*\| (`.*`) \| (`.*`) \|$/gm)];
+	assert.equal(rows.length, guide.match(/^\| I\d+ /gm)?.length);
+	const unknown = rows.flatMap(([, functions, names]) => [
+		...codeIn(functions).filter((name) => !new RegExp(`(function|const) ${name}\\b`).test(code)),
+		...codeIn(names).filter((name) => !mutants.includes(name)),
+	]);
+	assert.deepEqual(unknown, []);
+});
+
+test('decisions, actions and reports know nothing of the stored form but its size', () => {
+	const storedForm =
+		/Compat 0\.[12]\.0|annotationKey|actualKey|Codec\b|\bStored(View|Incident|Holds)|(en|de)codeHolds/;
+	const folders = below('handlers/lib/', 'decide/', 'act/', 'report/');
+	const isInside = (file: string) => folders.some((folder) => file.startsWith(folder));
+	assert.deepEqual(
+		filesThat((file, text) => isInside(file) && storedForm.test(text)),
+		[],
+	);
 });
 
 test('only the store, the transactions and the locks write to KV', () => {

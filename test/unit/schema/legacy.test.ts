@@ -8,16 +8,16 @@ import { test } from 'node:test';
 import { runCycle } from '../../../handlers/lib/cycle.ts';
 import { mayAutoReturn } from '../../../handlers/lib/decide/recovery/return-to-service.ts';
 import { LaterReleaseError } from '../../../handlers/lib/errors.ts';
-import { decodeValue } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { decodeValue } from '../../../handlers/lib/schema/kv/entry.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
+	gatesIn,
 	incidentIn,
 	putInKv,
 	runOneCycle,
 	type Sandbox,
 	storedIn,
-	viewIn,
 } from '../../fixtures/memory/sandbox.ts';
 import { healthyHosts, networks, notifiedIncidentOf, now } from '../../fixtures/memory/world.ts';
 
@@ -49,7 +49,7 @@ test("a pause of 0.1.0 holds hosts until it is resumed under its user's name", a
 	const sandbox = upgradedWith('n1');
 	putInKv(sandbox, 'paused', override);
 	await runForOneMinute(sandbox);
-	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['paused']);
+	assert.deepEqual(gatesIn(sandbox), ['paused']);
 	await runOperatorCommand(sandbox, 'resume', 'ann', '--yes');
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
@@ -62,7 +62,7 @@ for (const host of ['n1', 'compute_1', 'rack_3a_n1', 'gpu__1']) {
 		const sandbox = upgradedWith(host);
 		putInKv(sandbox, `maintenance/${host}`, override);
 		await runForOneMinute(sandbox);
-		assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts[host]?.held ?? {}), ['maintenance']);
+		assert.deepEqual(gatesIn(sandbox, host), ['maintenance']);
 		await runOperatorCommand(sandbox, 'maintenance', host, '--reason', 'longer');
 		assert.equal(valueIn(sandbox, `maintenance/${host}`).why, 'longer');
 		await runOperatorCommand(sandbox, 'maintenance', '--clear', host, '--yes');
@@ -126,7 +126,10 @@ test('the history of 0.1.0 keeps the hosts that were held, were only observed, o
 	});
 	const stored = storedIn(sandbox);
 	assert.deepEqual(
-		Object.values(stored.held).map(({ value }) => [value.fell_at, Object.keys(value.held)]),
+		Object.values(stored.held).map(({ value }) => [
+			value.failed_at,
+			value.holds.map(({ gate }) => gate),
+		]),
 		[
 			[5, ['storm']],
 			[5, ['mode']],
@@ -145,7 +148,7 @@ test('controllers of 0.1.0 vote against a recovery until the majority is upgrade
 		sandbox.kv.acquire(`controllers/${name}`, JSON.stringify(view), session);
 	}
 	await runForOneMinute(sandbox);
-	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['outvoted']);
+	assert.deepEqual(gatesIn(sandbox), ['outvoted']);
 	await runOneCycle(sandbox, 'c2');
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);

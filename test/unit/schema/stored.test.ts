@@ -6,12 +6,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
+import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import {
 	parseBmcFaults,
 	parseClosedIncident,
 	parseHandlerRuns,
-	parseHistory,
+	parseHeldOutage,
 	parseHostOverride,
 	parseIncident,
 	parseNotifyPermissions,
@@ -21,7 +22,7 @@ import {
 	parseTotals,
 	parseView,
 } from '../../../handlers/lib/schema/kv/stored.ts';
-import type { Parse } from '../../../handlers/lib/schema/parse.ts';
+import type { KvValueParser, Parse } from '../../../handlers/lib/schema/parse.ts';
 import { hostNames, withSameHealth } from '../../fixtures/memory/world.ts';
 import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
 import {
@@ -52,6 +53,12 @@ interface ValueKind {
 	readonly records?: readonly string[];
 }
 
+/** Returns a parser whose result is the stored form of the plain value. */
+const storedAgain =
+	<T>(parse: KvValueParser<T>): Parse<unknown> =>
+	(value, name) =>
+		JSON.parse(parse.stringify(parse(value, name)));
+
 const fencingOptional = ['off_at', 'read_at', 'power', 'error', 'proven_at', 'doubt'];
 const incidentOptional = [
 	'fell_at',
@@ -78,7 +85,7 @@ const kinds: readonly ValueKind[] = [
 	{
 		name: 'a view',
 		sample: view,
-		parse: parseView,
+		parse: storedAgain(parseView),
 		optional: ['stands_back/host'],
 		records: [
 			'networks',
@@ -96,24 +103,29 @@ const kinds: readonly ValueKind[] = [
 	{
 		name: 'the record of BMC faults',
 		sample: bmcFaults,
-		parse: parseBmcFaults,
+		parse: storedAgain(parseBmcFaults),
 		records: ['faults'],
 	},
 	{
 		name: 'an incident',
 		sample: incident,
-		parse: parseIncident,
+		parse: storedAgain(parseIncident),
 		optional: incidentOptional,
 		records: ['vector', 'outages'],
 	},
 	{
 		name: 'a closed incident',
 		sample: closedIncident,
-		parse: parseClosedIncident,
+		parse: storedAgain(parseClosedIncident),
 		optional: [...incidentOptional, 'started', 'started/error'],
 		records: ['vector', 'outages'],
 	},
-	{ name: 'a held outage', sample: heldOutage, parse: parseHistory, records: ['held'] },
+	{
+		name: 'a held outage',
+		sample: heldOutage,
+		parse: storedAgain(parseHeldOutage),
+		records: ['held'],
+	},
 	{
 		name: "an operator's override",
 		sample: override,
@@ -286,7 +298,11 @@ test('each of our keys is sorted into its field, host names are decoded, and oth
 		9,
 	);
 	assert.deepEqual(stored.unreadable, []);
-	assert.deepEqual(stored.views['c1'], { value: view, index: 7, session: 'session' });
+	assert.deepEqual(stored.views['c1'], {
+		value: viewCodec.decode(view),
+		index: 7,
+		session: 'session',
+	});
 	assert.deepEqual(stored.paused, { value: pauses, index: 7 });
 	assert.deepEqual(
 		[stored.incidents, stored.history, stored.held, stored.maintenance, stored.recover].map(
@@ -299,22 +315,26 @@ for (const [name, entry, expected] of [
 	[
 		'a value that is not JSON',
 		entryOf('hosts/n1', '{'),
-		{ key: 'hosts/n1', error: 'is not JSON: "{"' },
+		{ key: 'hosts/n1', error: 'is not JSON: "{"', role: { kind: 'host', host: 'n1' } },
 	],
 	[
 		'an empty view of a live controller',
 		entryOf('controllers/c2', '', 'session'),
-		{ key: 'controllers/c2', error: 'is empty', session: 'session' },
+		{ key: 'controllers/c2', error: 'is empty', session: 'session', role: { kind: 'view' } },
 	],
 	[
 		'a pause whose key has the wrong case',
 		entryOf('Paused', pauses),
-		{ key: 'Paused', error: 'is spelled paused here' },
+		{ key: 'Paused', error: 'is spelled paused here', role: { kind: 'pauses' } },
 	],
 	[
 		'a hand-written key with an upper-case host name',
 		entryOf('maintenance/N1', override),
-		{ key: 'maintenance/N1', error: 'is spelled maintenance/n1 here' },
+		{
+			key: 'maintenance/N1',
+			error: 'is spelled maintenance/n1 here',
+			role: { kind: 'host', host: 'n1' },
+		},
 	],
 ] as const) {
 	test(`${name} is listed as unreadable, and does not affect other entries (I8)`, () => {
@@ -326,7 +346,8 @@ for (const [name, entry, expected] of [
 test('a key called __proto__ does not set the prototype of a value', () => {
 	const text = '{"version":1,"who":"a","why":"b","at":1,"__proto__":{"until":2}}';
 	const value = parseHostOverride(JSON.parse(text), key);
-	assert.equal({ ...value, ...parseHostOverride.unknownFieldsOf(value) }.until, undefined);
+	assert.equal(value.until, undefined);
+	assert.equal(parseHostOverride.stringify(value, value), text);
 });
 test('a host may be called constructor', () => {
 	const stored = parseStored([entryOf('maintenance/constructor', override)], 9);

@@ -6,6 +6,7 @@
 
 import type { Cause } from '../../model/hold.ts';
 import type { HostFacts, World } from '../../model/world.ts';
+import { isHeldByStormGates } from '../host/state.ts';
 
 /** Nova is queried for at most this many hosts per cycle. The others are held until fewer wait. */
 const maxQueriedHosts = 16;
@@ -22,9 +23,8 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
  * come last, because they are held anyway.
  */
 export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
-	// `together` is the stored name of the storm gate.
 	const rank = ({ last, maintenance }: HostFacts) =>
-		maintenance || last?.held['together'] ? 1 : 0;
+		maintenance || isHeldByStormGates(last) ? 1 : 0;
 	return [...hosts.values()]
 		.filter(({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified')
 		.sort((a, b) => rank(a) - rank(b))

@@ -2,23 +2,20 @@
  * The table of gates. A gate is one reason not to recover a failed host, and a closed gate "holds"
  * the host. A host is recovered only while all gates are open.
  *
- * A new gate needs a name and a cause in `model/hold.ts`, and a row here with `storedAs`. Its
- * finding is then `held-by-GATE`. The compiler and the tests report what else is missing: its
- * messages, a heading in the runbook, and a row in `gates.test.ts`.
+ * A new gate needs a name and a cause in `model/hold.ts`, and a row here. Its finding is then
+ * `held-by-GATE`. The compiler and the tests report what else is missing: its messages, its stored
+ * name, a heading in the runbook, and a row in `gates.test.ts`.
  */
 
-import { causeText } from '../../messages/holds.ts';
 import { isUpNowhere, type Reading } from '../../model/health.ts';
-import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
+import { type Cause, codeOfGate, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
-import { foreignBmcFault, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { escapeForKey, isValidNotificationName } from '../../model/names.ts';
+import { isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
-	actualKey,
 	type HostFacts,
 	isClockInSync,
 	isInForce,
@@ -28,7 +25,9 @@ import {
 } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
+import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
+import type { Votes } from '../host/vote.ts';
+import { blockingVoters, collectVotes, majorityDigest, otherViews } from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
 import { isWaitingForBlock } from '../recovery/block.ts';
@@ -36,11 +35,21 @@ import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
 import { heartbeatHold } from './heartbeats.ts';
-import { stormHold } from './storm.ts';
+import { gapHold, hourlyLimitHold, stormHold } from './storm.ts';
 
 interface Gate {
 	/** Returns why the gate holds a failed host, or null if it is open. */
 	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
+	/**
+	 * A controller on which the gate is closed votes against the recovery, because it may have
+	 * observed what the others missed.
+	 */
+	readonly votesNo: boolean;
+	/**
+	 * The gate also forbids the power-off of a host that runs again during its evacuation, and
+	 * nothing opens it there. The others only ask whether the host has failed, or can be reported.
+	 */
+	readonly forbidsSecondPowerOff: boolean;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
 	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
@@ -55,14 +64,14 @@ interface Gate {
 	 * makes them unnecessary for that host.
 	 */
 	readonly keepsReadingMasakari?: true;
-	/** Compat 0.2.0: that release lacks this gate, so a view stores it under another gate's name. */
-	readonly storedAs?: GateName;
 }
 
 export const gates: Readonly<Record<GateName, Gate>> = {
 	// A KV value that the decision depends on does not parse (I8).
 	unreadable: {
 		check: unreadableKeyHold,
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 	},
 	// An operator has paused all recoveries (I4).
 	paused: {
@@ -71,11 +80,15 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			const [name, pause] = pauses.find(([, override]) => isInForce(override, now)) ?? [];
 			return pause && name !== undefined ? { kind: 'paused', pause: name, said: pause } : null;
 		},
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 		isIntentional: true,
 	},
 	// The host is in maintenance (I4).
 	maintenance: {
 		check: ({ maintenance }) => maintenance,
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 		isIntentional: true,
 	},
 	// The host was down when its maintenance expired, so it may still be under repair (I4).
@@ -86,13 +99,15 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			const isOverdue = mayBeInRepair(host, context.states.get(host), context);
 			return isOverdue ? { kind: 'overdue', said: maintenance } : null;
 		},
+		votesNo: true,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
-		// Compat 0.2.0: every release counts `leaving` as a vote against the recovery.
-		storedAs: 'leaving',
 	},
 	// An agent of the host left gracefully, as it does in a shutdown (I4).
 	leaving: {
 		check: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
+		votesNo: true,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
@@ -102,39 +117,66 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (settings.fencing.mode === 'none') return null;
 			const contradiction = incident?.fencing?.doubt;
 			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
-			return stored.bmcs[self]?.value.faults[host] === foreignBmcFault
+			return stored.bmcs[self]?.value.faults[host]?.kind === 'foreign'
 				? { kind: 'bmc-foreign' }
 				: null;
 		},
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 		isOpenedByRecover: true,
 	},
 	// The storm gate: other hosts failed at about the same time, so a switch may be the cause (I6).
 	together: {
-		check: (facts, context) => stormHold(facts, context),
+		check: stormHold,
+		votesNo: true,
+		forbidsSecondPowerOff: false,
+		isOpenedByRecover: true,
+		isOpenedByPowerOff: true,
+	},
+	// The host failed while this controller could not observe whether others did, too (I6).
+	gap: {
+		check: gapHold,
+		votesNo: true,
+		forbidsSecondPowerOff: false,
+		isOpenedByRecover: true,
+		isOpenedByPowerOff: true,
+	},
+	// `storm.per_hour` other hosts were recovered within the last hour (I6).
+	'hourly-limit': {
+		check: hourlyLimitHold,
+		votesNo: true,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
 	// Nova still receives the heartbeats of a host that Consul has down on all networks (I1).
 	heartbeat: {
 		check: heartbeatHold,
+		votesNo: true,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		storedAs: 'alive',
+		// It needs Masakari's spelling of the host's name to query Nova.
+		keepsReadingMasakari: true,
 	},
 	// The host runs a Consul server without which the hub would have no quorum (I11).
 	quorum: {
 		check: quorumHold,
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 		isOpenedByPowerOff: true,
-		storedAs: 'masakari',
+		keepsReadingMasakari: true,
 	},
 	// No majority of the controllers votes for the recovery (I1).
 	outvoted: {
 		check: ({ host }, context) => {
 			const controllers = isProvenOffInStorm(host, context)
 				? null
-				: votersAgainstRecovery(host, context);
+				: blockingVoters(votesOnRecovery(host, context));
 			return controllers && { kind: 'outvoted', controllers };
 		},
+		votesNo: false,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 		keepsReadingMasakari: true,
@@ -144,12 +186,13 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		check: ({ host }, context) => {
 			// Compat 0.3.0: a controller of that release probes its own address.
 			const found = otherViews(context).find(
-				([name, { hosts }]) => name !== host && hosts[host]?.answered,
+				([name, { hosts }]) => name !== host && hosts.get(host)?.answersProbe,
 			);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
-		// Holds of `heartbeat` are stored as `alive`, so this flag applies to them too. That gate needs
-		// Masakari's spelling of the host's name to query Nova.
+		votesNo: true,
+		forbidsSecondPowerOff: false,
+
 		keepsReadingMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.
@@ -158,23 +201,30 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (!masakari?.ok || isClockInSync(masakari)) return null;
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
+		votesNo: false,
+		forbidsSecondPowerOff: false,
 		keepsReadingMasakari: true,
 	},
 	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
 		check: ({ host }, context) => disksHold(host, context),
+		votesNo: false,
+		forbidsSecondPowerOff: false,
 		isOpenedByRecover: true,
 		keepsReadingMasakari: true,
-		storedAs: 'masakari',
 	},
 	// Masakari cannot be read, or would refuse or ignore the notification.
 	masakari: {
 		check: masakariHold,
+		votesNo: false,
+		forbidsSecondPowerOff: false,
 		keepsReadingMasakari: true,
 	},
 	// This controller runs with `mode: observe`.
 	mode: {
 		check: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
+		votesNo: false,
+		forbidsSecondPowerOff: true,
 		isIntentional: true,
 		keepsReadingMasakari: true,
 	},
@@ -202,36 +252,24 @@ export function evaluateGates(
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
+		// Operators see one cause for each code.
+		if (closedGates.some((hold) => codeOfGate(hold.gate) === codeOfGate(name))) continue;
 		const cause = gate.check(facts, context);
 		if (cause !== null) closedGates.push({ gate: name, ...cause });
 	}
 	return closedGates;
 }
 
-// Holds in KV
-
-/** Converts holds to the form in which a view stores them: a message for each gate. */
-export const holdsToStored = (holds: readonly Hold[]): HostState['held'] =>
-	Object.fromEntries(
-		holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, causeText(hold)]),
-	);
-
-/** Converts stored holds back. Their facts are lost: only the gate and the message remain. */
-export const holdsFromStored = (held: HostState['held']): Hold[] =>
-	gateNames.flatMap((gate) => {
-		const text = held[gate];
-		return text === undefined ? [] : [{ gate, kind: 'stored', text }];
-	});
-
 // The gate `unreadable`
 
 function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContext): Cause | null {
-	const hostKeys = ['hosts', 'maintenance', 'recover'].map((folder) =>
-		actualKey(stored, `${folder}/${escapeForKey(host)}`),
+	const isNetwork = (name: string) => settings.networks.some((one) => one.toLowerCase() === name);
+	const unreadable = stored.unreadable.find(
+		({ role }) =>
+			role.kind === 'pauses' ||
+			(role.kind === 'snapshot' && isNetwork(role.network)) ||
+			(role.kind === 'host' && role.host === host),
 	);
-	const snapshotKeys = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
-	const requiredKeys = ['paused', ...snapshotKeys, ...hostKeys];
-	const unreadable = stored.unreadable.find(({ key }) => requiredKeys.includes(key.toLowerCase()));
 	if (unreadable === undefined) return null;
 	const kind = unreadable.isFromLaterRelease ? 'key-too-new' : 'key-unreadable';
 	return { kind, key: unreadable.key, error: unreadable.error };
@@ -261,6 +299,18 @@ export function quorumLossWithout(
 	if (!liveVoters.has(host) || 2 * remaining > voterCount) return null;
 	return { remaining, servers: voterCount };
 }
+
+// The gate `outvoted`
+
+/** Returns the votes on recovering a host that is failed for this controller. */
+export const votesOnRecovery = (host: string, world: World): Votes =>
+	collectVotes(world, ({ hosts }) => {
+		const state = hosts.get(host);
+		// A controller that last saw the host alive keeps voting no while it cannot evaluate it.
+		if (state && phaseOf(state) === 'unknown' && !isSeenAlive(state)) return 'abstain';
+		if (state === undefined || !isLastKnownFailed(state)) return 'no';
+		return state.holds.some(({ gate }) => gates[gate].votesNo) ? 'no' : 'yes';
+	});
 
 // The gate `masakari`
 

@@ -6,10 +6,10 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import type { HostState } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
+import type { HostState } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
-import { failedAt, isLastKnownFailed } from '../host/state.ts';
+import { failedAt, isHeldByStormGates, isLastKnownFailed } from '../host/state.ts';
 
 /** Nova is queried for at most this many hosts per cycle. */
 const maxQueriedHosts = 16;
@@ -36,7 +36,7 @@ function heartbeatCutoffMs(
  */
 export function hostsNeedingHeartbeat(hosts: ReadonlyMap<string, HostFacts>, world: World) {
 	const rank = ({ host, last, maintenance }: HostFacts) =>
-		!world.stored.recover[host] && (maintenance || last?.held['together']) ? 1 : 0;
+		!world.stored.recover[host] && (maintenance || isHeldByStormGates(last)) ? 1 : 0;
 	return [...hosts.values()]
 		.filter(({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified')
 		.filter((facts) => (heartbeatCutoffMs(facts, facts.last, world) ?? Infinity) < world.now)

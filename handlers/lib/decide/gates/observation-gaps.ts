@@ -1,45 +1,23 @@
 /**
  * An observation gap is a period in which this controller could not determine which hosts were down
  * on a network. All of them may have failed and come back unobserved. A switch port that is slow to
- * return then looks like a single failed host, so the storm gate takes gaps into account.
+ * return then looks like a single failed host, so the gate `gap` holds it.
  *
  * While this controller is switched off, or cannot read the hub (the Consul cluster that holds our
  * KV), it runs no cycle. That is a gap on all networks.
  */
 
-import type { View } from '../../model/kv.ts';
 import { timers } from '../../model/timers.ts';
+import type { ObservationGap, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { isPlannedOutage, probeAddress } from '../host/probes.ts';
+import { ownView } from '../host/state.ts';
 
-/**
- * Times are seconds since boot. `ended` is null while the gap lasts. A gap that includes the boot
- * begins at 0, and its length is unknown.
- */
-export interface ObservationGap {
-	readonly began: number;
-	readonly ended: number | null;
-}
-
-/**
- * Compat 0.2.0: a view stores its gaps among its `watches`, because that release refuses additional
- * keys. It accepts any name in `watches`, and discards unknown ones.
- */
-const gapKey = (network: string): string => `gap ${network}`;
-
-/** Whether this key of a view's `watches` holds an observation gap. */
-export const isGapKey = (name: string): boolean => name.startsWith(gapKey(''));
-
-function storedGap(
-	network: string,
-	{ stored, self, bootId, uptime }: World,
-): ObservationGap | null {
-	const view = stored.views[self]?.value;
-	const entry = view?.boot_id === bootId ? view.watches[gapKey(network)] : undefined;
+function storedGap(network: string, world: World): ObservationGap | null {
+	const gap = ownView(world)?.gaps[network];
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
-	if (entry === undefined || (entry.changed ?? entry.saw) > uptime) return null;
-	return { began: entry.saw, ended: entry.changed };
+	return gap === undefined || (gap.ended ?? gap.began) > world.uptime ? null : gap;
 }
 
 /** Returns the gap in which no cycle ran, if this is the first cycle after it. */
@@ -48,7 +26,7 @@ function gapWithoutCycles(world: World): ObservationGap | null {
 	// If the view of the previous boot is still in KV, the hub may have been down too. If it is gone,
 	// the hub was running to expire its session, so the reboot does not count as a gap.
 	const view = stored.views[self]?.value;
-	if (view !== undefined && view.boot_id !== bootId) return { began: 0, ended: uptime };
+	if (view !== undefined && view.bootId !== bootId) return { began: 0, ended: uptime };
 	if (hubOutage === null) return null;
 	// The hub was lost some time between the last good cycle and the first that failed.
 	const began = Math.max(1, Math.floor(hubOutage.began - timers.checkInterval));
@@ -88,11 +66,10 @@ export function observationGap(network: string, world: World): ObservationGap | 
 	return isLong && uptime - ended < timers.stormCooldown ? { began: last.began, ended } : null;
 }
 
-/** Returns the gaps of all networks in the form in which a view stores them. */
-export function gapsToStore(world: World): View['watches'] {
+export function observationGaps(world: World): View['gaps'] {
 	const gaps = world.settings.networks.flatMap((network) => {
 		const gap = observationGap(network, world);
-		return gap ? [[gapKey(network), { saw: gap.began, changed: gap.ended }] as const] : [];
+		return gap ? [[network, gap] as const] : [];
 	});
 	return Object.fromEntries(gaps);
 }

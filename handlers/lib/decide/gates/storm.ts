@@ -1,67 +1,59 @@
 /**
- * The storm gate (invariant I6). To Consul a dead switch looks like several dead hosts, and
- * evacuating them would restart VMs that still run. So a failed host is held if:
+ * The three gates against mass evacuations (I6). To Consul a dead switch looks like several dead
+ * hosts, and evacuating them would restart VMs that still run. So a failed host is held by:
  *
- * 1. at least `storm.at_once` other hosts failed at about the same time,
- * 2. it failed while this controller could not observe whether others did, too, or
- * 3. `storm.per_hour` other hosts were recovered within the last hour.
+ * - `together`, the storm gate, if at least `storm.at_once` other hosts failed at about the same
+ *   time. That is a storm. The hold ends once the others have been back for `stormCooldown`, or the
+ *   host is proven off (`isProvenOffInStorm`). It has no timeout.
+ * - `gap`, if it failed while this controller could not observe whether others did, too. The hold
+ *   ends `stormCooldown` after the gap.
+ * - `hourly-limit`, if `storm.per_hour` other hosts were recovered within the last hour.
  *
- * A "neighbour" is any other host: the gate uses no topology. It is "masked" if Consul has it down,
+ * The last two do not apply in a storm, so that a rack without power is recovered as a whole.
+ *
+ * A "neighbour" is any other host: the gates use no topology. It is "masked" if Consul has it down,
  * and only its reach checks keep it from failing. Those are its own TCP checks of the controllers
  * (`host/reach-checks.ts`), which can still pass for some seconds after its link has failed.
  *
- * Rule 1 does not count planned outages. For a host that lost all networks it also ignores a
- * neighbour that kept one, unless the two failed simultaneously. Rule 1 has no timeout: its hold
- * ends once the neighbours have been back for `stormCooldown`, or the BMC has read as off for
- * `stormPowerOffProof` on a majority of the controllers that get an answer from it. Rule 2 ends
- * `stormCooldown` after the gap. `recover` opens the gate, and so does a committed power-off.
- *
- * In KV and in finding codes this gate is called `together`. Times are seconds since this
- * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
- * are wall ms.
+ * Times are seconds since this controller booted. Only `now` and those in incidents are wall ms.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { hostOfRecord, type Incident, nonPowerProofOf } from '../../model/incident.ts';
-import type { HostState } from '../../model/kv.ts';
+import {
+	hostOfRecord,
+	type Incident,
+	lastReadingAt,
+	nonPowerProofOf,
+} from '../../model/incident.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
+import type { HostState, OutageStarts } from '../../model/view.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
-	firstOutageStart,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
-	lastOutageStart,
+	outageStartsOf,
 	phaseOf,
 	returnedAt,
 } from '../host/state.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGap } from './observation-gaps.ts';
 
-/**
- * When the first and the latest failure of a host began. They differ if the host flaps, but by at
- * most `stormCooldown`: earlier flaps are cut off.
- */
-interface FailureStarts {
-	readonly first: number;
-	readonly latest: number;
-}
-
 /** The host whose recovery is in question. */
-interface Candidate extends FailureStarts {
+interface Candidate extends OutageStarts {
 	/** It lost all networks, and none of them long before the others. */
 	readonly hasLostAllNetworks: boolean;
-	/** For how long a masked neighbour counts as failed, although its reach checks pass. */
-	readonly maskedCountsAsDownSeconds: number;
+	/** When a masked neighbour counts as failed. `while-stale`: for `timers.reachCheckLag`. */
+	readonly maskedNeighboursCount: 'always' | 'while-stale' | 'never';
 }
 
 /** Another host, which may have failed for the same reason as the candidate. */
-interface OtherHost extends FailureStarts {
-	/** Its last known phase is `failed`, or it is masked for less than `maskedCountsAsDownSeconds`. */
+interface OtherHost extends OutageStarts {
+	/** Its last known phase is `failed`, or it is masked and counts as failed. */
 	readonly isDown: boolean;
 	/** When it last came back, if ever. If `isDown`, that may be before its latest failure. */
 	readonly backAt: number | null;
@@ -70,35 +62,30 @@ interface OtherHost extends FailureStarts {
 /** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
 const namedHostCount = 4;
 
-/** Returns why the storm gate holds a failed host, or null if it is open. */
-export function stormHold(facts: HostFacts, context: PlanContext): Cause | null {
-	const { host } = facts;
-	const { atOnce, perHour } = context.settings.storm;
+// The gate `together`
 
-	const correlated = correlatedHosts(host, Math.max(atOnce, namedHostCount), context);
-	if (correlated.length >= atOnce) {
-		// A host that is proven off runs no VMs. The rate limit is skipped too, so that a rack
-		// without power is recovered as a whole.
-		if (isProvenOffInStorm(host, context)) return null;
-		const power = context.states.get(host)?.power?.says ?? null;
-		return { kind: 'fell-together', others: correlated, power };
-	}
-
-	const gapCause = gapHold(facts, context);
-	if (gapCause !== null) return gapCause;
-
-	const recovered = hostsCountedInRateLimit(host, context);
-	return recovered.length >= perHour ? { kind: 'per-hour', others: recovered } : null;
+export function stormHold({ host }: HostFacts, context: PlanContext): Cause | null {
+	const { atOnce } = context.settings.storm;
+	const others = correlatedHosts(host, Math.max(atOnce, namedHostCount), context);
+	// A host that is proven off runs no VMs.
+	if (others.length < atOnce || isProvenOffInStorm(host, context)) return null;
+	return { kind: 'fell-together', others, power: context.states.get(host)?.power?.answer ?? null };
 }
 
-// Rule 1: correlated failures
+function isInStorm(host: string, context: PlanContext): boolean {
+	const { atOnce } = context.settings.storm;
+	return correlatedHosts(host, atOnce, context).length >= atOnce;
+}
 
-/** Returns up to `limit` other hosts whose failures are correlated with that of `host`. */
+/**
+ * Returns up to `limit` other hosts whose failures are correlated with that of `host`. Planned
+ * outages do not count.
+ */
 function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const correlated: string[] = [];
 	for (const [name, state] of context.states) {
-		if (name === host || state.planned) continue;
+		if (name === host || state.isPlanned) continue;
 		const neighbour = otherHostOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
 		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
@@ -125,44 +112,39 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	// If the candidate has a live agent but no reach checks, one fault can fail it and only mask its
 	// neighbours. They then count as down without a time limit.
 	if (hasLiveAgentWithoutReachChecks(host, context))
-		return { ...candidate, maskedCountsAsDownSeconds: Infinity };
+		return { ...candidate, maskedNeighboursCount: 'always' };
 	// After `detectionSkew`, masked neighbours no longer count. Otherwise a neighbour whose agent has a
 	// new address, and so keeps failing in gossip, would delay this recovery each time.
 	if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)
-		return { ...candidate, maskedCountsAsDownSeconds: 0 };
-	return { ...candidate, maskedCountsAsDownSeconds: timers.reachCheckLag };
+		return { ...candidate, maskedNeighboursCount: 'never' };
+	return { ...candidate, maskedNeighboursCount: 'while-stale' };
 }
 
 /** Returns null if the host has not failed lately. */
 function otherHostOf(
 	host: string,
 	state: HostState,
-	{ maskedCountsAsDownSeconds }: Candidate,
+	{ maskedNeighboursCount }: Candidate,
 	context: PlanContext,
 ): OtherHost | null {
-	const { first, latest } = recordedFailures(host, state, context);
-	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
-	const maskedAt = maskedSince(host, state, context);
-	if (maskedAt !== null && context.uptime - maskedAt < maskedCountsAsDownSeconds) {
-		return { first: first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
-	}
-	return first === null || latest === null
-		? null
-		: { first, latest, isDown: isLastKnownFailed(state), backAt: returnedAt(state) };
+	const starts = recordedStarts(host, state, context);
+	const maskedAt = maskedNeighboursCount === 'never' ? null : maskedSince(host, state, context);
+	const mayBeStale = maskedAt !== null && context.uptime - maskedAt < timers.reachCheckLag;
+	if (maskedAt !== null && (mayBeStale || maskedNeighboursCount === 'always'))
+		return { first: starts?.first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
+	return starts && { ...starts, isDown: isLastKnownFailed(state), backAt: returnedAt(state) };
 }
 
-function recordedFailures(
+function recordedStarts(
 	host: string,
 	state: HostState,
 	{ stored, uptime, now }: PlanContext,
-): Record<keyof FailureStarts, number | null> {
-	if (isFailedOrCoolingDown(state, uptime)) {
-		return { first: firstOutageStart(state), latest: lastOutageStart(state) };
-	}
+): OutageStarts | null {
+	if (isFailedOrCoolingDown(state, uptime)) return outageStartsOf(state);
 	// Restarted Consul servers forget dead members. Then only the incident dates the failure.
-	const { fell_at, forgotten } = stored.incidents[host]?.value ?? {};
-	const isUnknownToConsul = phaseOf(state) === 'unknown' && fell_at !== undefined && !forgotten;
-	const began = isUnknownToConsul ? uptime - (now - fell_at) / 1000 : null;
+	const { failed_at, forgotten } = stored.incidents[host]?.value ?? {};
+	if (phaseOf(state) !== 'unknown' || failed_at === undefined || forgotten) return null;
+	const began = uptime - (now - failed_at) / 1000;
 	return { first: began, latest: began };
 }
 
@@ -182,22 +164,22 @@ function failedSimultaneously(neighbour: OtherHost, candidate: Candidate): boole
 function stayedUpOnSomeNetwork(host: string, state: HostState, { reads }: PlanContext): boolean {
 	if (phaseOf(state) === 'unknown') return false;
 	return Object.entries(reads).some(([network, read]) => {
-		const wasLost = state.outage[network] !== undefined;
+		const wasLost = state.outages[network] !== undefined;
 		return !wasLost && read.ok && read.nodes.get(host)?.health === 'up';
 	});
 }
 
-// Rule 2: observation gaps
+// The gate `gap`
 
 /**
  * Holds a host that lost a network during or near an observation gap. All other hosts may have
  * lost it too and come back unobserved, so this one may only be the last port of a repaired switch,
  * or the last host to boot. Only a gap on all networks can explain an unreachable host.
  */
-function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
+export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const { host, vector, incident } = facts;
 	// The recovery began before the gap, when the other hosts could be observed.
-	if (incident) return null;
+	if (incident || isInStorm(host, context)) return null;
 	const { networks } = context.settings;
 	const own = failureStartsOf(host, context);
 	const isLostInGap = (network: string) => {
@@ -213,7 +195,13 @@ function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	return network === undefined ? null : { kind: 'fell-in-gap', network };
 }
 
-// Rule 3: the rate limit
+// The gate `hourly-limit`
+
+export function hourlyLimitHold({ host }: HostFacts, context: PlanContext): Cause | null {
+	if (isInStorm(host, context)) return null;
+	const others = hostsCountedInRateLimit(host, context);
+	return others.length >= context.settings.storm.perHour ? { kind: 'per-hour', others } : null;
+}
 
 /** Returns the other hosts that count towards `storm.per_hour`. */
 function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): string[] {
@@ -250,12 +238,12 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  *   other. Neither is a host whose proof is a block in Ceph.
  */
 function isExemptPowerLoss(incident: Incident): boolean {
-	const { fencing, fell_at = -Infinity } = incident;
+	const { fencing, failed_at = -Infinity } = incident;
 	if (nonPowerProofOf(incident) !== null) return false;
 	if (fencing?.proven_at === undefined) return false;
 	const wasPoweredOffByUs = fencing.offs > 0;
 	if (wasPoweredOffByUs) return false;
-	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
+	const readAfterMs = (lastReadingAt(fencing) ?? Infinity) - failed_at;
 	const wasAlone = fencing.mode === powerOffMode && readAfterMs < timersMs.stormWindow;
 	return !wasAlone;
 }
@@ -263,13 +251,12 @@ function isExemptPowerLoss(incident: Incident): boolean {
 // Comparing times
 
 /** A failure that is not dated yet began now. */
-function failureStartsOf(host: string, { states, uptime }: PlanContext): FailureStarts {
-	const state = states.get(host);
-	return { first: firstOutageStart(state) ?? uptime, latest: lastOutageStart(state) ?? uptime };
+function failureStartsOf(host: string, { states, uptime }: PlanContext): OutageStarts {
+	return outageStartsOf(states.get(host)) ?? { first: uptime, latest: uptime };
 }
 
 const isSimultaneous = (a: number, b: number): boolean => Math.abs(a - b) <= timers.detectionSkew;
 
 /** Whether two spans overlap, or are at most `stormWindow` apart. */
-const isWithinStormWindow = (a: FailureStarts, b: FailureStarts): boolean =>
+const isWithinStormWindow = (a: OutageStarts, b: OutageStarts): boolean =>
 	Math.max(a.first - b.latest, b.first - a.latest) <= timers.stormWindow;

@@ -1,6 +1,6 @@
 /**
  * A host that runs its crash kernel runs no VMs. `fence_kdump_send` announces that by UDP, and
- * `kdump-listener.ts` stores the message in the annotation `crash-kernel`. Anyone can forge such a
+ * `kdump-listener.ts` stores the message in KV. Anyone can forge such a
  * message, so it counts only while nothing else shows that the old kernel runs.
  */
 

@@ -14,18 +14,17 @@ import { addressIn } from '../network/snapshot.ts';
 import { addressChanges, isAddressTaken } from './address.ts';
 import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasCatalogOutageOn } from './outage.ts';
+import { hasLongBeenOff, unexpiredPowerSeries } from './power.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
 import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
 	awaitsNotification,
-	hasLongBeenOff,
 	hasLongBeenUpElsewhere,
 	isLastKnownFailed,
 	isSeenAlive,
 	lastState,
 	liveViews,
-	unexpiredPowerReading,
 } from './state.ts';
 
 /** A host with what KV holds about it: its open incident and this controller's last state. */
@@ -57,7 +56,7 @@ function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<strin
 	const isInSnapshot = (host: string) =>
 		Object.values(snapshots).some((snapshot) => addressIn(snapshot, host) !== undefined);
 	for (const { value: view } of Object.values(stored.views)) {
-		for (const host of Object.keys(view.hosts)) {
+		for (const host of view.hosts.keys()) {
 			if (!hosts.has(host) && isInSnapshot(host)) hosts.add(host);
 		}
 	}
@@ -128,7 +127,7 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	const lastAddress = snapshot?.up[host] ?? snapshot?.unknown[host];
 	if (node && lastAddress && settings.agentProbe) return 'down';
 	// Restarted Consul servers forget dead members, and never learn of a host that does not boot.
-	const isOff = hasLongBeenOff(unexpiredPowerReading(last, uptime));
+	const isOff = hasLongBeenOff(unexpiredPowerSeries(last, uptime));
 	return isOff || wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
 }
 
@@ -139,7 +138,7 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
  */
 function wasLastSeenDown(storedHost: StoredHost, network: string, world: World): boolean {
 	const { host, incident, last } = storedHost;
-	const states = liveViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
+	const states = liveViews(world).flatMap(([, { hosts }]) => hosts.get(host) ?? []);
 	if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;
 	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
 	return last !== undefined && isLastKnownFailed(last) && hasCatalogOutageOn(network, last);

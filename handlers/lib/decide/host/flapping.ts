@@ -6,61 +6,45 @@
  */
 
 import { maxNameLength } from '../../limits.ts';
-import type { HostState, View } from '../../model/kv.ts';
+import type { FlapSeries, HostState, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
-import { firstOutageStart, isFailedOrCoolingDown, lastOutageStart } from './state.ts';
-
-/**
- * Compat 0.2.0: a view stores each series among its `watches`, because that release refuses
- * additional keys. `saw` is the number of failures, and `changed` the start of the last one.
- */
-const flapsKey = (host: string): string => `flaps ${host}`;
-
-/** Whether this key of a view's `watches` holds a series of failures. */
-export const isFlapsKey = (name: string): boolean => name.startsWith(flapsKey(''));
+import { storedBytesOfFlaps } from '../../schema/kv/codecs/view.ts';
+import { isFailedOrCoolingDown, outageStartsOf, ownView } from './state.ts';
 
 /** Half of the space that `statesThatFit` leaves in a view. */
 const maxBytes = 16 * 1024;
 
-const bytesOf = (entry: unknown): number => Buffer.byteLength(JSON.stringify(entry));
-
 /** Whether the space for series is so full that those of further hosts may have been left out. */
-export function mayOmitFlappingHosts({ watches }: View): boolean {
-	const sizes = Object.entries(watches).flatMap((entry) =>
-		isFlapsKey(entry[0]) ? [bytesOf(entry)] : [],
-	);
+export function mayOmitFlappingHosts({ flaps }: View): boolean {
+	const sizes = [...flaps].map(([host, series]) => storedBytesOfFlaps(host, series) ?? 0);
 	// An entry takes less than `2 * maxNameLength` bytes. With that much free, none was left out.
 	return sizes.reduce((sum, size) => sum + size, 0) > maxBytes - 2 * maxNameLength;
 }
 
 /** Returns the number of failures in the host's current series, or 0 if it has none. */
-export const failuresInSeries = (host: string, { watches }: View): number =>
-	watches[flapsKey(host)]?.saw ?? 0;
+export const failuresInSeries = (host: string, { flaps }: View): number =>
+	flaps.get(host)?.failures ?? 0;
 
-/** Returns the series in the form in which a view stores them, the longest first. */
-export function flapsToStore(
-	states: ReadonlyMap<string, HostState>,
-	{ stored, self, bootId, uptime }: World,
-): View['watches'] {
-	const view = stored.views[self]?.value;
-	const previous = view?.boot_id === bootId ? view.watches : {};
-	const series = [...states].flatMap(([host, state]) => {
-		const [first, began] = [firstOutageStart(state), lastOutageStart(state)];
-		if (first === null || began === null || began <= Math.max(first, 0)) return [];
-		const isNotified = stored.incidents[host]?.value.state === 'notified';
-		if (state.planned || isNotified || !isFailedOrCoolingDown(state, uptime)) return [];
-		const key = flapsKey(host);
-		const { saw, changed } = previous[key] ?? { saw: 1, changed: null };
-		const failures = began === changed ? saw : saw + 1;
-		return key.length > maxNameLength ? [] : [[key, { saw: failures, changed: began }] as const];
+/** Returns the series of all flapping hosts that fit into a view, the longest first. */
+export function nextFlaps(states: ReadonlyMap<string, HostState>, world: World): View['flaps'] {
+	const previous = ownView(world)?.flaps;
+	const all = [...states].flatMap(([host, state]): [string, FlapSeries][] => {
+		const starts = outageStartsOf(state);
+		if (starts === null || starts.latest <= Math.max(starts.first, 0)) return [];
+		const isNotified = world.stored.incidents[host]?.value.state === 'notified';
+		if (state.isPlanned || isNotified || !isFailedOrCoolingDown(state, world.uptime)) return [];
+		const { failures, lastStart } = previous?.get(host) ?? { failures: 1, lastStart: null };
+		const isNew = starts.latest !== lastStart;
+		return [[host, { failures: isNew ? failures + 1 : failures, lastStart: starts.latest }]];
 	});
 	let bytes = 0;
-	return Object.fromEntries(
-		series
-			.sort(([, a], [, b]) => b.saw - a.saw)
-			.filter((entry) => {
-				bytes += bytesOf(entry);
-				return bytes <= maxBytes;
+	return new Map(
+		all
+			.sort(([, a], [, b]) => b.failures - a.failures)
+			.filter(([host, series]) => {
+				const size = storedBytesOfFlaps(host, series);
+				bytes += size ?? 0;
+				return size !== null && bytes <= maxBytes;
 			}),
 	);
 }

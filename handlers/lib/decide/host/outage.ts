@@ -8,9 +8,9 @@
  */
 
 import { isUpNowhere, type Vector } from '../../model/health.ts';
-import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { powerOffMode, type Settings } from '../../model/settings.ts';
+import type { HostState, NetworkOutage } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
@@ -51,16 +51,7 @@ export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolea
 
 // The identity of an outage
 
-/** By network, a catalog index or one of the two marks below. */
-type Outage = HostState['outage'];
-
-// Compat 0.2.0: these marks are stored in place of an index, because that release refuses a view
-// with additional keys.
-
-/** The host lost this network within the last minutes, and has it again. */
-const regained = 0;
-/** The host is not up on this network, and the catalog does not show since when. */
-const undated = 1;
+type Outages = HostState['outages'];
 
 /**
  * Returns the catalog index of the host's outage on each network where it is not up. If a network
@@ -69,18 +60,26 @@ const undated = 1;
 export function outageIndexes(
 	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
 	{ reads }: Pick<World, 'reads'>,
-	previous: Outage = {},
-): Outage {
-	const indexes: Record<string, number> = {};
+	previous: Outages = {},
+): Outages {
+	const indexes: Record<string, NetworkOutage> = {};
 	for (const [network, health] of Object.entries(vector)) {
 		const reading = reads[network];
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
 		const currentIndex = health === 'down' ? node?.checkIndex : undefined;
 		const index = currentIndex ?? previous[network];
-		if (health !== 'up' && index) indexes[network] = index;
+		if (health !== 'up' && index && index !== 'regained') indexes[network] = index;
 	}
 	return indexes;
 }
+
+/** Returns only those outages that an index identifies. */
+export const datedOutages = (outages: Outages): Record<string, number> =>
+	Object.fromEntries(
+		Object.entries(outages).filter(
+			(entry): entry is [string, number] => typeof entry[1] === 'number',
+		),
+	);
 
 /**
  * Whether the host was healthy between two observations. That is so if it would be healthy now
@@ -88,8 +87,8 @@ export function outageIndexes(
  */
 export function isNewOutage(
 	{ vector }: Pick<HostFacts, 'vector'>,
-	current: Outage,
-	previous: Outage,
+	current: Outages,
+	previous: Outages,
 	{ settings }: Pick<World, 'settings'>,
 ): boolean {
 	const newlyLost = Object.keys(current).filter((n) => current[n] !== previous[n]);
@@ -97,21 +96,19 @@ export function isNewOutage(
 }
 
 /** Whether the host was up on any network of `current`, in the last cycle or since. */
-export const wasReachableSinceLastCycle = (current: Outage, last: HostState): boolean =>
-	Object.keys(current).some((n) => last.outage[n] !== undated && last.outage[n] !== current[n]);
+export const wasReachableSinceLastCycle = (current: Outages, last: HostState): boolean =>
+	Object.keys(current).some((n) => last.outages[n] !== 'undated' && last.outages[n] !== current[n]);
 
 /** Whether this network's catalog has reported the host down, and not up since. */
-export const hasCatalogOutageOn = (
-	network: string,
-	{ outage }: Pick<HostState, 'outage'>,
-): boolean => (outage[network] ?? regained) > undated;
+export const hasCatalogOutageOn = (network: string, { outages }: HostState): boolean =>
+	typeof outages[network] === 'number';
 
 /** Returns the networks of an earlier outage, each marked as regained. */
-export const markAllRegained = (outage: Outage): Outage =>
-	Object.fromEntries(Object.keys(outage).map((network) => [network, regained]));
+export const markAllRegained = (outage: Outages): Outages =>
+	Object.fromEntries(Object.keys(outage).map((network) => [network, 'regained']));
 
 /** Returns an entry for each network where the host is not up: its index, or else `undated`. */
-export function withUndatedOutagesMarked(outage: Outage, vector: Vector): Outage {
+export function withUndatedOutagesMarked(outage: Outages, vector: Vector): Outages {
 	const notUp = Object.keys(vector).filter((network) => vector[network] !== 'up');
-	return Object.fromEntries(notUp.map((network) => [network, outage[network] || undated]));
+	return Object.fromEntries(notUp.map((network) => [network, outage[network] ?? 'undated']));
 }

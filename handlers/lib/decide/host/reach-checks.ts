@@ -7,9 +7,9 @@
  */
 
 import type { ReachChecks, Vector } from '../../model/health.ts';
-import type { HostState } from '../../model/kv.ts';
 import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
 import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
+import type { HostState } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
 import { isLastKnownFailed } from './state.ts';
@@ -112,9 +112,8 @@ export function maskedSince(
 	{ settings, snapshots }: World,
 ): number | null {
 	if (isLastKnownFailed(state)) return null;
-	// `lives_on` is keyed by the networks that the host lost or left. One that it left is not masked:
-	// reach checks do not count there.
-	const lostSince = Object.entries(state.lives_on).filter(
+	// Reach checks do not count on a network that the host has left.
+	const lostSince = Object.entries(state.runsWithout).filter(
 		([network]) => snapshots[network]?.left[host] === undefined,
 	);
 	if (lostSince.length === 0) return null;

@@ -5,9 +5,8 @@
  */
 
 import type { HostOverride } from '../../model/kv.ts';
-import { escapeForKey } from '../../model/names.ts';
 import { timersMs } from '../../model/timers.ts';
-import { actualKey, isInForce, type World } from '../../model/world.ts';
+import { isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { awaitsNotification } from './state.ts';
 
@@ -35,14 +34,13 @@ export function shutdownMaintenance(existing: HostOverride | null, now: number):
 }
 
 /**
- * Returns the KV key of this controller's shutdown maintenance once it can be deleted, which is
- * when the host is healthy again and failed for no controller.
+ * Whether this controller's shutdown maintenance can be deleted, which is when the host is healthy
+ * again and failed for no controller.
  */
-export function finishedShutdownKeys(world: World): { key: string; index: number }[] {
+export function isOwnShutdownOver(world: World): boolean {
 	const { self, stored, now } = world;
-	const { value, index = 0 } = stored.maintenance[self] ?? {};
+	const value = stored.maintenance[self]?.value;
 	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)
-		return [];
-	const isBack = !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
-	return isBack ? [{ key: actualKey(stored, `maintenance/${escapeForKey(self)}`), index }] : [];
+		return false;
+	return !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
 }

@@ -1,24 +1,19 @@
 /**
- * Reads a controller's state of a host. The state is stored as timestamps; this file derives the
- * phase from them, and gives their stored names (`fell`, `back`, `unsure`) their meaning.
- * `transition.ts` computes the next state. No other file reads those fields.
- *
+ * Answers questions about a controller's state of a host. `transition.ts` computes the next state.
  * All times are seconds since the boot of the controller that owns the state.
  */
 
-import type { HostState, Power, View } from '../../model/kv.ts';
+import { codeOfGate, type GateName } from '../../model/hold.ts';
 import { timers } from '../../model/timers.ts';
+import type { Failed, HostState, OutageStarts, Status, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
 
 /**
- * The phase is derived and never stored, so that earlier releases can read the same state. Any
- * phase can follow any other.
+ * A host's status as it counts now.
  *
- * - `failed`: the matrix's verdict is `recovery`. The grace period runs from the start of this
- *   phase. After it, and once all gates are open, the host gets an incident.
- * - `cooldown`: the host is back from an unplanned failure. For `timers.stormCooldown` it still
- *   counts as a failed neighbour of other hosts.
- * - `unknown`: the verdict is `undecided`. The state keeps the last known phase meanwhile.
+ * - `failed`: its grace period runs. After it, and once all gates are open, it gets an incident.
+ * - `cooldown`: it came back from an unplanned failure less than `timers.stormCooldown` ago.
+ * - `unknown`: the verdict is `undecided`, so its status is only the last that was known.
  * - `healthy`: anything else, and any host without a state.
  */
 export type Phase = 'healthy' | 'failed' | 'cooldown' | 'unknown';
@@ -29,122 +24,117 @@ export type Phase = 'healthy' | 'failed' | 'cooldown' | 'unknown';
  */
 export function phaseOf(state: HostState | undefined, uptime?: number): Phase {
 	if (state === undefined) return 'healthy';
-	return state.unsure === null ? lastKnownPhase(state, uptime) : 'unknown';
+	return state.undecidedSince === null ? lastKnownPhase(state.status, uptime) : 'unknown';
 }
 
-function lastKnownPhase({ fell, back }: HostState, uptime?: number): Exclude<Phase, 'unknown'> {
-	if (fell === null) return 'healthy';
-	if (back === null || back < fell) return 'failed';
-	return uptime !== undefined && uptime - back >= timers.stormCooldown ? 'healthy' : 'cooldown';
+function lastKnownPhase(status: Status, uptime?: number): Exclude<Phase, 'unknown'> {
+	if (status.kind !== 'cooldown') return status.kind === 'failed' ? 'failed' : 'healthy';
+	const isOver = uptime !== undefined && uptime - status.since >= timers.stormCooldown;
+	return isOver ? 'healthy' : 'cooldown';
 }
 
-/** Whether the last known phase is `failed`. It can be true while the phase is `unknown`. */
-export const isLastKnownFailed = (state: HostState): boolean => lastKnownPhase(state) === 'failed';
+/** Whether the status is `failed`. It can be true while the phase is `unknown`. */
+export const isLastKnownFailed = ({ status }: HostState): boolean => status.kind === 'failed';
 
 /** Whether the last known phase is `failed` or `cooldown`. */
-export const isFailedOrCoolingDown = (state: HostState, uptime: number): boolean =>
-	lastKnownPhase(state, uptime) !== 'healthy';
+export const isFailedOrCoolingDown = ({ status }: HostState, uptime: number): boolean =>
+	lastKnownPhase(status, uptime) !== 'healthy';
 
 /** Whether the controller has observed the host alive, and no failure since. */
-export const isSeenAlive = (state: HostState): boolean =>
-	state.back !== null && !isLastKnownFailed(state);
+export const isSeenAlive = ({ status }: HostState): boolean =>
+	status.kind === 'alive' || status.kind === 'cooldown';
+
+/** Returns the host's current failure, or the one from which it is cooling down. */
+export function lastFailure(state: HostState | undefined): Pick<Failed, 'since' | 'starts'> | null {
+	const status = state?.status;
+	if (status?.kind === 'failed') return { since: status.since, starts: status.starts };
+	return status?.kind === 'cooldown' ? status.failure : null;
+}
 
 /** When the grace period of the host's last failure started; null if no failure is recorded. */
-export const failedAt = (state: HostState | undefined): number | null => state?.fell ?? null;
+export const failedAt = (state: HostState | undefined): number | null =>
+	lastFailure(state)?.since ?? null;
 
-/** When the controller last saw the host come back; null if it has not. */
-export const returnedAt = (state: HostState | undefined): number | null => state?.back ?? null;
-
-/** When the phase became `unknown`; null in any other phase. */
-export const unknownSince = (state: HostState | undefined): number | null => state?.unsure ?? null;
+export const outageStartsOf = (state: HostState | undefined): OutageStarts | null =>
+	lastFailure(state)?.starts ?? null;
 
 /** When the last outage began. That can be before `failedAt`, and even before the boot. */
 export const lastOutageStart = (state: HostState | undefined): number | null =>
-	state?.began ?? null;
+	outageStartsOf(state)?.latest ?? null;
 
-/**
- * When the first outage of a flapping host began, but at most `timers.stormCooldown` before
- * `lastOutageStart`. Without flaps the two are equal.
- */
-export const firstOutageStart = (state: HostState | undefined): number | null =>
-	state?.first ?? null;
+/** When a failed host's outage began, in wall ms; null for any other host. */
+export const failedAtMs = (state: HostState | undefined): number | null =>
+	state?.status.kind === 'failed' ? state.status.failedAtMs : null;
+
+/** When the controller last saw the host come back; null if it has not. */
+export function returnedAt(state: HostState | undefined): number | null {
+	const status = state?.status;
+	if (status === undefined || status.kind === 'unseen') return null;
+	return status.kind === 'failed' ? status.previousReturn : status.since;
+}
+
+export const isHeldBy = (state: HostState | undefined, ...gates: GateName[]): boolean =>
+	state?.holds.some(({ gate }) => gates.includes(gate)) === true;
+
+/** Whether one of the three gates against mass evacuations holds the host. */
+export const isHeldByStormGates = (state: HostState | undefined): boolean =>
+	state?.holds.some(({ gate }) => codeOfGate(gate) === 'together') === true;
 
 /** The state of a healthy host of which nothing is recorded. */
 export const emptyState: HostState = {
-	fell: null,
-	began: null,
-	first: null,
-	fell_at: null,
-	seen_at: null,
-	back: null,
-	unsure: null,
-	planned: false,
-	answered: false,
-	lives_on: {},
+	status: { kind: 'unseen' },
+	undecidedSince: null,
+	isPlanned: false,
+	answersProbe: false,
+	runsWithout: {},
 	power: null,
-	outage: {},
-	held: {},
+	outages: {},
+	holds: [],
 };
 
-/** The state of a host that has been in this phase since the boot, for what-if evaluations. */
-export const stateSinceBoot = (phase: Exclude<Phase, 'cooldown'>): HostState => ({
-	...emptyState,
-	fell: phase === 'healthy' ? null : 0,
-	unsure: phase === 'unknown' ? 0 : null,
-});
+/** The status of a host that failed before this controller's boot. */
+export const failedSinceBoot: Failed = {
+	kind: 'failed',
+	since: 0,
+	starts: null,
+	failedAtMs: null,
+	lastSeenAtMs: null,
+	previousReturn: null,
+};
 
-/**
- * Returns the state that this controller stored in its last cycle. After a reboot the stored times
- * are meaningless: they become 0 and the phase `unknown`, but the last known phase is kept.
- */
-export function lastState(world: World, host: string): HostState | undefined {
-	const { self, bootId, uptime, stored } = world;
+/** Returns the view that this controller has stored since its boot, if any. */
+export function ownView({ stored, self, bootId }: World): View | undefined {
 	const view = stored.views[self]?.value;
-	const last = view?.hosts[host];
-	if (last === undefined) return undefined;
-	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
-	const isSameBoot = view?.boot_id === bootId && Math.max(last.fell ?? 0, last.back ?? 0) <= uptime;
-	if (isSameBoot) return last;
-	const { outage, planned, fell_at, seen_at } = last;
-	const [fell, back] = isLastKnownFailed(last) ? [0, null] : [null, isSeenAlive(last) ? 0 : null];
-	return { ...emptyState, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
+	return view?.bootId === bootId ? view : undefined;
 }
 
 /**
- * Whether the host has been up elsewhere for `timers.upElsewhereThreshold` since it lost or left this
- * network. `lives_on` is keyed by the lost networks.
+ * Returns the state that this controller stored in its last cycle. After a reboot its times since
+ * boot are meaningless: the host keeps its status as of the boot, and is undecided.
  */
+export function lastState(world: World, host: string): HostState | undefined {
+	const last = world.stored.views[world.self]?.value.hosts.get(host);
+	if (last === undefined) return undefined;
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
+	const isFromThisBoot = Math.max(failedAt(last) ?? 0, returnedAt(last) ?? 0) <= world.uptime;
+	if (ownView(world) && isFromThisBoot) return last;
+	const { outages, isPlanned } = last;
+	return { ...emptyState, status: atBoot(last.status), outages, isPlanned, undecidedSince: 0 };
+}
+
+function atBoot(status: Status): Status {
+	if (status.kind === 'failed') return { ...status, since: 0, starts: null, previousReturn: null };
+	return status.kind === 'unseen' ? status : { kind: 'alive', since: 0 };
+}
+
+/** Whether the host has been running without this network for `timers.upElsewhereThreshold`. */
 export function hasLongBeenUpElsewhere(
 	last: HostState | undefined,
 	network: string,
 	uptime: number,
 ): boolean {
-	return uptime - (last?.lives_on[network] ?? uptime) >= timers.upElsewhereThreshold;
+	return uptime - (last?.runsWithout[network] ?? uptime) >= timers.upElsewhereThreshold;
 }
-
-/** Returns the host's last power reading, or null if there is none or it has expired. */
-export function unexpiredPowerReading(last: HostState | undefined, uptime: number): Power | null {
-	const power = last?.power ?? null;
-	return power && uptime - power.read <= timers.powerReadingLifetime ? power : null;
-}
-
-/**
- * Returns the reading that the host's next state keeps. In a storm an expired one stays, because a
- * slow BMC or PDU may still continue its series of equal readings. `since` is moved forward until
- * the series is shorter than `timers.stormPowerOffProof`, so only a new reading makes it a proof.
- */
-export function keptPowerReading(last: HostState | undefined, uptime: number): Power | null {
-	const unexpired = unexpiredPowerReading(last, uptime);
-	if (unexpired || !last?.power) return unexpired;
-	const { says, since, read } = last.power;
-	const isInStorm = 'together' in last.held || hasLongBeenOff(last.power);
-	if (!isInStorm || says === 'nothing' || uptime - read > timers.maxPowerReadingGap) return null;
-	return { says, since: Math.max(since, read - timers.stormPowerOffProof + 1), read };
-}
-
-/** Whether every reading of the BMC has been `off` for `timers.stormPowerOffProof`. */
-export const hasLongBeenOff = (power: Power | null): boolean =>
-	power?.says === 'off' && power.read - power.since >= timers.stormPowerOffProof;
 
 /**
  * Returns the views of all live controllers, including this one: those that a session holds. It
@@ -163,5 +153,5 @@ export function liveViews({ stored }: Pick<World, 'stored'>): readonly [string, 
 export function awaitsNotification(world: World, host: string): boolean {
 	const incident = world.stored.incidents[host]?.value;
 	if (incident) return incident.state !== 'notified' && !incident.forgotten;
-	return liveViews(world).some(([, { hosts }]) => hosts[host] && isLastKnownFailed(hosts[host]));
+	return liveViews(world).some(([, { hosts }]) => hosts.get(host)?.status.kind === 'failed');
 }

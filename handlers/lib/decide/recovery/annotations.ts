@@ -1,25 +1,17 @@
-/**
- * Decides when annotations are written and deleted. An annotation is a fact about a host that is
- * stored under a KV key of its own, `KIND/HOST/`, because the values of release 0.2.0 have no field
- * for it.
- */
+/** Decides when annotations, the further facts about a host in KV, are written and deleted. */
 
-import type { AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
+import type { AnnotationId, AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import type { Entry, HostState } from '../../model/kv.ts';
-import { escapeForKey } from '../../model/names.ts';
+import type { Entry } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
+import type { HostState } from '../../model/view.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
-import { awaitsNotification } from '../host/state.ts';
+import { awaitsNotification, failedAtMs } from '../host/state.ts';
 import { currentEarlyReturns } from './early-return.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 import { isVmWatchNeeded } from './vm-watch.ts';
 import { followAfterReturnMs } from './vms.ts';
-
-/** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
-export const annotationKey = (kind: AnnotationKind, host: string): string =>
-	`${kind}/${escapeForKey(host)}/`;
 
 /**
  * Whether a failed host may have been down since before the end of a maintenance that expires by
@@ -33,10 +25,10 @@ export function mayBeInRepair(
 	const maintenance = stored.maintenance[host]?.value;
 	if (maintenance?.until === undefined) return false;
 	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
-	// Gossip detects a failure late, so the host may have gone down before `fell_at`, the recorded
-	// time of its failure.
+	// Gossip detects a failure late, so the host may have gone down before its recorded failure.
+	// While the hub has no leader, no failure is recorded at all.
 	return (
-		isAnnotated || isInForce(maintenance, (state?.fell_at ?? now) - timers.detectionSkew * 1000)
+		isAnnotated || isInForce(maintenance, (failedAtMs(state) ?? now) - timers.detectionSkew * 1000)
 	);
 }
 
@@ -57,16 +49,15 @@ export function missingRepairAnnotation(
 	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
 }
 
-/** Returns the keys and modify indexes of the annotations that can be deleted. */
-export function outdatedAnnotations(world: World): { key: string; index: number }[] {
+/** Returns the annotations that can be deleted. */
+export function outdatedAnnotations(world: World): AnnotationId[] {
 	const { stored, now } = world;
 	const outdatedOfKind = <Kind extends AnnotationKind>(
 		kind: Kind,
 		isNeeded: (annotation: AnnotationValues[Kind], host: string) => boolean,
 	) =>
 		Object.entries<Entry<AnnotationValues[Kind]>>(stored.annotations[kind]).flatMap(
-			([host, { value, index }]) =>
-				isNeeded(value, host) ? [] : [{ key: annotationKey(kind, host), index }],
+			([host, { value, index }]) => (isNeeded(value, host) ? [] : [{ kind, host, index }]),
 		);
 	return [
 		...outdatedOfKind('in-repair', ({ until }, host) => {

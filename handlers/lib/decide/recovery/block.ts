@@ -14,7 +14,6 @@ import {
 	finalStatuses,
 	type Incident,
 	nonPowerProofOf,
-	unansweredSentinel,
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
@@ -78,15 +77,15 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 
 /**
  * Whether a block is next because the BMC has just answered no reading. It need not wait for the
- * back-off, which only limits the load on the BMC. Each round clears `unansweredSentinel`, so while
+ * back-off, which only limits the load on the BMC. Each round clears that result, so while
  * both fail, rounds alternate between the BMC and Ceph. A BMC that answers, and only fails to power
  * the host off, is tried again.
  */
 export function isNewBlockDue(facts: HostFacts, world: World): boolean {
-	const { read_at, next_try = 0 } = facts.incident?.fencing ?? {};
+	const { last_result, next_try = 0 } = facts.incident?.fencing ?? {};
 	// An old failure does not count: the BMC may have recovered while a gate held the host.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
-	return read_at === unansweredSentinel && isRecent && addressToBlock(facts, world) !== null;
+	return last_result?.kind === 'unanswered' && isRecent && addressToBlock(facts, world) !== null;
 }
 
 /** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */

@@ -3,14 +3,15 @@
  * notification that reports the host's return to Masakari, and the deletion of old records.
  */
 
+import { describeHold } from '../../messages/hold-causes.ts';
 import {
 	type ClosedIncident,
 	type HeldOutage,
 	type Incident,
 	isPowerOffCommitted,
 } from '../../model/incident.ts';
-import type { HostState } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
+import type { HostState } from '../../model/view.ts';
 import {
 	correctedWallTime,
 	type HostFacts,
@@ -18,7 +19,7 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
-import { failedAt, returnedAt } from '../host/state.ts';
+import { failedAt, failedAtMs, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { keepsIncidentOpen } from './early-return.ts';
@@ -86,13 +87,13 @@ export function heldOutageToRecord(
 	const since = failedAt(last);
 	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
 	const isLongEnough = (uptime - since) * 1000 >= world.settings.confirmMs;
-	if (!isLongEnough || Object.keys(last.held).length === 0) return null;
+	if (!isLongEnough || last.holds.length === 0) return null;
 	const isRecorded = Object.values(stored.held).some(
 		({ value }) => value.name === name && Math.abs(now - value.closed_at) < sameReturnWindowMs,
 	);
 	if (isRecorded) return null;
-	const { held, fell_at } = last;
-	return { version: 1, name, reason: 'held', held, fell_at: fell_at ?? now, closed_at: now };
+	const holds = last.holds.map(describeHold);
+	return { name, reason: 'held', holds, failed_at: failedAtMs(last) ?? now, closed_at: now };
 }
 
 /**

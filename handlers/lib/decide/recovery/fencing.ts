@@ -9,16 +9,12 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import {
-	type Fencing,
-	type Incident,
-	nonPowerProofOf,
-	unansweredSentinel,
-} from '../../model/incident.ts';
+import { type Fencing, type Incident, lastReadingAt } from '../../model/incident.ts';
 import { type FencingSettings, powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
 import { zeroIfFarAhead } from '../../model/world.ts';
+import { offReadingsInRounds, provesPowerOff } from '../host/power.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';
 
@@ -48,19 +44,16 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 	failures: 0,
 };
 
-const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
-	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
+const hasRecentReading = (fencing: Pick<Fencing, 'last_result'>, now: number): boolean =>
+	Math.abs(now - (lastReadingAt(fencing) ?? -Infinity)) <= timersMs.fencingProofLifetime;
 
-/**
- * Returns the fencing state without `read_at` if that holds a sentinel instead of a time (see
- * `model/incident.ts`). If the sentinel marked a proof, `proven_at` is removed too.
- */
-function fencingWithoutSentinel(incident: Incident | undefined): typeof initialFencing {
-	if (!incident?.fencing) return initialFencing;
-	const { read_at, ...withoutReadAt } = incident.fencing;
-	if (read_at === unansweredSentinel) return withoutReadAt;
-	const { proven_at: _, ...unproven } = withoutReadAt;
-	return nonPowerProofOf(incident) ? unproven : incident.fencing;
+/** Returns the fencing state that a new round or an operator's proof builds on: only readings stay. */
+function withOnlyReadings(fencing: Fencing | undefined): typeof initialFencing {
+	if (fencing === undefined) return initialFencing;
+	const { last_result, ...withoutResult } = fencing;
+	if (last_result?.kind === 'unanswered') return withoutResult;
+	const { proven_at: _, ...unproven } = withoutResult;
+	return last_result?.kind === 'proof' ? unproven : fencing;
 }
 
 const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
@@ -96,8 +89,7 @@ export function nextFencingStep(
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
 		return isDetectionOver ? 'read' : null;
 	}
-	const isProven =
-		fencing && fencing.readings >= settings.readings && hasRecentReading(fencing, now);
+	const isProven = provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);
 	return isProven ? 'proven' : 'read';
 }
 
@@ -137,9 +129,9 @@ export function withNewRound(
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
-	const { doubt: _, ...lastFencing } = fencingWithoutSentinel(previous);
+	const { doubt: _, ...lastFencing } = withOnlyReadings(previous?.fencing);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
-	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
+	const { power: __, last_result: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const carriedOver = {
 		off: { ...withoutReading, offs: lastFencing.offs + 1, off_at: now },
 		read: lastFencing,
@@ -170,7 +162,7 @@ export function powerLossProof(
 		controller,
 		offs: 0,
 		readings,
-		read_at: now,
+		last_result: { kind: 'reading', at: now },
 		power: 'off',
 		failures: 0,
 		next_try: now,
@@ -186,7 +178,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...lastFencing } = fencingWithoutSentinel(incident);
+	const { error: _, ...lastFencing } = withOnlyReadings(incident.fencing);
 	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
@@ -292,7 +284,7 @@ export function withUnansweredBmc(
 	const { fencing, state } = incident;
 	if (block === undefined || fencing?.round !== round || state === 'notified') return incident;
 	if (hasRecentReading(fencing, now)) return incident;
-	return { ...incident, fencing: { ...fencing, read_at: unansweredSentinel } };
+	return { ...incident, fencing: { ...fencing, last_result: { kind: 'unanswered' } } };
 }
 
 /**
@@ -335,7 +327,8 @@ export function withBmcReading(
 	const updated = updateRound(incident, progress, (fencing) => {
 		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
 		const { now } = progress;
-		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, read_at: now };
+		const last_result = { kind: 'reading', at: now } as const;
+		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, last_result };
 		const contradiction = contradictionOf(fencing, reading.kind, networksUp(host));
 		if (contradiction !== null || reading.kind === 'on') {
 			const next = withFailure(afterReading, contradiction ?? reasons.bmcOn, progress);

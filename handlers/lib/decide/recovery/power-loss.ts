@@ -6,23 +6,22 @@
  *    same evidence, a host that restarted Consul servers have never seen counts as down.
  * 2. A single host whose BMC reports off does not have to wait for its full grace period.
  *
- * Readings are stored as `power` in the controller's state of the host: `says` is `on`, `off` or
- * `nothing` (no answer), `since` is the first reading with that result, and `read` the latest.
- * Times are seconds since boot.
+ * The readings are a series in the controller's state of the host. Times are seconds since boot.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
-import type { HostState, Power, View } from '../../model/kv.ts';
-import { timers, timersMs } from '../../model/timers.ts';
+import { timers } from '../../model/timers.ts';
+import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { acceptsConnections, gracePeriodMs } from '../host/outage.ts';
+import { hasLongBeenOff, offReadingsInView, provesPowerOff } from '../host/power.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
 	failedAt,
-	hasLongBeenOff,
+	isHeldByStormGates,
 	lastOutageStart,
 	liveViews,
 	phaseOf,
@@ -44,7 +43,7 @@ const isVanishedAndUnhandled = (host: string, world: World): boolean =>
 	Object.values(world.snapshots).every(({ up, left }) => !(host in up || host in left));
 
 /**
- * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
+ * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or held
  * until they were proven off, and those that have vanished from Consul. Hosts whose series of
  * `off` readings needs its next one come first, because a gap restarts the wait for
  * `timers.stormPowerOffProof`. The others follow, oldest reading first. Each controller starts at
@@ -53,13 +52,13 @@ const isVanishedAndUnhandled = (host: string, world: World): boolean =>
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
-	const polled = Object.entries(hosts).filter(([host, state]) => {
+	const polled = [...hosts].filter(([host, state]) => {
 		// Polling goes on after the storm gate has opened. Nothing records that it held the host, so that
 		// is inferred: a reading that is still stored this late cannot be from the grace period.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
-		const needsReading = 'together' in state.held || hasStormReading;
+		const needsReading = isHeldByStormGates(state) || hasStormReading;
 		// Skip a host with a `recover` override if it is declared off, or can be blocked in Ceph. Its
 		// dead BMC would delay every check while a rack is being recovered.
 		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
@@ -67,14 +66,14 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		if (!isFailedOrUnknown(state)) return false;
 		return isVanishedAndUnhandled(host, world) || (needsReading && awaitsNotification(world, host));
 	});
-	const lastReadAt = ({ power }: HostState) => power?.read ?? 0;
+	const lastReadAt = ({ power }: HostState) => power?.lastAt ?? 0;
 	const peers = otherViews(world);
 	const rank = peers.filter(([name]) => name < world.self).length;
 	const start = Math.floor((polled.length * rank) / (peers.length + 1));
 	const rotated = [...polled.slice(start), ...polled.slice(0, start)];
 	const offSeriesPriority = ({ power }: HostState) =>
 		Number(
-			power?.says === 'off' && world.uptime - power.read >= timers.sharedDeviceReadingInterval,
+			power?.answer === 'off' && world.uptime - power.lastAt >= timers.sharedDeviceReadingInterval,
 		);
 	return rotated
 		.sort(
@@ -85,8 +84,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 }
 
 /** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
-const secondsOff = (power: Power | null | undefined): number =>
-	power?.says === 'off' ? Math.max(0, power.read - power.since) : -1;
+const secondsOff = (power: PowerSeries | null | undefined): number =>
+	power?.answer === 'off' ? Math.max(0, power.lastAt - power.firstAt) : -1;
 
 /**
  * Whether this controller leaves out a reading of a host in a storm, to keep its device free. The
@@ -103,14 +102,14 @@ export function skipsStormReading(
 	{ hosts }: Pick<View, 'hosts'>,
 	world: World,
 ): boolean {
-	const own = hosts[host]?.power ?? null;
+	const own = hosts.get(host)?.power ?? null;
 	// For a vanished host each controller needs a proof of its own.
-	if (own?.says === 'on' || isVanishedAndUnhandled(host, world)) return false;
+	if (own?.answer === 'on' || isVanishedAndUnhandled(host, world)) return false;
 	const longerSeries = otherViews(world).flatMap(([, view]) => {
-		const seconds = secondsOff(view.hosts[host]?.power);
+		const seconds = secondsOff(view.hosts.get(host)?.power);
 		return seconds > secondsOff(own) ? [seconds] : [];
 	});
-	if (!isDeviceShared) return longerSeries.length > 0 && own?.says === 'nothing';
+	if (!isDeviceShared) return longerSeries.length > 0 && own?.answer === 'nothing';
 	if (longerSeries.length > 0) {
 		// Confirm in the middle of the series. Earlier the device is busy with each host's first
 		// reading, and later with the readings that complete the proofs.
@@ -118,11 +117,11 @@ export function skipsStormReading(
 		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
 		return own !== null || !isTimeToConfirm;
 	}
-	if (own?.says !== 'off') return false;
+	if (own?.answer !== 'off') return false;
 	// Until the proof is due, readings only have to keep the series from breaking.
 	const completesProof =
-		!hasLongBeenOff(own) && world.uptime - own.since >= timers.stormPowerOffProof;
-	return !completesProof && world.uptime - own.read < timers.sharedDeviceReadingInterval;
+		!hasLongBeenOff(own) && world.uptime - own.firstAt >= timers.stormPowerOffProof;
+	return !completesProof && world.uptime - own.lastAt < timers.sharedDeviceReadingInterval;
 }
 
 /**
@@ -147,19 +146,19 @@ export function withStormPowerReadings(
 		timers.maxPowerReadingGap,
 		Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds),
 	);
-	const hosts = Object.entries(view.hosts).map(([host, state]): [string, HostState] => {
+	const hosts = [...view.hosts].map(([host, state]): [string, HostState] => {
 		const reading = readings.get(host);
-		const last = state.power && from - state.power.read <= maxGap ? state.power : null;
+		const last = state.power && from - state.power.lastAt <= maxGap ? state.power : null;
 		// One missed answer does not replace a recent reading.
-		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
+		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.answer !== 'nothing';
 		if (!reading || isMissedAnswer) return [host, state];
-		const says = reading.kind === 'error' ? 'nothing' : reading.kind;
+		const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
 		// A series starts at the end of its first reading and lasts to the start of its latest, so
 		// that its length is never overestimated.
-		const since = last?.says === says ? last.since : to;
-		return [host, { ...state, power: { says, since, read: from } }];
+		const firstAt = last?.answer === answer ? last.firstAt : to;
+		return [host, { ...state, power: { answer, firstAt, lastAt: from } }];
 	});
-	return { ...view, hosts: Object.fromEntries(hosts) };
+	return { ...view, hosts: new Map(hosts) };
 }
 
 /** Returns a controller's vote on whether a host is off, or null if it has no reading. */
@@ -167,7 +166,7 @@ function votesOff(state: HostState | undefined): boolean | null {
 	// The host is alive for this controller.
 	if (state === undefined || !isFailedOrUnknown(state)) return false;
 	const { power } = state;
-	if (power === null || power.says === 'nothing') return null;
+	if (power === null || power.answer === 'nothing') return null;
 	return hasLongBeenOff(power);
 }
 
@@ -179,8 +178,8 @@ function votesOff(state: HostState | undefined): boolean | null {
  * would take the lock in every cycle, read `on` again just before the notification, and give up.
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
-	if (context.states.get(host)?.power?.says === 'on') return false;
-	const others = otherViews(context).map(([, { hosts }]) => hosts[host]);
+	if (context.states.get(host)?.power?.answer === 'on') return false;
+	const others = otherViews(context).map(([, { hosts }]) => hosts.get(host));
 	const votes = [context.states.get(host), ...others].map(votesOff);
 	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
 	return countVotes(true) > countVotes(false) && isUpNowhere(evaluateHost(host, context).vector);
@@ -200,16 +199,16 @@ export function bmcsToReadEarly(
 	const { settings, uptime } = world;
 	if (settings.fencing.mode === 'none') return [];
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
-		const { power, held } = view.hosts[host] ?? emptyState;
-		const failedSince = failedAt(view.hosts[host]);
+		const { power, holds } = view.hosts.get(host) ?? emptyState;
+		const failedSince = failedAt(view.hosts.get(host));
 		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
 			return [];
 		// A new series would replace the one that has just proven the host off.
 		if (hasLongBeenOff(power)) return [];
-		const isHeldAtMostByVote = Object.keys(held).every((gate) => gate === 'outvoted');
+		const isHeldAtMostByVote = holds.every(({ gate }) => gate === 'outvoted');
 		const isEarly =
 			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
-		return isHeldAtMostByVote && isEarly && (power === null || power.read < failedSince)
+		return isHeldAtMostByVote && isEarly && (power === null || power.lastAt < failedSince)
 			? [host]
 			: [];
 	});
@@ -229,13 +228,13 @@ export function decideReadingAfterWait(
 	self: string,
 	uptime: number,
 ): 'now' | 'later' | 'is-off' | 'needless' {
-	const state = stored.views[self]?.value.hosts[host];
+	const state = stored.views[self]?.value.hosts.get(host);
 	const failedSince = failedAt(state);
 	if (failedSince === null || stored.incidents[host]?.value.state === 'notified') return 'needless';
-	if (state?.power && state.power.read >= failedSince)
-		return state.power.says === 'off' ? 'is-off' : 'needless';
+	if (state?.power && state.power.lastAt >= failedSince)
+		return state.power.answer === 'off' ? 'is-off' : 'needless';
 	const isReadOff = liveViews({ stored }).some(
-		([, { hosts }]) => hosts[host]?.power?.says === 'off',
+		([, { hosts }]) => hosts.get(host)?.power?.answer === 'off',
 	);
 	return isReadOff && uptime - failedSince < timers.powerLossHandover ? 'later' : 'now';
 }
@@ -253,26 +252,21 @@ export function hasFreshPowerLossProof(
 	const { fencing } = settings;
 	const { power } = state;
 	const failedSince = failedAt(state);
-	if (fencing.mode === 'none' || power?.says !== 'off' || !isUpNowhere(vector)) return false;
+	if (fencing.mode === 'none' || power?.answer !== 'off' || !isUpNowhere(vector)) return false;
 	// A host without power accepts no connection, so the BMC may belong to another host.
 	if (acceptsConnections(host, world)) return false;
-	const isFresh =
-		failedSince !== null &&
-		power.since >= failedSince &&
-		uptime - power.since <= timers.powerLossProofLifetime;
-	// The 50 ms allow for the uptime clock, which advances in steps of 10 ms.
+	const isSinceFailure = failedSince !== null && power.firstAt >= failedSince;
 	return (
-		isFresh &&
-		(power.read - power.since) * 1000 > (fencing.readings - 1) * timersMs.powerReadingInterval - 50
+		isSinceFailure && provesPowerOff('early', offReadingsInView(power, uptime), fencing.readings)
 	);
 }
 
 /** Whether the last reading of any live controller is `on`. */
 export const isReadAsOn = (host: string, world: World): boolean =>
-	liveViews(world).some(([, { hosts }]) => hosts[host]?.power?.says === 'on');
+	liveViews(world).some(([, { hosts }]) => hosts.get(host)?.power?.answer === 'on');
 
 /** Returns the view with a new power reading of one host. */
-export function withHostPower(view: View, host: string, power: Power): View {
-	const state = view.hosts[host];
-	return state ? { ...view, hosts: { ...view.hosts, [host]: { ...state, power } } } : view;
+export function withHostPower(view: View, host: string, power: PowerSeries): View {
+	const state = view.hosts.get(host);
+	return state ? { ...view, hosts: new Map(view.hosts).set(host, { ...state, power }) } : view;
 }

@@ -4,12 +4,7 @@
  * and records one in the incident. Each source has its rules in a file of its own.
  */
 
-import {
-	type Incident,
-	type NonPowerProof,
-	nonPowerProofOf,
-	proofSentinels,
-} from '../../model/incident.ts';
+import { type Incident, type NonPowerProof, nonPowerProofOf } from '../../model/incident.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
@@ -54,7 +49,7 @@ export const hasShortGracePeriod: Source = (facts, context) =>
 
 /** Whether a proof does not depend on the host's BMC, which may well report power on. */
 export const isNonPowerProof = (proof: Proof | null): proof is NonPowerProof =>
-	proof !== null && proof in proofSentinels;
+	proof === 'crash-kernel' || proof === 'block';
 
 /** Whether the host's next step depends on its last heartbeat in Nova. */
 export const needsNovaHeartbeatForProof = (facts: HostFacts, world: World): boolean =>
@@ -74,8 +69,7 @@ export function withNonPowerProof<T extends Incident>(
 		controller,
 		...last,
 		readings: 0,
-		// Not a time: this value identifies the kind of proof.
-		read_at: proofSentinels[proof],
+		last_result: { kind: 'proof', source: proof } as const,
 		failures: 0,
 		next_try: now,
 		proven_at: nonPowerProofOf(incident) === proof ? proven_at : now,

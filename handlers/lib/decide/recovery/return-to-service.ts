@@ -107,7 +107,7 @@ export function mayAutoReturn(name: string, stored: Stored, now: number): boolea
 	const backForMs = now - lastClosed.record.closed_at;
 	// A view has a state for every host that failed within the last minutes.
 	const hasNoRecentFailure = Object.values(stored.views).every(
-		({ value }) => value.hosts[host] === undefined,
+		({ value }) => value.hosts.get(host) === undefined,
 	);
 	return (
 		hasNoRecentFailure &&

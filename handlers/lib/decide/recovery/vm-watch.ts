@@ -8,9 +8,9 @@
 
 import type { VmWatch } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import type { HostState, View } from '../../model/kv.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
+import type { HostState, View } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { isPlannedOutage } from '../host/probes.ts';
@@ -82,7 +82,7 @@ function taskKindOf(
 	if (verdict === 'recovery' || (verdict === 'undecided' && isUpNowhere(vector))) {
 		if (!state || incident?.state === 'notified') return null;
 		if (watch && watch.checked_at === undefined) return null;
-		const isPlanned = state.planned || (verdict === 'undecided' && isPlannedOutage(facts));
+		const isPlanned = state.isPlanned || (verdict === 'undecided' && isPlannedOutage(facts));
 		if (!isPlanned || hasCrashedInMaintenance(facts, world)) return 'begin';
 		return watch && watch.running.length > watch.stopped.length ? 'shutdown' : null;
 	}
@@ -94,7 +94,7 @@ function taskKindOf(
 			: null;
 	// Controllers that disagree about the host would begin and check in turns.
 	const isFailedForPeer = otherViews(world).some(
-		([, { hosts }]) => phaseOf(hosts[host]) === 'failed',
+		([, { hosts }]) => phaseOf(hosts.get(host)) === 'failed',
 	);
 	if (incident || isFailedForPeer || isVmWatchOver(watch)) return null;
 	return Math.abs(world.now - (watch.checked_at ?? 0)) >= checkIntervalMs ? 'check' : null;
@@ -109,7 +109,7 @@ export function dueVmWatchTasks(
 	const watches = world.stored.annotations['vm-watch'];
 	return [...new Set([...hosts.keys(), ...Object.keys(watches)])].flatMap((host) => {
 		const facts = hosts.get(host) ?? evaluateHost(host, world);
-		const kind = taskKindOf(facts, view.hosts[host], world);
+		const kind = taskKindOf(facts, view.hosts.get(host), world);
 		return kind ? [{ kind, host, name: watches[host]?.value.name ?? facts.name }] : [];
 	});
 }

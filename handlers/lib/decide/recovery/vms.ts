@@ -220,7 +220,7 @@ const maxMoveMs = 90_000;
  * null unless its current wait took most of the time between the failure and the first running VM.
  */
 export function suggestedMasakariWaitSeconds({
-	fell_at,
+	failed_at,
 	opened_at,
 	notified_at,
 	vms,
@@ -229,7 +229,7 @@ export function suggestedMasakariWaitSeconds({
 	const firstAt = vms?.first_at;
 	if (firstAt === undefined || notified_at === undefined) return null;
 	const waitedMs = firstAt - notified_at;
-	if (waitedMs < maxMoveMs || waitedMs < notified_at - (fell_at ?? opened_at)) return null;
+	if (waitedMs < maxMoveMs || waitedMs < notified_at - (failed_at ?? opened_at)) return null;
 	// Without `forced_down`, Masakari has to wait for Nova's own `service_down_time`.
 	return nova?.down_at === undefined ? 60 : 0;
 }

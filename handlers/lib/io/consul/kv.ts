@@ -4,12 +4,8 @@
  */
 
 import { ConsulError, messageOf, WriteError } from '../../errors.ts';
-import {
-	type KvEntry,
-	parseKv,
-	parseSession,
-	parseTxnResponse,
-} from '../../schema/answers/consul-answers.ts';
+import { parseKv, parseSession, parseTxnResponse } from '../../schema/answers/consul-answers.ts';
+import type { KvEntry } from '../../schema/kv/entry.ts';
 import { parseDuration } from '../../schema/primitives.ts';
 import {
 	type Consul,

@@ -22,7 +22,7 @@ import {
  * The result of a call. `status` is the HTTP status of a refusal, or 0 if the catalog has no
  * endpoint for Nova. `isSlow`: Nova took the request, and may have answered with more time.
  */
-type NovaResult<T> =
+export type NovaResult<T> =
 	| { readonly ok: true; readonly value: T }
 	| {
 			readonly ok: false;
@@ -157,28 +157,3 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			),
 	};
 }
-
-/**
- * Accepts an empty list about a host only if Nova lists the host's service. For an unreachable
- * cell, Nova returns empty lists instead of errors.
- */
-async function rejectIfCellUnreachable<T>(
-	list: NovaResult<readonly T[]>,
-	host: string,
-	nova: Nova,
-): Promise<NovaResult<readonly T[]>> {
-	if (!list.ok || list.value.length > 0) return list;
-	const service = await nova.readService(host);
-	if (!service.ok) return service;
-	return service.value
-		? list
-		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
-}
-
-/** Lists the VMs on a host. An unreachable cell is an error, not an empty list. */
-export const readVmsCheckingCell = async (host: string, nova: Nova) =>
-	rejectIfCellUnreachable(await nova.readVms(host), host, nova);
-
-/** Lists the evacuations from a host. An unreachable cell is an error, not an empty list. */
-export const readEvacuationsCheckingCell = async (host: string, nova: Nova) =>
-	rejectIfCellUnreachable(await nova.readEvacuations(host), host, nova);

@@ -1,22 +1,10 @@
 /** Shapes and parsers for the responses of Consul's HTTP API. */
 
-import { isUtf8 } from 'node:buffer';
 import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
 import * as shape from '../../shape.ts';
-import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
+import { kvEntryShape } from '../kv/entry.ts';
+import { type Parse, parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
-
-/** An entry of `/v1/kv/...`. */
-export type KvEntry = shape.TypeOf<typeof kvEntryShape>;
-const kvEntryShape = shape.object({
-	Key: shape.nonEmpty,
-	/** Base64; null is an empty value. */
-	Value: shape.orNull(shape.string),
-	ModifyIndex: shape.count,
-	Flags: shape.count,
-	/** The session that holds the key. If there is none, a watch's stdin has an empty string here. */
-	Session: shape.optional(shape.string),
-});
 
 /** Returns a parser for a list. Consul sends `null` for an empty one. */
 function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]> {
@@ -26,28 +14,6 @@ function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]>
 
 /** Keys with their values, from the API or a watch's stdin. */
 export const parseKv = listParser('kv', kvEntryShape);
-
-/** Decodes an entry's value. Throws an InputError if it is not UTF-8. */
-export function decodeValue(entry: KvEntry): string {
-	const bytes = Buffer.from(entry.Value ?? '', 'base64');
-	if (!isUtf8(bytes)) throw inputError(entry.Key, 'is not UTF-8 text');
-	return bytes.toString('utf8');
-}
-
-/**
- * Caches parsed values for the simulator, which returns the same entry object until its key is
- * written. Parsing them again would take a third of its run time.
- */
-const parseCache = new WeakMap<KvEntry, { readonly parser: unknown; readonly value: unknown }>();
-
-/** Parses an entry's JSON value. Any problem throws an InputError that names the key. */
-export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
-	const cached = parseCache.get(entry);
-	if (cached?.parser === parse) return cached.value as T;
-	const value = parse(parseJson(decodeValue(entry), entry.Key), entry.Key);
-	parseCache.set(entry, { parser: parse, value });
-	return value;
-}
 
 /** `/v1/agent/self`: the local agent's node name and version. */
 export const parseAgentSelf = parserOf(

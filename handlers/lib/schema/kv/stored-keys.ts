@@ -1,13 +1,14 @@
 /**
- * Classifies the keys below our KV prefix. `stored.ts` parses their values, and explains how to add
+ * Builds and classifies the keys below our KV prefix. `stored.ts` parses their values, and explains how to add
  * a key.
  */
 
 import { addressIn } from '../../decide/network/snapshot.ts';
-import type { Unreadable } from '../../model/kv.ts';
+import type { AnnotationKind } from '../../model/annotations.ts';
+import type { KeyRole, Unreadable } from '../../model/kv.ts';
 import { escapeForKey, nameOfKey } from '../../model/names.ts';
 import type { Stored } from '../../model/world.ts';
-import type { KvEntry } from '../answers/consul-answers.ts';
+import type { KvEntry } from './entry.ts';
 import { legacyNameOfKey } from './legacy.ts';
 
 /** Keys that are not in a folder. */
@@ -103,7 +104,7 @@ function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
 export function groupEntries(entries: readonly KvEntry[], snapshots: Stored['snapshots'] = {}) {
 	const byFolder = new Map<string, Map<string, KvEntry>>();
 	const legacyKeys = new Map<string, string>();
-	const misspelled: Unreadable[] = [];
+	const misspelled: Omit<Unreadable, 'role'>[] = [];
 	const unknown: string[] = [];
 	for (const entry of entries) {
 		const { Key: key } = entry;
@@ -130,3 +131,34 @@ export function groupEntries(entries: readonly KvEntry[], snapshots: Stored['sna
 /** Compat 0.1.0: whether that release may have stored this key's value under a different key. */
 export const mayHaveLegacyKey = (key: string): boolean =>
 	key.includes('_') && hostFolders.some((folder) => key.startsWith(`${folder}/`));
+
+/**
+ * Returns the key under which a value is actually stored. Compat 0.1.0: a value stays under the key
+ * that it was first written to.
+ */
+export const actualKey = ({ legacyKeys }: Pick<Stored, 'legacyKeys'>, key: string): string =>
+	legacyKeys?.get(key) ?? key;
+
+/** Returns the actual key of a host's incident (`hosts`), maintenance or `recover`. */
+export const hostKey = (
+	stored: Stored,
+	folder: 'hosts' | 'maintenance' | 'recover',
+	host: string,
+) => actualKey(stored, `${folder}/${escapeForKey(host)}`);
+
+/** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
+export const annotationKey = (kind: AnnotationKind, host: string): string =>
+	`${kind}/${escapeForKey(host)}/`;
+
+/** Returns what the value under a key is for, also if the key was typed in the wrong case. */
+export function roleOfKey(key: string, legacyKeys: Stored['legacyKeys'] = new Map()): KeyRole {
+	const lowerCase = key.toLowerCase();
+	const [canonicalKey = lowerCase] = [...legacyKeys].find(([, old]) => old === lowerCase) ?? [];
+	const [folder = '', segment = ''] = canonicalKey.split('/');
+	if (canonicalKey === 'paused') return { kind: 'pauses' };
+	if (key.startsWith('controllers/')) return { kind: 'view' };
+	if (folder === 'networks') return { kind: 'snapshot', network: segment };
+	const host = nameOfKey(segment);
+	const isHostKey = hostFolders.includes(folder) && escapeForKey(host) === segment;
+	return isHostKey ? { kind: 'host', host } : { kind: 'other' };
+}

@@ -1,6 +1,6 @@
 /**
- * Parses every value below our KV prefix. Their shapes are in `model/`, mostly in `kv.ts` and
- * `incident.ts`.
+ * Turns every value below our KV prefix into its plain form in `model/`, and back. `codecs/` has
+ * the values whose stored form differs from that.
  *
  * Compat 0.2.0: do not add a field or an enum value to a stored value, or an ordinary key to KV.
  * That release rejects all three, and then holds hosts. It runs beside this release during an
@@ -11,14 +11,12 @@
 
 import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
 import {
-	type ClosedIncident,
-	closedIncidentShape,
-	type HeldOutage,
-	heldOutageShape,
-	incidentShape,
-} from '../../model/incident.ts';
+	type AnnotationKind,
+	type AnnotationValues,
+	annotationShapes,
+} from '../../model/annotations.ts';
+import type { ClosedIncident, HeldOutage } from '../../model/incident.ts';
 import {
-	bmcFaultsShape,
 	type Entry,
 	handlerRunsShape,
 	hostOverrideShape,
@@ -27,14 +25,19 @@ import {
 	snapshotShape,
 	totalsShape,
 	type Unreadable,
-	viewShape,
 } from '../../model/kv.ts';
+import { nameOfKey } from '../../model/names.ts';
 import { notifyPermissionsShape } from '../../model/openstack.ts';
 import type { Stored } from '../../model/world.ts';
 import * as shape from '../../shape.ts';
-import { type KvEntry, parseEntry } from '../answers/consul-answers.ts';
-import { type Parse, versionedParser } from '../parse.ts';
+import { type KvValueParser, type Parse, type Upgrade, versionedParser } from '../parse.ts';
 import { valueAt } from '../validate.ts';
+import { bmcFaultsCodec } from './codecs/bmc-faults.ts';
+import { storedAsIs } from './codecs/codec.ts';
+import { closedIncidentCodec, heldOutageCodec, incidentCodec } from './codecs/incident.ts';
+import { viewCodec } from './codecs/view.ts';
+import type { KvEntry } from './entry.ts';
+import { parseEntry } from './entry.ts';
 import {
 	upgradeClosedIncident,
 	upgradeHeldOutage,
@@ -43,8 +46,7 @@ import {
 	upgradeSnapshot,
 	upgradeView,
 } from './legacy.ts';
-import { parseAnnotations } from './stored-annotations.ts';
-import { groupEntries } from './stored-keys.ts';
+import { annotationKey, groupEntries, roleOfKey } from './stored-keys.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
 
@@ -61,12 +63,22 @@ function lockedAt(lock: KvEntry | undefined): number | null {
 	}
 }
 
+/** Returns the entries of one kind of annotation, by host. */
+function annotationEntries(kind: AnnotationKind, entries: readonly KvEntry[]) {
+	const entriesByHost = new Map<string, KvEntry>();
+	for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {
+		const host = nameOfKey(entry.Key.slice(kind.length + 1, -1));
+		if (entry.Key === annotationKey(kind, host)) entriesByHost.set(host, entry);
+	}
+	return entriesByHost;
+}
+
 /**
  * Parses all entries below the prefix. Their keys must not include the prefix. An invalid value is
  * listed in `unreadable`, and otherwise ignored.
  */
 export function parseStored(entries: readonly KvEntry[], index: number): Stored {
-	const unreadable: Unreadable[] = [];
+	const unreadable: Omit<Unreadable, 'role'>[] = [];
 	const parseOne = <T>(entry: KvEntry, parse: Parse<T>): Entry<T> | null => {
 		const session = entry.Session ? { session: entry.Session } : {};
 		try {
@@ -103,6 +115,8 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		else history[key] = { ...entry, value };
 	}
 	const standalone = <T>(key: string, parse: Parse<T>) => folder(key, parse)[''] ?? null;
+	const annotations = <Kind extends AnnotationKind>(kind: Kind) =>
+		parseAll(annotationEntries(kind, entries), annotationParsers[kind]);
 	return {
 		index,
 		snapshots,
@@ -115,32 +129,63 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		held,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
-		annotations: parseAnnotations(entries, parseAll),
+		annotations: {
+			'said-off': annotations('said-off'),
+			'in-repair': annotations('in-repair'),
+			before: annotations('before'),
+			blocked: annotations('blocked'),
+			'bmcs-read': annotations('bmcs-read'),
+			'ceph-clients': annotations('ceph-clients'),
+			'crash-kernel': annotations('crash-kernel'),
+			'early-return': annotations('early-return'),
+			'vm-watch': annotations('vm-watch'),
+		},
 		paused: standalone('paused', parsePauses),
 		notifyPermissions: standalone('right-to-notify', parseNotifyPermissions),
 		totals: standalone('totals', parseTotals),
 		lockedAt: lockedAt(entries.find(({ Key }) => Key === 'lock')),
-		unreadable,
+		unreadable: unreadable.map((value) => ({ ...value, role: roleOfKey(value.key, legacyKeys) })),
 		...(legacyKeys.size > 0 && { legacyKeys }),
 	};
 }
 
-export const parseSnapshot = versionedParser('snapshot-1', snapshotShape, upgradeSnapshot);
-export const parseView = versionedParser('view-1', viewShape, upgradeView);
-export const parseIncident = versionedParser('incident-1', incidentShape, upgradeIncident);
+const plainParser = <T extends { readonly version: 1 }>(
+	name: string,
+	valueShape: shape.ObjectShape<T>,
+	upgrade?: Upgrade,
+) => versionedParser(name, storedAsIs(valueShape), upgrade);
+
+export const parseSnapshot = plainParser('snapshot-1', snapshotShape, upgradeSnapshot);
+export const parseView = versionedParser('view-1', viewCodec, upgradeView);
+export const parseIncident = versionedParser('incident-1', incidentCodec, upgradeIncident);
 export const parseClosedIncident = versionedParser(
 	'closed-incident-1',
-	closedIncidentShape,
+	closedIncidentCodec,
 	upgradeClosedIncident,
 );
-const parseHeldOutage = versionedParser('held-outage-1', heldOutageShape, upgradeHeldOutage);
-export const parsePauses = versionedParser('pauses-1', pausesShape, upgradePauses);
-export const parseHostOverride = versionedParser('host-override-1', hostOverrideShape);
-export const parseHandlerRuns = versionedParser('handler-runs-1', handlerRunsShape);
-export const parseBmcFaults = versionedParser('bmc-faults-1', bmcFaultsShape);
-export const parseNotifier = versionedParser('notifier-1', notifyFaultsShape);
-export const parseNotifyPermissions = versionedParser('right-to-notify-1', notifyPermissionsShape);
-export const parseTotals = versionedParser('totals-1', totalsShape);
+export const parseHeldOutage = versionedParser('held-outage-1', heldOutageCodec, upgradeHeldOutage);
+export const parsePauses = plainParser('pauses-1', pausesShape, upgradePauses);
+export const parseHostOverride = plainParser('host-override-1', hostOverrideShape);
+export const parseHandlerRuns = plainParser('handler-runs-1', handlerRunsShape);
+export const parseBmcFaults = versionedParser('bmc-faults-1', bmcFaultsCodec);
+export const parseNotifier = plainParser('notifier-1', notifyFaultsShape);
+export const parseNotifyPermissions = plainParser('right-to-notify-1', notifyPermissionsShape);
+export const parseTotals = plainParser('totals-1', totalsShape);
+
+/** Release 0.2.0 never reads annotations, so their shapes can be extended. */
+export const annotationParsers: {
+	readonly [Kind in AnnotationKind]: KvValueParser<AnnotationValues[Kind]>;
+} = {
+	'said-off': plainParser('said-off-note', annotationShapes['said-off']),
+	'in-repair': plainParser('in-repair-note', annotationShapes['in-repair']),
+	before: plainParser('before-note', annotationShapes.before),
+	blocked: plainParser('blocked-note', annotationShapes.blocked),
+	'bmcs-read': plainParser('bmcs-read-note', annotationShapes['bmcs-read']),
+	'ceph-clients': plainParser('ceph-clients-note', annotationShapes['ceph-clients']),
+	'crash-kernel': plainParser('crash-kernel-note', annotationShapes['crash-kernel']),
+	'early-return': plainParser('early-return-note', annotationShapes['early-return']),
+	'vm-watch': plainParser('vm-watch-note', annotationShapes['vm-watch']),
+};
 
 /** KV `history/<time>-<host>`: a closed incident, or an outage during which gates held the host. */
 export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
@@ -149,7 +194,4 @@ export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
 		: parseClosedIncident(value, key);
 
 /** KV `lock`: the controller that holds the lock, and since when. */
-const parseLock = versionedParser(
-	'lock-1',
-	shape.kvValue({ controller: shape.name, at: shape.time }),
-);
+const parseLock = plainParser('lock-1', shape.kvValue({ controller: shape.name, at: shape.time }));

@@ -7,10 +7,9 @@ import { withPatientNova } from '../../../../handlers/lib/context.ts';
 import { nameInNova } from '../../../../handlers/lib/decide/gates/disks.ts';
 import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, UsageError } from '../../../../handlers/lib/errors.ts';
-import { readVmsCheckingCell } from '../../../../handlers/lib/io/openstack/nova-client.ts';
 import { nameListText, shellQuote } from '../../../../handlers/lib/messages/text.ts';
 import type { World } from '../../../../handlers/lib/model/world.ts';
-import { observeWithMasakari } from '../../../../handlers/lib/observe.ts';
+import { observeWithMasakari, readVmsCheckingCell } from '../../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../../handlers/lib/run.ts';
 import {
 	type Call,

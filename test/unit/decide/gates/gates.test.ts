@@ -176,7 +176,7 @@ test('recover has no effect on a healthy host, after 15 minutes, or if it would 
 });
 test('recover does not replace the vote on the only controller with a different configuration (I1)', () => {
 	const spec = { ...dead, kv: recover };
-	const otherConfiguration = { ...noView, configuration: 'other' };
+	const otherConfiguration = { ...noView, digest: 'other' };
 	assert.deepEqual(
 		closedGatesOf(planAfter(60, spec, { c2: otherConfiguration, c3: otherConfiguration })),
 		['outvoted'],

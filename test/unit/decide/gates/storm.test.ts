@@ -76,7 +76,7 @@ test('a host that fails more than two minutes later does not hold the first', ()
 	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 test('a recovered host holds those that failed with it, even after Consul has forgotten it', () => {
-	const n2 = notifiedIncidentOf('n2', 20, { fell_at: now });
+	const n2 = notifiedIncidentOf('n2', 20, { failed_at: now });
 	const twoDead = healthyExcept({ n1: 'down/down/down', n2: 'absent/absent/absent' });
 	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, kv: { incidents: { n2 } } })), [
 		'together',
@@ -90,7 +90,7 @@ test('a host is held if two others were recovered within the last hour', () => {
 		incidents: { n2: notifiedIncidentOf('n2', seconds), n3: notifiedIncidentOf('n3', -1000) },
 	});
 	assert.deepEqual(closedGatesOf(planAfter(30, { ...dead, kv: recoveredAgo(-3590) })), [
-		'together',
+		'hourly-limit',
 	]);
 	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: recoveredAgo(-3601) })), [
 		'n1',
@@ -280,7 +280,7 @@ test('hosts that lost their power together do not count towards the rate limit',
 		);
 		return planAfter(30, { ...dead, kv: { incidents } });
 	};
-	assert.deepEqual(closedGatesOf(after(1)), ['together']);
+	assert.deepEqual(closedGatesOf(after(1)), ['hourly-limit']);
 	assert.deepEqual(plannedNotifications(after(0)), ['n1']);
 });
 
@@ -294,7 +294,7 @@ for (const [what, fencing, isCounted] of [
 			['n2', 'n3'].map((host) => [host, fencingIncidentOf(host, -1000, fencing)]),
 		);
 		const result = planAfter(30, { ...dead, kv: { incidents } });
-		assert.deepEqual(closedGatesOf(result), isCounted ? ['together'] : []);
+		assert.deepEqual(closedGatesOf(result), isCounted ? ['hourly-limit'] : []);
 	});
 }
 
@@ -404,7 +404,7 @@ const gapCycles = (end: number, network = 'storage') =>
 
 test('a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)', () => {
 	const { view } = planAfterTimeline([...gapCycles(400), [510, storageDown]]);
-	assert.deepEqual(closedGatesOf(planFromView(storageDown, 699, view)), ['together']);
+	assert.deepEqual(closedGatesOf(planFromView(storageDown, 699, view)), ['gap']);
 	assert.deepEqual(plannedNotifications(planFromView(storageDown, 700, view)), ['n1']);
 });
 
@@ -443,7 +443,7 @@ for (const [what, cycles] of [
 ] as const) {
 	test(`an unreachable host is held for five minutes after ${what} (I6)`, () => {
 		const { view } = planAfterTimeline(cycles);
-		assert.deepEqual(closedGatesOf(planFromView(dead, 699, view)), ['together']);
+		assert.deepEqual(closedGatesOf(planFromView(dead, 699, view)), ['gap']);
 		assert.deepEqual(plannedNotifications(planFromView(dead, 700, view)), ['n1']);
 	});
 }
@@ -453,10 +453,10 @@ test("the election of the hub's leader holds no host", () => {
 });
 
 test('a controller holds an unreachable host for five minutes after its own boot (I6)', () => {
-	const ofLastBoot = { ...viewOf(healthy), boot_id: 'boot-0' };
+	const ofLastBoot = { ...viewOf(healthy), bootId: 'boot-0' };
 	// The first cycle runs 12 s after the boot.
 	const { view } = planFromView(dead, 12 - uptime, ofLastBoot);
-	assert.deepEqual(closedGatesOf(planFromView(dead, 311 - uptime, view)), ['together']);
+	assert.deepEqual(closedGatesOf(planFromView(dead, 311 - uptime, view)), ['gap']);
 	assert.deepEqual(plannedNotifications(planFromView(dead, 312 - uptime, view)), ['n1']);
 });
 
@@ -479,7 +479,7 @@ test('a host that is probed only once its neighbours are back does not count as 
 		[0, overProbeLimit],
 		[400, storageDown],
 	] as const;
-	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['together']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['gap']);
 });
 
 test('hosts in maintenance that exceed the probe limit hold no other host', () => {

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { hostsToProbe } from '../../../../handlers/lib/decide/host/probes.ts';
+import { emptyState } from '../../../../handlers/lib/decide/host/state.ts';
 import { holdsOn, type Plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
-	failedHostState,
 	healthyExcept,
 	healthyHosts,
 	overrideOf,
@@ -15,6 +15,7 @@ import {
 	readsOf,
 	viewOf,
 	type WorldSpec,
+	withHosts,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
@@ -31,7 +32,7 @@ test('a controller never probes its own address', () => {
 
 test('a controller of 0.3.0 that answers its own probe does not hold itself', () => {
 	const yes = viewOf(storageDown);
-	const answered = { ...yes, hosts: { n1: failedHostState(0, { fell: null, answered: true }) } };
+	const answered = withHosts(yes, { n1: { ...emptyState, answersProbe: true } });
 	assert.deepEqual(gatesOfN1(planAfter(60, storageDown, { n1: answered, n2: yes })), []);
 });
 

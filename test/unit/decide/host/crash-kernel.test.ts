@@ -91,7 +91,7 @@ test('hosts that were reported for their crash kernels count towards the hourly 
 			'verify',
 		);
 	const incidents = { n2: reported('n2'), n3: reported('n3') };
-	assert.deepEqual(closedGatesOf(planOf({ kv: { incidents } })), ['together']);
+	assert.deepEqual(closedGatesOf(planOf({ kv: { incidents } })), ['hourly-limit']);
 });
 
 const suspectsOf = (world: World) =>

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { hostsToProbe, probeAddress } from '../../../../handlers/lib/decide/host/probes.ts';
+import { failedAt } from '../../../../handlers/lib/decide/host/state.ts';
 import {
 	currentSnapshots,
 	emptySnapshot,
@@ -29,6 +30,7 @@ import {
 	uptime,
 	viewOf,
 	type WorldSpec,
+	withHosts,
 	withViews,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
@@ -138,22 +140,24 @@ test('a failed host that Consul forgets stays failed until Masakari is notified'
 		'n1',
 	]);
 	const unsent = incidentOf('n1', -600, { next_try: 0, attempt: { outcome: 'refused' } });
-	assert.equal(planAfterVanishing({ incidents: { n1: unsent } }).view.hosts['n1']?.fell, uptime);
+	assert.equal(
+		failedAt(planAfterVanishing({ incidents: { n1: unsent } }).view.hosts.get('n1')),
+		uptime,
+	);
 	assert.deepEqual(plannedNotifications(planAfterVanishing({})), []);
 });
 test('a vanished host stays failed for a controller that had it down there, unless any has seen it alive since', () => {
 	const yesView = viewOf(dead);
 	const sawAlive = plan(withViews(worldOf(allHealthy), { c1: yesView })).view;
-	const elsewhere = {
-		...yesView,
-		hosts: { n1: failedHostState(60, { outage: { management: 100 } }) },
-	};
+	const elsewhere = withHosts(yesView, {
+		n1: failedHostState(60, { outages: { management: 100 } }),
+	});
 	const servers = ['c1', 'c2', 'c3'];
 	const snapshots = { ...vanished, management: { ...vanished.management, servers } };
 	for (const [views, verdict] of [
 		[{ c1: yesView }, 'recovery'],
-		[{ c1: { ...yesView, boot_id: 'boot-0' } }, 'recovery'],
-		[{ c1: { ...sawAlive, boot_id: 'boot-0' } }, 'undecided'],
+		[{ c1: { ...yesView, bootId: 'boot-0' } }, 'recovery'],
+		[{ c1: { ...sawAlive, bootId: 'boot-0' } }, 'undecided'],
 		[{ c1: sawAlive, c2: yesView, c3: yesView }, 'undecided'],
 		[{ c1: viewOf(allHealthy), c2: yesView, c3: yesView }, 'undecided'],
 		[{ c1: yesView, c2: yesView, c3: sawAlive }, 'undecided'],
@@ -179,14 +183,14 @@ test('a vanished host does not stay failed once Masakari is notified or an opera
 	assert.deepEqual(plannedNotifications(planAfterVanishing({}, { c1: view })), []);
 	const unlisted = withViews(worldOf(forgotten), { c1: planAfter(30, dead).view });
 	const snapshots = currentSnapshots(settings, {}, { snapshots: kvEntries({}) });
-	assert.deepEqual(plan({ ...unlisted, snapshots }).view.hosts, {});
+	assert.deepEqual(plan({ ...unlisted, snapshots }).view.hosts, new Map());
 });
 test('a host that left and was forgotten stays forgotten while one network after another drops it (I4)', () => {
 	const snapshots = allUpSnapshotsOf(readsOf({ n2: 'up/up/up' }));
 	const views = { c1: planAfter(60, healthyExcept({ n1: 'left/left/left' })).view };
 	for (const healths of ['left/left/left', 'left/left/absent']) {
 		const result = planAfter(60, { ...healthyExcept({ n1: healths }), kv: { snapshots } }, views);
-		assert.deepEqual([plannedNotifications(result), result.view.hosts], [[], {}]);
+		assert.deepEqual([plannedNotifications(result), result.view.hosts], [[], new Map()]);
 	}
 });
 
@@ -226,7 +230,11 @@ test('a host whose kernel accepts connections waits 60 s, even if its BMC report
 		settings: { fencing: powerOffFencing },
 	} as const;
 	const { view } = planAfter(0, hangs);
-	const readAsOff = withHostPower(view, 'n1', { says: 'off', since: uptime, read: uptime + 3 });
+	const readAsOff = withHostPower(view, 'n1', {
+		answer: 'off',
+		firstAt: uptime,
+		lastAt: uptime + 3,
+	});
 	assert.equal(planFromView(hangs, 5, readAsOff).next, uptime + 60);
 });
 

@@ -8,6 +8,7 @@ import {
 	networksToReach,
 	passingReachChecks,
 } from '../../../../handlers/lib/decide/host/reach-checks.ts';
+import { returnedAt } from '../../../../handlers/lib/decide/host/state.ts';
 import { nextState } from '../../../../handlers/lib/decide/host/transition.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { ReachChecks } from '../../../../handlers/lib/model/health.ts';
@@ -115,7 +116,8 @@ test('a recovered host counts as back by its reach checks only once they cannot 
 	const last = nextState(evaluateHost('n1', first), first) ?? undefined;
 	const secondsBack = (at: number) => {
 		const world = worldOf({ ...spec, at });
-		return world.uptime - (nextState({ ...evaluateHost('n1', world), last }, world)?.back ?? 0);
+		const state = nextState({ ...evaluateHost('n1', world), last }, world) ?? undefined;
+		return world.uptime - (returnedAt(state) ?? 0);
 	};
 	assert.deepEqual([secondsBack(20), secondsBack(45)], [0, 15]);
 });

@@ -1,9 +1,10 @@
-/** The phase of a host, as it is derived from the stored times. */
+/** The phase of a host, as it follows from its status. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
 	emptyState,
+	failedSinceBoot,
 	isLastKnownFailed,
 	phaseOf,
 } from '../../../../handlers/lib/decide/host/state.ts';
@@ -12,18 +13,19 @@ import { timers } from '../../../../handlers/lib/model/timers.ts';
 const uptime = 1000;
 const cooldownStart = uptime - timers.stormCooldown;
 
-for (const [what, times, phase] of [
+const cooldownSince = (since: number) =>
+	({ kind: 'cooldown', since, failure: { since: 100, starts: null } }) as const;
+
+for (const [what, state, phase] of [
 	['has never failed', {}, 'healthy'],
-	['is back from a planned outage', { back: 990 }, 'healthy'],
-	['has failed', { fell: 900 }, 'failed'],
-	['has failed again after it was back', { fell: 900, back: 800 }, 'failed'],
-	['came back in the moment of its failure', { fell: 900, back: 900 }, 'cooldown'],
-	['is back for just under the cooldown', { fell: 100, back: cooldownStart + 1 }, 'cooldown'],
-	['is back for the whole cooldown', { fell: 100, back: cooldownStart }, 'healthy'],
-	['cannot be evaluated', { fell: 900, unsure: 950 }, 'unknown'],
+	['is back from a planned outage', { status: { kind: 'alive', since: 990 } }, 'healthy'],
+	['has failed', { status: failedSinceBoot }, 'failed'],
+	['is back for just under the cooldown', { status: cooldownSince(cooldownStart + 1) }, 'cooldown'],
+	['is back for the whole cooldown', { status: cooldownSince(cooldownStart) }, 'healthy'],
+	['cannot be evaluated', { status: failedSinceBoot, undecidedSince: 950 }, 'unknown'],
 ] as const) {
 	test(`the phase of a host that ${what} is ${phase}`, () => {
-		assert.equal(phaseOf({ ...emptyState, ...times }, uptime), phase);
+		assert.equal(phaseOf({ ...emptyState, ...state }, uptime), phase);
 	});
 }
 
@@ -32,5 +34,5 @@ test('a host without a state is healthy', () => {
 });
 
 test('a failed host stays failed while its phase is unknown', () => {
-	assert.ok(isLastKnownFailed({ ...emptyState, fell: 900, unsure: 950 }));
+	assert.ok(isLastKnownFailed({ ...emptyState, status: failedSinceBoot, undecidedSince: 950 }));
 });

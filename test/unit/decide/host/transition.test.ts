@@ -2,8 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import {
+	failedAt,
+	lastOutageStart,
+	returnedAt,
+} from '../../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import type { View } from '../../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../../handlers/lib/model/view.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -46,7 +51,7 @@ test('another network of the host that flaps does not start a new outage', () =>
 		[10, dead],
 		[15, storageDown],
 	]);
-	assert.equal(flap.view.hosts['n1']?.began, uptime);
+	assert.equal(lastOutageStart(flap.view.hosts.get('n1')), uptime);
 });
 test('a partly reachable host is recovered after four times confirm (I1)', () => {
 	assert.deepEqual(plannedNotifications(planAfter(59, storageDown)), []);
@@ -65,12 +70,14 @@ test('the grace period restarts when a host becomes unreachable, however long st
 });
 test('a single observation of a crashing host does not count as having seen it alive', () => {
 	const dying = healthyExcept({ n1: 'down/up/up' });
-	assert.equal(planAfterTimeline([[0, dying]]).view.hosts['n1']?.back, null);
+	assert.equal(returnedAt(planAfterTimeline([[0, dying]]).view.hosts.get('n1')), null);
 	assert.equal(
-		planAfterTimeline([
-			[0, dying],
-			[10, dying],
-		]).view.hosts['n1']?.back,
+		returnedAt(
+			planAfterTimeline([
+				[0, dying],
+				[10, dying],
+			]).view.hosts.get('n1'),
+		),
 		uptime + 10,
 	);
 });
@@ -91,14 +98,14 @@ test('the grace period restarts in a restarted container, which has the same boo
 	assert.deepEqual(plannedNotifications(planFromView(dead, afterRestart + 15, first.view)), ['n1']);
 });
 test('after a reboot a host is still failed or back, and that is confirmed anew', () => {
-	const rebooted = (view: View) => ({ ...view, boot_id: 'boot-0' });
+	const rebooted = (view: View) => ({ ...view, bootId: 'boot-0' });
 	const { view } = planAfter(30, dead);
 	const first = planFromView(dead, 40, rebooted(view));
-	assert.equal(first.view.hosts['n1']?.fell, uptime + 40);
+	assert.equal(failedAt(first.view.hosts.get('n1')), uptime + 40);
 	const notifiedKv = { incidents: { n1: notifiedIncidentOf('n1', 20) } };
 	const healthy = { ...healthyExcept({}), kv: notifiedKv };
 	const back = rebooted(planFromView(healthy, 40, view).view);
-	assert.equal(planFromView(healthy, 50, back).view.hosts['n1']?.back, uptime + 50);
+	assert.equal(returnedAt(planFromView(healthy, 50, back).view.hosts.get('n1')), uptime + 50);
 });
 test("the time since a host's return restarts if the controller could not observe it meanwhile", () => {
 	const healthy = { ...healthyExcept({}), kv: { incidents: { n1: incidentOf('n1', 20) } } };
@@ -108,21 +115,21 @@ test("the time since a host's return restarts if the controller could not observ
 		[40, { ...healthy, unreadable: ['storage'] }],
 		[90, healthy],
 	] as const;
-	assert.equal(planAfterTimeline(steps).view.hosts['n1']?.back, uptime + 90);
+	assert.equal(returnedAt(planAfterTimeline(steps).view.hosts.get('n1')), uptime + 90);
 });
 test("a host that was recovered since this controller's last cycle counts as back only from now (I2)", () => {
 	const { view } = planAfter(0, { ...storageDown, probes: { 'n1/storage': 'answered' } });
-	assert.equal(view.hosts['n1']?.back, uptime);
+	assert.equal(returnedAt(view.hosts.get('n1')), uptime);
 	const notifiedKv = {
 		...healthyExcept({}),
 		kv: { incidents: { n1: notifiedIncidentOf('n1', 40) } },
 	};
-	assert.equal(planFromView(notifiedKv, 50, view).view.hosts['n1']?.back, uptime + 50);
+	assert.equal(returnedAt(planFromView(notifiedKv, 50, view).view.hosts.get('n1')), uptime + 50);
 });
 test('if the process was suspended during a probe, the host counts as back from the end of the probe', () => {
 	const world = worldOf({ ...storageDown, probes: { 'n1/storage': 'answered' } });
 	const { view } = plan({ ...world, probesEndedAt: uptime + 63 });
-	assert.equal(view.hosts['n1']?.back, uptime + 63);
+	assert.equal(returnedAt(view.hosts.get('n1')), uptime + 63);
 });
 test('a recovered host does not start a new outage after its networks were unreadable', () => {
 	const kv = { incidents: { n2: notifiedIncidentOf('n2', -90_000) } };
@@ -183,7 +190,10 @@ test('an old answer to a probe does not hold the host for the other controllers'
 		[10, answered],
 		[20, { ...storageDown, unreadable: ['storage'] }],
 	]).view;
-	assert.deepEqual([view.hosts['n1']?.unsure, view.hosts['n1']?.answered], [uptime + 20, false]);
+	assert.deepEqual(
+		[view.hosts.get('n1')?.undecidedSince, view.hosts.get('n1')?.answersProbe],
+		[uptime + 20, false],
+	);
 });
 
 test('hosts without an agent do not crowd a failed host out of the view', () => {
@@ -196,5 +206,5 @@ test('a thousand hosts in maintenance do not crowd a failed host out of the view
 	assert.deepEqual(plannedNotifications(planAfter(30, { hosts, consulMaint })), ['z1']);
 });
 test('no state is stored for a healthy host', () => {
-	assert.deepEqual(plan(worldOf({ hosts: healthyHosts })).view.hosts, {});
+	assert.deepEqual(plan(worldOf({ hosts: healthyHosts })).view.hosts, new Map());
 });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import type { View } from '../../../../handlers/lib/model/kv.ts';
+import type { View } from '../../../../handlers/lib/model/view.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -23,7 +23,7 @@ const noView = viewOf({ hosts: healthyHosts });
 const peerView = (spec: WorldSpec) =>
 	plan(withViews(worldOf({ self: 'c9', ...spec }), { c1: yesView })).view;
 
-const otherConfiguration = { ...yesView, configuration: 'other' };
+const otherConfiguration = { ...yesView, digest: 'other' };
 const restarted = peerView(healthyExcept({ n1: 'suspect/suspect/suspect' }));
 const storageUnreadable = peerView({ ...dead, unreadable: ['storage'] });
 /** A controller that saw n1 alive after it failed for c1, and now cannot read storage. */
@@ -36,7 +36,7 @@ const worldWithoutStorage = worldOf({
 const sawAliveView = plan(
 	withViews(worldWithoutStorage, { c1: yesView, c9: peerView({ hosts: healthyHosts }) }),
 ).view;
-const otherAndUnreadable = { ...storageUnreadable, configuration: 'other' };
+const otherAndUnreadable = { ...storageUnreadable, digest: 'other' };
 const aliveInGossip = peerView(healthyExcept({ n1: 'alive/alive/alive' }));
 const storm = viewOf(healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }));
 const left = viewOf(healthyExcept({ n1: 'left/left/left' }));

@@ -9,7 +9,7 @@ import {
 	withLateOutcome,
 	withStartedAnswer,
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { causeText } from '../../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../../handlers/lib/messages/hold-causes.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -71,7 +71,10 @@ test('hosts that gates held until they came back are recorded in the history onc
 	const { steps } = planFromView({ hosts: healthyHosts }, 10, stormView);
 	const outages = steps.flatMap((step) => (step.kind === 'record-held' ? [step.outage] : []));
 	assert.deepEqual(
-		outages.map(({ name, held }) => [name, held]),
+		outages.map(({ name, holds }) => [
+			name,
+			Object.fromEntries(holds.map(({ gate, text }) => [gate, text])),
+		]),
 		[
 			['n1', { together: causeText({ kind: 'fell-together', others: ['n2'], power: null }) }],
 			['n2', { together: causeText({ kind: 'fell-together', others: ['n1'], power: null }) }],
@@ -128,7 +131,7 @@ test('the history keeps 200 incidents, up to 300 for three days, and all that ga
 
 test("a flapping rack does not displace another host's recent outages", () => {
 	const heldAt = (name: string, closed_at: number) =>
-		({ version: 1, name, reason: 'held', held: {}, fell_at: closed_at, closed_at }) as const;
+		({ name, reason: 'held', holds: [], failed_at: closed_at, closed_at }) as const;
 	const records = [
 		...[60, 50, 40].map((hours) => heldAt('other', now - hours * 3_600_000)),
 		...Array.from({ length: 1100 }, (_, i) => heldAt(`n${i % 20}`, now - (1100 - i) * 1000)),

@@ -19,16 +19,16 @@ import {
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import {
 	bmcsToReadInStorm,
+	withHostPower,
 	withStormPowerReadings,
 } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
-import { causeText } from '../../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
-import type { Power, View } from '../../../../handlers/lib/model/kv.ts';
 import { timersMs } from '../../../../handlers/lib/model/timers.ts';
+import type { BmcAnswer, View } from '../../../../handlers/lib/model/view.ts';
 import type { HostFacts } from '../../../../handlers/lib/model/world.ts';
 import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { parseIncident, parseView } from '../../../../handlers/lib/schema/kv/stored.ts';
+import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
 import { summarizeFinding } from '../../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
 import {
@@ -56,7 +56,7 @@ import {
 
 // Hosts that failed in a storm: their BMCs are read, and none is powered off.
 
-type PowerState = Power['says'];
+type PowerState = BmcAnswer;
 const twoFailedHosts: WorldSpec = {
 	...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }),
 	settings: { fencing: powerOffFencing },
@@ -73,8 +73,8 @@ for (const [power, seconds, isReported] of [
 	test(`one of two failed hosts, whose BMC reports ${power} for ${seconds} s, ${how}`, () => {
 		const plan = planAfter(seconds, withPowerOf(power));
 		assert.deepEqual(plannedNotifications(plan), isReported ? ['n1'] : []);
-		const together = causeText({ kind: 'fell-together', others: ['n2'], power });
-		assert.deepEqual(plan.view.hosts['n1']?.held, isReported ? {} : { together });
+		const hold = { gate: 'together', kind: 'fell-together', others: ['n2'], power };
+		assert.deepEqual(plan.view.hosts.get('n1')?.holds, isReported ? [] : [hold]);
 		assert.ok(
 			plan.steps.every(({ kind }) => kind !== 'fence'),
 			'no host is powered off',
@@ -117,8 +117,8 @@ for (const [hostsOnDevice, readingSeconds, gap, goesOn] of [
 		const { view, world } = planAfterGap(100, gap);
 		const times = { from: world.uptime, to: world.uptime + readingSeconds };
 		const off = new Map([['n1', { kind: 'off' } as const]]);
-		const { power } = withStormPowerReadings(view, off, times, hostsOnDevice).hosts['n1'] ?? {};
-		assert.equal(power && power.since < times.from, goesOn);
+		const { power } = withStormPowerReadings(view, off, times, hostsOnDevice).hosts.get('n1') ?? {};
+		assert.equal(power && power.firstAt < times.from, goesOn);
 	});
 }
 
@@ -159,10 +159,9 @@ test('only the BMCs of hosts that failed in a storm are polled, the oldest readi
 		{ ...planAfter(30, twoFailedHosts), world: { ...world, uptime: 9000 } },
 		twoFailedHosts,
 	);
-	const n2 = read.hosts['n2'] ?? assert.fail();
-	const older = { ...n2, power: { says: 'off', since: 1, read: 1 } as const };
-	assert.deepEqual(bmcsToReadInStorm({ hosts: { ...read.hosts, n2: older } }, world), ['n2', 'n1']);
-	assert.equal(parseView(JSON.parse(JSON.stringify(read)), 'x').hosts['n1']?.power?.read, 9000);
+	const older = withHostPower(read, 'n2', { answer: 'off', firstAt: 1, lastAt: 1 });
+	assert.deepEqual(bmcsToReadInStorm(older, world), ['n2', 'n1']);
+	assert.equal(read.hosts.get('n1')?.power?.lastAt, 9000);
 	for (const spec of [
 		{ ...twoFailedHosts, settings: {} },
 		{ ...twoFailedHosts, settings: { fencing: powerOffFencing, mode: 'observe' } },
@@ -170,13 +169,18 @@ test('only the BMCs of hosts that failed in a storm are polled, the oldest readi
 	] as const) {
 		assert.deepEqual(polled(planAfter(10, spec)), []);
 	}
-	assert.ok(view.hosts['n1']);
+	assert.ok(view.hosts.get('n1'));
 });
 
 // A single failed host: the next step of the whole plan.
 
 const dead = 'down/down/down';
-const proof = { readings: 3, power: 'off', read_at: now - 5000, proven_at: now - 5000 } as const;
+const proof = {
+	readings: 3,
+	power: 'off',
+	last_result: { kind: 'reading', at: now - 5000 },
+	proven_at: now - 5000,
+} as const;
 const verify: EnabledFencing = { ...powerOffFencing, mode: 'verify' };
 
 /**
@@ -231,7 +235,10 @@ for (const [what, steps, expected] of [
 	],
 	[
 		'whose proof is older than a minute is read again',
-		plannedStepsOf(dead, { ...proof, read_at: now - timersMs.fencingProofLifetime - 1 }),
+		plannedStepsOf(dead, {
+			...proof,
+			last_result: { kind: 'reading', at: now - timersMs.fencingProofLifetime - 1 },
+		}),
 		'read',
 	],
 	[
@@ -436,9 +443,13 @@ test('a new power-off discards all earlier readings, and a new round discards ex
 	});
 	const { fencing: next } = withNewRound(before, host, 'off', powerOffFencing, start);
 	assert.deepEqual([next?.offs, next?.round, next?.readings], [2, 5, 0]);
-	for (const key of ['power', 'read_at', 'proven_at', 'doubt']) assert.ok(!(key in (next ?? {})));
+	for (const key of ['power', 'last_result', 'proven_at', 'doubt'])
+		assert.ok(!(key in (next ?? {})));
 	const readings = (age: number) => {
-		const old = fencingIncidentOf('n1', -60, { ...proof, read_at: now - age });
+		const old = fencingIncidentOf('n1', -60, {
+			...proof,
+			last_result: { kind: 'reading', at: now - age },
+		});
 		return withNewRound(old, host, 'read', powerOffFencing, start).fencing?.readings;
 	};
 	assert.deepEqual(

@@ -19,6 +19,7 @@ import {
 	now,
 	storedOf,
 	viewOf,
+	withHosts,
 } from '../../../fixtures/memory/world.ts';
 
 const disabled: ComputeService = {
@@ -115,7 +116,7 @@ const backFor = (seconds: number, changes: Partial<ClosedIncident> = {}): Closed
 	reason: 'returned',
 	...changes,
 });
-const viewsWithFailure = { c1: { ...viewOf({}), hosts: { n1: failedHostState(30) } } };
+const viewsWithFailure = { c1: withHosts(viewOf({}), { n1: failedHostState(30) }) };
 for (const [name, isAllowed, kept] of [
 	['has been back for ten minutes', true, { history: { x: backFor(600) } }],
 	['has been back for less than ten minutes', false, { history: { x: backFor(599) } }],

@@ -116,7 +116,7 @@ for (const [name, seconds, nova, expected] of [
 	test(`a shorter wait in Masakari is ${expected === null ? 'not ' : ''}suggested if the wait ${name}`, () => {
 		const vms = { ...incomplete, first_at: now - 60_000 + seconds * 1000 };
 		const advice = suggestedMasakariWaitSeconds(
-			notifiedIncidentOf('n1', -60, { fell_at: now - 85_000, vms, ...(nova && { nova }) }),
+			notifiedIncidentOf('n1', -60, { failed_at: now - 85_000, vms, ...(nova && { nova }) }),
 		);
 		assert.equal(advice, expected);
 	});

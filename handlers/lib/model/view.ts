@@ -1,0 +1,139 @@
+/**
+ * A view is one controller's state of the cloud. It is that controller's memory between cycles, and
+ * the source from which the other controllers derive its votes.
+ *
+ * Times are seconds since that controller booted, because a wall clock can be stepped. Only names
+ * that end in `Ms` are wall time.
+ */
+
+import type { Hold } from './hold.ts';
+
+export interface View {
+	/** The kernel's boot id. Times since boot are meaningless if it has changed. */
+	readonly bootId: string;
+	/** The digest of the configuration, without `mode`. */
+	readonly digest: string;
+	readonly mode: 'act' | 'observe';
+	/** By network, why this controller cannot read it; null if it can. */
+	readonly networkErrors: Readonly<Record<string, string | null>>;
+	/** The hosts that are not fully healthy, are failed for another controller, or have an incident. */
+	readonly hosts: ReadonlyMap<string, HostState>;
+	readonly yielding: Yield | null;
+	/** By Consul watch, whether its handler has work waiting. */
+	readonly watches: Readonly<Record<string, WatchState>>;
+	/** By network, its current or recent observation gap. */
+	readonly gaps: Readonly<Record<string, ObservationGap>>;
+	/** The hosts that fail again and again. */
+	readonly flaps: ReadonlyMap<string, FlapSeries>;
+}
+
+/** One controller's state of one host. `decide/host/transition.ts` computes it. */
+export interface HostState {
+	/** The last status that this controller could determine. */
+	readonly status: Status;
+	/** Since when the verdict has been `undecided`, so that `status` may be outdated; else null. */
+	readonly undecidedSince: number | null;
+	/** When the outage began, the host was in maintenance or out of service, or an agent had left. */
+	readonly isPlanned: boolean;
+	/** The host is alive, and an agent that Consul has lost answered this controller's probe. */
+	readonly answersProbe: boolean;
+	/** By network that the host has left or lost: since when it has been running without it. */
+	readonly runsWithout: Readonly<Record<string, number>>;
+	/** The readings of its BMC; null if the BMC is not being read, or they have expired. */
+	readonly power: PowerSeries | null;
+	/** The networks that it has lost in its current or recent outages. */
+	readonly outages: Readonly<Record<string, NetworkOutage>>;
+	/** The gates that are closed for it. */
+	readonly holds: readonly Hold[];
+}
+
+/** `since` is when the host got this status. Any status can follow any other. */
+export type Status =
+	/** It was neither observed failed, nor alive for certain. */
+	| { readonly kind: 'unseen' }
+	/** The matrix's verdict is `none`. */
+	| { readonly kind: 'alive'; readonly since: number }
+	| Failed
+	/**
+	 * It is alive again after an unplanned failure. For `timers.stormCooldown` the storm gate still
+	 * counts that failure against other hosts.
+	 */
+	| {
+			readonly kind: 'cooldown';
+			readonly since: number;
+			readonly failure: Pick<Failed, 'since' | 'starts'>;
+	  };
+
+/** The matrix's verdict is `recovery`. */
+export interface Failed {
+	readonly kind: 'failed';
+	/** The start of the grace period. It restarts when the host loses its last network. */
+	readonly since: number;
+	/** Null if this controller has rebooted, and has not observed the failure again since. */
+	readonly starts: OutageStarts | null;
+	/** When the outage began. Unlike `starts`, this survives a reboot of the controller. */
+	readonly failedAtMs: number | null;
+	/** When this controller last observed all hosts before the outage. It is only displayed. */
+	readonly lastSeenAtMs: number | null;
+	/** When the host came back from the outage before this one. */
+	readonly previousReturn: number | null;
+}
+
+/**
+ * When the first and the latest outage of a host began, which the storm gate compares between
+ * hosts. They differ if the host flaps, by at most `timers.stormCooldown`. Both can be earlier than
+ * the grace period, and are negative if the outage began before the controller's boot.
+ */
+export interface OutageStarts {
+	readonly first: number;
+	readonly latest: number;
+}
+
+/**
+ * A host's outage on one network.
+ *
+ * - A number identifies it: the catalog index at which `serfHealth` became critical.
+ * - `undated`: the host is not up there, and the catalog does not show since when.
+ * - `regained`: the host lost the network within the last minutes, and has it again.
+ */
+export type NetworkOutage = number | 'undated' | 'regained';
+
+/** `nothing` means that the BMC did not answer. */
+export type BmcAnswer = 'on' | 'off' | 'nothing';
+
+/** Consecutive readings of a host's BMC by one controller, all with the same answer. */
+export interface PowerSeries {
+	readonly answer: BmcAnswer;
+	readonly firstAt: number;
+	readonly lastAt: number;
+}
+
+/** After a failure, a controller yields: for a while it leaves recoveries to the others. */
+export interface Yield {
+	readonly until: number;
+	readonly reason: string;
+	/** Set if the POST for this host got no answer. The yield ends early if Masakari did accept it. */
+	readonly host?: string;
+}
+
+export interface WatchState {
+	/** A hash or an index of the data that the watch covers. */
+	readonly fingerprint: number;
+	/** Since when a change of that data has been waiting for the handler; null if none is. */
+	readonly pendingSince: number | null;
+}
+
+/**
+ * A period in which a controller could not observe a network. `ended` is null while it lasts. One
+ * that began at 0 includes the boot, so its length is unknown.
+ */
+export interface ObservationGap {
+	readonly began: number;
+	readonly ended: number | null;
+}
+
+export interface FlapSeries {
+	readonly failures: number;
+	/** When the last of them began. */
+	readonly lastStart: number | null;
+}

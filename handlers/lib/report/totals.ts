@@ -1,0 +1,35 @@
+/** Counts what all controllers have done. A cycle stores the counts, and the metrics export them. */
+
+import { finalStatuses, type Incident } from '../model/incident.ts';
+import type { Totals } from '../model/kv.ts';
+
+/** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
+export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, result: string];
+
+/** Returns the counter increments that this change of an incident causes. */
+export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
+	const { outcome } = after.attempt;
+	const { masakari_status: status, fencing } = after;
+	const isFinal = status !== undefined && finalStatuses.includes(status);
+	const isProven = fencing?.proven_at !== undefined && before.fencing?.proven_at === undefined;
+	const hasFailed = (fencing?.failures ?? 0) > (before.fencing?.failures ?? 0);
+	return [
+		...(outcome && outcome !== before.attempt.outcome ? [['notifications', outcome] as const] : []),
+		...(isFinal && status !== before.masakari_status ? [['recoveries', status] as const] : []),
+		...(isProven ? [['fencing', 'proven'] as const] : []),
+		...(hasFailed ? [['fencing', 'failed'] as const] : []),
+	];
+}
+
+/** Returns the totals with these increments added. */
+export function addIncrements(
+	before: Totals | null,
+	increments: readonly CounterIncrement[],
+): Totals {
+	let totals: Totals = before ?? { version: 1, notifications: {}, recoveries: {}, fencing: {} };
+	for (const [name, result] of increments) {
+		const counts = totals[name];
+		totals = { ...totals, [name]: { ...counts, [result]: (counts[result] ?? 0) + 1 } };
+	}
+	return totals;
+}
