@@ -14,7 +14,8 @@ export interface WaitOptions {
 
 /**
  * Returns the first result of `attempt` that is not undefined, null or false. An attempt that
- * throws is retried too. Throws after the timeout, with the error of the last attempt as its cause.
+ * throws is retried too, unless it has a bug. Throws after the timeout, with the error of the last
+ * attempt as its cause.
  */
 export async function eventually<T>(
 	attempt: () => T | Promise<T>,
@@ -28,6 +29,7 @@ export async function eventually<T>(
 			if (isResult(value)) return value;
 			cause = undefined;
 		} catch (error) {
+			if (isBug(error)) throw error;
 			cause = error;
 		}
 		await sleep(everyMs);
@@ -38,3 +40,6 @@ export async function eventually<T>(
 function isResult<T>(value: T): value is Exclude<T, undefined | null | false> {
 	return value !== undefined && value !== null && value !== false;
 }
+
+/** `fetch` throws a TypeError for a failed connection, too, but gives that one a cause. */
+const isBug = (error: unknown): boolean => error instanceof TypeError && error.cause === undefined;

@@ -103,9 +103,9 @@ describe('the client of the real Masakari', () => {
 			return await runBundle('scripts/hostmonitor', ['protect', ...files, ...args], 'null', env);
 		};
 		const missing = [
-			'made in Masakari: segment hostmonitor',
-			`made in Masakari: host ${fresh} in segment hostmonitor`,
-			'made in Keystone: an application credential with the role admin',
+			'made in Masakari: segment hostmonitor [changed]',
+			`made in Masakari: host ${fresh} in segment hostmonitor [changed]`,
+			'made in Keystone: an application credential with the role admin [changed]',
 			`written: ${keys}/clouds.yaml`,
 		];
 		const linesOf = ({ all }: BundleResult) => all.split('\n');
@@ -122,7 +122,7 @@ describe('the client of the real Masakari', () => {
 		assert.equal(await statusOf(`${novaUrl}/os-services`), 200);
 		assert.equal(await statusOf(`${novaUrl}/flavors`), 401);
 
-		assert.match((await protect('--revoke')).all, /^deleted in Keystone: /);
+		assert.match((await protect('--revoke')).all, /^deleted in Keystone: .* \[changed\]$/);
 		assert.match((await protect('--revoke')).all, /^Nothing to do: this user has no /);
 	});
 

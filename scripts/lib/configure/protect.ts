@@ -39,11 +39,8 @@ import { type Call, type Command, rejectArguments, requireHosts } from '../cli/c
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
-/**
- * Starts each output line that reports a change in OpenStack. Compat 0.2.0: the Ansible playbook
- * searches for this text, also when it runs that release, so it must never change.
- */
-const changeMarker = 'made in';
+/** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
+const changeLine = (text: string) => `${text} [changed]`;
 
 /** Every API call that hostmonitor makes, by service. A `*` stands for one path segment. */
 const apiCalls = {
@@ -216,7 +213,9 @@ async function ensureCloudsFile(
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsYamlText(name, admin.cloud, credential.id, secret);
 	if (after && after !== before && !isDryRun) await writeFile(path, after, { mode: 0o600 });
-	const createdLine = `${changeMarker} Keystone: an application credential with the role ${credential.role}`;
+	const createdLine = changeLine(
+		`made in Keystone: an application credential with the role ${credential.role}`,
+	);
 	return [
 		...(credential.isNew ? [createdLine] : []),
 		...(credential.isNew || after !== before ? [`written: ${path}`] : []),
@@ -236,7 +235,7 @@ async function revokeCredential(call: Call, keysDirectory: string, { isDryRun }:
 	if (!Array.isArray(all) || !all.some((credential) => valueAt(credential, '/id') === id))
 		return `Nothing to do: this user has no application credential ${id}.`;
 	if (!isDryRun) await send('DELETE', `${url}/${id}`);
-	return `deleted in Keystone: the application credential ${id}`;
+	return changeLine(`deleted in Keystone: the application credential ${id}`);
 }
 
 /** Adds the hosts that are in no failover segment to this one. Returns a line for each change. */
@@ -258,10 +257,11 @@ async function addHostsToSegment(
 	const missing = hosts.filter((host) => !hostsInSegments.has(hostIdOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
-	const segmentLines = uuid === undefined ? [`${changeMarker} Masakari: segment ${segment}`] : [];
+	const segmentLines =
+		uuid === undefined ? [changeLine(`made in Masakari: segment ${segment}`)] : [];
 	const lines = [
 		...segmentLines,
-		...missing.map((host) => `${changeMarker} Masakari: host ${host} in segment ${segment}`),
+		...missing.map((host) => changeLine(`made in Masakari: host ${host} in segment ${segment}`)),
 	];
 	if (isDryRun) return lines;
 	if (uuid === undefined) {

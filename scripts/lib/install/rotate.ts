@@ -46,9 +46,11 @@ interface Rotation {
 	readonly call: Call;
 }
 
-/** The Ansible playbook runs the installers itself, and cuts the output off at " Now run ". */
-const runInstallerText = 'Now run the installer on all hosts, controllers first';
-const runInstallerAndRepeatText = `${runInstallerText}, and then run this command again.`;
+/** The Ansible role runs the installers itself, and leaves out the line with this code. */
+const manualStep = (end: string) =>
+	`\nNow run the installer on all hosts, controllers first${end} [manual-step]`;
+const runInstallerText = manualStep('.');
+const runInstallerAndRepeatText = manualStep(', and then run this command again.');
 /** Long, because a keyring request waits for every agent. */
 const requestTimeoutMs = 30_000;
 const keyringPath = '/v1/operator/keyring';
@@ -77,13 +79,13 @@ async function rotateCertificates(rotation: Rotation): Promise<string> {
 	await ensureCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
 		renewAll: true,
 	});
-	return `Step 1 of 1: new certificates were created. ${runInstallerText}.`;
+	return `Step 1 of 1: new certificates were created.${runInstallerText}`;
 }
 
 const caStepTexts = {
-	1: `a new CA was created. The hosts will trust both CAs. ${runInstallerAndRepeatText}`,
-	2: `the new CA has signed new certificates. ${runInstallerAndRepeatText}`,
-	3: `the old CA was removed. The hosts will trust only the new one. ${runInstallerText}.`,
+	1: `a new CA was created. The hosts will trust both CAs.${runInstallerAndRepeatText}`,
+	2: `the new CA has signed new certificates.${runInstallerAndRepeatText}`,
+	3: `the old CA was removed. The hosts will trust only the new one.${runInstallerText}`,
 };
 
 async function rotateCa(rotation: Rotation): Promise<string> {
@@ -180,7 +182,7 @@ async function addNewKeys(
 	}
 	await copyFile(join(keysDirectory, 'secret'), join(keysDirectory, 'secret-old'));
 	await rename(join(keysDirectory, 'secret-next'), join(keysDirectory, 'secret'));
-	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still accept the old ones. ${runInstallerAndRepeatText}`;
+	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still accept the old ones.${runInstallerAndRepeatText}`;
 }
 
 async function removeOldKeys(

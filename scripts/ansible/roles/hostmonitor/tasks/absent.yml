@@ -94,7 +94,7 @@
       run_once: true
       no_log: true
       register: _hostmonitor_revoked
-      changed_when: "'deleted in' in _hostmonitor_revoked.stdout | default('')"
+      changed_when: _hostmonitor_revoked.stdout | default('') is search(_hostmonitor_change_code)
       failed_when: false
 
     - name: Remove the agents and the files, from the controllers first

@@ -19,8 +19,6 @@
       {%- endfor -%}
   run_once: true
 
-# This task matches two texts that every release prints: "made in" marks a change by
-# `hostmonitor protect`, and " Now run " starts the advice of `hostmonitor rotate` for manual installations.
 - name: Upload the keys, and create missing keys and OpenStack resources
   ansible.builtin.shell:
     cmd: |
@@ -32,7 +30,7 @@
       {% if hostmonitor_rotate and not ansible_check_mode %}
       hostmonitor rotate {{ hostmonitor_rotate | quote }} --keys keys --config hostmonitor.yaml \
         {{ '--yes' if hostmonitor_rotate_force | bool else '' }} >step
-      sed 's/ Now run .*//' step >&2
+      sed {{ _hostmonitor_without_manual_step | quote }} step >&2
       {% endif %}
       {% if hostmonitor_admin %}
       {{ '' if ansible_check_mode else _hostmonitor_protect }}
@@ -48,7 +46,7 @@
   run_once: true
   no_log: true
   register: _hostmonitor_all_keys
-  changed_when: "'made in' in _hostmonitor_all_keys.stderr"
+  changed_when: _hostmonitor_all_keys.stderr is search(_hostmonitor_change_code)
   failed_when: false
   check_mode: false
 

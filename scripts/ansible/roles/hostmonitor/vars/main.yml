@@ -168,6 +168,10 @@ _hostmonitor_preflight_script: |
 _hostmonitor_key_hashes: >-
   key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
   while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done; }
+# The codes at the end of the lines of `hostmonitor protect` and `hostmonitor rotate`.
+# Compat 0.4.0: that release and earlier ones print none, and are matched by their words.
+_hostmonitor_change_code: '\[changed\]|(made|deleted) in '
+_hostmonitor_without_manual_step: '/\[manual-step\]$/d; s/ Now run .*//'
 # Runs as the administrator, or else with the controllers' credential, which can only read.
 _hostmonitor_protect: |
   export OS_CLOUD={{ (hostmonitor_admin or hostmonitor_masakari.cloud) | quote }}
