@@ -166,6 +166,12 @@
   replace: "if (false)"
   test: "a host that is switched on while a busy Nova is awaited is not forced down (I10)"
 
+- name: force-down-after-its-deadline
+  breaks: "A host is forced down although Nova's answer has outlasted the commit."
+  find: "round: 0, vector: {}, deadline };"
+  replace: "round: 0, vector: {}, deadline: deadline + 60 };"
+  test: "while Nova is read is not forced down"
+
 - name: still-in-use-unnoticed
   breaks: "Nobody is paged for a reported host that Nova will refuse to evacuate."
   find: "return keepsHeartbeats(vector, settings) && !hasNothingToWaitFor;"
@@ -1408,9 +1414,15 @@
 
 - name: block-on-old-observation
   breaks: "A host is blocked on an observation that has expired."
-  find: "if (!isFresh) return reasons.blockWithdrawn;"
-  replace: ""
+  find: "() => clock.uptime() - world.readsBeganAt > timers.observationLifetime;"
+  replace: "() => false;"
   test: "a host is not blocked if the last observation was too slow"
+
+- name: block-after-slow-kv
+  breaks: "A host is blocked although its observation expired while the block was recorded."
+  find: "if (isExpired()) return reasons.blockWithdrawn; log("
+  replace: "log("
+  test: "a host is not blocked if KV was too slow to record that"
 
 - name: block-of-changed-address
   breaks: "A host is blocked at an address that it may have left."

@@ -57,9 +57,11 @@ async function setBlock(job: FencingJob, context: Context): Promise<string | nul
 		return reasons.blockWithdrawn;
 	const objection = addressObjection(host, world, clients.addresses);
 	if (objection !== null) return objection;
-	const isFresh = clock.uptime() - world.readsBeganAt <= timers.observationLifetime;
-	if (!isFresh) return reasons.blockWithdrawn;
+	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
+	if (isExpired()) return reasons.blockWithdrawn;
 	await updateBlock(context, host, (last) => newBlock(last, address, incident));
+	// KV may have been slow. Nothing may be awaited between this check and the request.
+	if (isExpired()) return reasons.blockWithdrawn;
 	log('warn', journalTexts.blocking(address), { host, decision: 'block' });
 	const askedAt = clock.now();
 	const blocked = await ceph('block', address);

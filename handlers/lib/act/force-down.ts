@@ -35,11 +35,14 @@ const afterError = ({ error, isSlow }: { readonly error: string; readonly isSlow
 	...(isSlow && { isSlow }),
 });
 
-/** Forces the service down, unless Nova still receives its heartbeats. */
+/**
+ * Forces the service down, unless Nova still receives its heartbeats. Reading those can outlast the
+ * commit, so `isStillAllowed` is asked after that, and last.
+ */
 async function requestForceDown(
 	incident: Incident,
 	{ nova, clock }: Context,
-	isStillAllowed?: () => Promise<boolean>,
+	isStillAllowed: () => Promise<boolean>,
 ): Promise<ForceDownOutcome> {
 	if (nova === null)
 		return notYet("Nova's endpoint is unknown, because Keystone is not configured");
@@ -52,7 +55,7 @@ async function requestForceDown(
 	if (service.isForcedDown) return { kind: 'down' };
 	const objection = forceDownObjection(service, incident, askedAt);
 	if (objection) return objection;
-	if (isStillAllowed && !(await isStillAllowed())) return notYet(reasons.requestWithdrawn);
+	if (!(await isStillAllowed())) return notYet(reasons.requestWithdrawn);
 	const forced = await nova.forceDown(service);
 	return forced.ok || !service.isUp ? { kind: 'down' } : afterError(forced);
 }
@@ -90,6 +93,9 @@ async function isStillProven(job: FencingJob, current: Plan, context: Context): 
 	return !(await withdrawProofIfPowerIsOn({ kind: 'force-down', host, proof }, world, reader));
 }
 
+const guardOf = (job: FencingJob, context: Context) =>
+	makeRequestGuard(context, job, (current) => isStillProven(job, current, context));
+
 /**
  * Repeats a force-down in a process of its own, which can wait for a busy Nova. The commit has
  * expired by then, so everything is observed again between Nova's answer and the request.
@@ -97,10 +103,8 @@ async function isStillProven(job: FencingJob, current: Plan, context: Context): 
 export async function runForceDownRound(job: FencingJob, context: Context): Promise<void> {
 	const incident = (await readStored(context)).incidents[job.host]?.value;
 	if (!incident || !awaitsForceDown(incident, job.openedAt)) return;
-	const isAllowed = makeRequestGuard(context, job, (current) =>
-		isStillProven(job, current, context),
-	);
-	const call = requestForceDown(incident, withPatientNova(context), isAllowed);
+
+	const call = requestForceDown(incident, withPatientNova(context), guardOf(job, context));
 	const outcome = await whileLeased(context, () => renewLease(context, job), call);
 	await recordOutcome(context, job.host, job.openedAt, outcome);
 }
@@ -117,17 +121,15 @@ async function forceDownAndRecord(
 ) {
 	const { clock, settings } = context;
 	const { opened_at: openedAt } = incident;
-	const isInTime = clock.uptime() <= deadline;
-	const outcome: ForceDownOutcome = isInTime
-		? await requestForceDown(incident, context)
-		: notYet('the request was not sent, because this process was delayed after recording it in KV');
+	const round = { host, openedAt, round: 0, vector: {}, deadline };
+	const job: FencingJob = { kind: 'force-down', next: 'read', ...round };
+	const outcome = await requestForceDown(incident, context, guardOf(job, context));
 	await recordOutcome(context, host, openedAt, outcome);
 	if (outcome.kind === 'down' || !outcome.isSlow || settings.fencing.mode === 'none') return;
 	if (!needsForceDown(incident, settings.fencing, clock.now() + timersMs.busyNovaResponse)) return;
-	const round = { host, openedAt, round: 0, vector: {}, deadline: 0 };
-	const job: FencingJob = { kind: 'force-down', next: 'read', ...round };
+
 	await renewLease(context, job);
-	await context.startFencingProcess(job, 0);
+	await context.startFencingProcess({ ...job, deadline: 0 }, 0);
 }
 
 /**

@@ -175,6 +175,14 @@ test('a host is not blocked if the last observation was too slow', async () => {
 	await assertNeverBlocked(sandbox);
 });
 
+test('a host is not blocked if KV was too slow to record that', async () => {
+	const sandbox = createCephSandbox();
+	const delayNextWrite = () => void sandbox.after('putCas', () => sandbox.advanceSeconds(9));
+	sandbox.cluster.onRequest = () => void sandbox.after('readNetworks', delayNextWrite);
+	await runUntil(sandbox, () => sandbox.kv.read('blocked/n1/') !== null);
+	assert.deepEqual([...sandbox.cluster.blocked], []);
+});
+
 test('a host that comes back while Ceph is being read is not blocked', async () => {
 	const sandbox = createCephSandbox();
 	sandbox.cluster.onRequest = () => void Object.assign(sandbox, { hosts: fourHealthyHosts });

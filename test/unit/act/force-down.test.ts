@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import { timers } from '../../../handlers/lib/model/timers.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
@@ -67,6 +68,21 @@ for (const [name, change] of Object.entries(whileNovaIsAwaited)) {
 		const sandbox = await sandboxProvenOff();
 		makeNovaBusy(sandbox, () => change(sandbox));
 		await runOneCycle(sandbox);
+		assert.deepEqual(requests(sandbox), []);
+	});
+
+	test(`a host that ${name} while Nova is read is not forced down once the commit has expired (I10)`, async () => {
+		const sandbox = await sandboxProvenOff();
+		const nova = sandbox.open().nova ?? assert.fail();
+		const readService: typeof nova.readService = (host) => {
+			if (incidentIn(sandbox)?.nova) {
+				sandbox.advanceSeconds(timers.commitLifetime + 0.5);
+				change(sandbox);
+			}
+			return nova.readService(host);
+		};
+		await runOneCycle(sandbox, 'c1', { nova: { ...nova, readService } });
+		assert.ok(incidentIn(sandbox)?.nova, 'the force-down was committed');
 		assert.deepEqual(requests(sandbox), []);
 	});
 }
@@ -142,15 +158,6 @@ test('a process that has lost the lock forces no host down', async () => {
 	sandbox.before('transact', () => loseLockToPeer(sandbox));
 	await sandbox.runCycles(1);
 	assert.deepEqual([requests(sandbox), incidentIn(sandbox)?.nova], [[], undefined]);
-});
-
-test('a process that is paused between the commit and the request forces no host down', async () => {
-	const sandbox = await sandboxProvenOff();
-	sandbox.after('transact', () => sandbox.advanceSeconds(2.1));
-	await sandbox.runCycles(1);
-	assert.deepEqual(requests(sandbox), []);
-	await sandbox.runCycles(3);
-	assert.deepEqual(requests(sandbox), [forceDownRequest, notifyRequest]);
 });
 
 /** Runs cycles while the host's nova-compute keeps sending a heartbeat every 10 s. */
