@@ -77,7 +77,7 @@ const isNotified = ({ masakari }: InstalledCloud, stored: Stored, host: string):
  * controller (I4, I6).
  */
 const isLeftAlone = (stored: Stored, host: string, outcome: ExpectedOutcome): boolean => {
-if (stored.incidents[host] || outcome === 'reported') return false;
+	if (stored.incidents[host] || outcome === 'reported') return false;
 	if (outcome !== 'none') return heldBy(host, outcome)(stored);
 	return Object.values(stored.views).every(
 		({ value: { hosts } }) => hosts.get(host)?.status.kind !== 'failed',

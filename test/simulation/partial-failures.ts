@@ -21,7 +21,7 @@ import {
 const withoutReachChecks =
 	(script: Script): Script =>
 	(cloud) => {
-		cloud.networks.hasReachChecks = false;
+		for (const host of cloud.hosts) cloud.networks.hostsWithoutReachChecks.add(host);
 		script(cloud);
 	};
 

@@ -14,6 +14,7 @@ import { partialFailureScenarios } from './partial-failures.ts';
 import { hostNames, type Scenario } from './scenario.ts';
 import { signsOfLifeScenarios } from './signs-of-life.ts';
 import { singleHostScenarios } from './single-host.ts';
+import { staleReachCheckScenarios } from './stale-reach-checks.ts';
 import { stormScenarios } from './storms.ts';
 import { totalOutageScenarios } from './total-outages.ts';
 
@@ -30,6 +31,7 @@ export const scenarios: readonly Scenario[] = [
 	...earlyReturnScenarios,
 	...crashKernelScenarios,
 	...blockScenarios,
+	...staleReachCheckScenarios,
 ];
 
 /**

@@ -46,8 +46,7 @@ export async function recordHeldOutage(
 	{ kv, log }: Context,
 ): Promise<void> {
 	const committed = await addHeldOutage(kv, host, outage, lock);
-	if (committed.ok)
-		log('info', journalTexts.wasHeld(outage.holds.map(({ gate }) => gate)), { host });
+	if (committed.ok) log('info', journalTexts.wasHeld(outage.holds), { host });
 }
 
 /**

@@ -6,7 +6,6 @@
 
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
-import { isJustForcedDown } from '../decide/recovery/compute-service.ts';
 import { generatedTimeAt } from '../decide/recovery/notification.ts';
 import { type RecoveryStep, recoveryStepIn } from '../decide/steps.ts';
 import { noLongerFailedReason } from '../decide/view.ts';
@@ -37,21 +36,16 @@ interface DroppedStep {
  * this controller can no longer determine the host's state, it yields to its peers.
  */
 export async function revalidate<S extends RecoveryStep>(
-	{ kind, host: { host, name, incident } }: S,
+	{ kind, host: { host, name } }: S,
 	previous: World,
 	context: Context,
 ): Promise<ValidStep<S> | DroppedStep> {
-	// After a force-down the probes are reused: the host is proven off, and did not answer a moment
-	// ago.
-	const reusedProbes = isJustForcedDown(incident, context.clock.now())
-		? previous.probes
-		: undefined;
-	const { world, steps, view, hosts } = plan(await observe(context, previous, reusedProbes));
+	const { world, steps, view, hosts } = plan(await observe(context, previous));
 	const isSameStep = (step: RecoveryStep): step is S =>
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
-	if (reusedProbes) return { step: null, failure: null };
+
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = noLongerFailedReason(name, world);

@@ -140,14 +140,10 @@ async function isOffByEarlyReadings(host: string, settings: EnabledFencing, cont
 		if (clock.uptime() > lastStart) return false;
 		release = await takeLock(clock.uptime() + timers.routineDevicePoll);
 		const stored = await readStored(context).catch(() => null);
-		const turn = stored
-			? decideReadingAfterWait(host, stored, context.self, clock.uptime())
-			: 'needless';
+		const turn = stored ? decideReadingAfterWait(host, stored, context.self) : 'needless';
 		if (turn === 'now') continue;
 		await release?.();
-		release = null;
-		if (turn !== 'later') return turn === 'is-off';
-		await clock.sleep(timersMs.routineDevicePoll);
+		return turn === 'is-off';
 	}
 	return readSeries(host, settings, context).finally(release);
 }

@@ -32,8 +32,10 @@ export type GateName = (typeof gateNames)[number];
 export type GateCode = Exclude<GateName, 'gap' | 'hourly-limit'>;
 
 /** The three gates against mass evacuations (I6) share one code. */
-export const codeOfGate = (gate: GateName): GateCode =>
-	gate === 'gap' || gate === 'hourly-limit' ? 'together' : gate;
+export const codeOfGate = <Name extends string>(gate: Name) =>
+	gate === 'gap' || gate === 'hourly-limit'
+		? 'together'
+		: (gate as Exclude<Name, 'gap' | 'hourly-limit'>);
 
 export const gateCodes: readonly GateCode[] = [...new Set(gateNames.map(codeOfGate))];
 

@@ -226,11 +226,6 @@ export const timers = {
 	/** The same for routine readings, of which many may wait for long. */
 	routineDevicePoll: 0.5,
 	/**
-	 * Once a controller has found a host without power, the others leave its BMC free until this long
-	 * after the failure. It exceeds `powerLossGrace`, at whose end the BMC is read once more.
-	 */
-	powerLossHandover: 5.5,
-	/**
 	 * In a storm, hosts that share a device are read no more often than this, instead of in every
 	 * cycle. It leaves time for one missed cycle within `powerReadingLifetime`.
 	 */
@@ -285,10 +280,6 @@ export const timers = {
 	 * which Nova marks the service down by itself: an earlier recovery can fail for good.
 	 */
 	forceDownTimeout: 90,
-	/**
-	 * A notification this soon after the force-down reuses its probes, since the host is proven off.
-	 */
-	probeReuseAfterForceDown: 2,
 	/**
 	 * Heartbeats are watched for this long after a force-down. They would show that the proof is
 	 * false.

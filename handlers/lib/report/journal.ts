@@ -4,7 +4,8 @@ import { emptyState, isLastKnownFailed } from '../decide/host/state.ts';
 import { causesText } from '../messages/hold-causes.ts';
 import { networksText } from '../messages/text.ts';
 import type { ShownHold } from '../model/hold.ts';
-import { codeOfGate, gateNames, shownHold } from '../model/hold.ts';
+import { codeOfGate, shownHold } from '../model/hold.ts';
+import type { HeldOutage } from '../model/incident.ts';
 import type { HostState, View } from '../model/view.ts';
 
 import type { FailureCounts } from './pipeline-check.ts';
@@ -28,9 +29,7 @@ function hostChange(host: string, before: HostState, after: HostState): Change[]
 	// Compare only the gate names: the causes contain numbers that may change in every cycle.
 	const codesOf = ({ holds }: HostState) => holds.map(({ gate }) => codeOfGate(gate)).join();
 	if (codesOf(after) === codesOf(before)) return dead;
-	const holds = gateNames
-		.flatMap((name) => after.holds.filter(({ gate }) => gate === name))
-		.map(shownHold);
+	const holds = after.holds.map(shownHold);
 	if (holds.length === 0) return [...dead, { level: 'warn', kind: 'released', host }];
 	return [...dead, { level: 'warn', kind: 'held', host, holds }];
 }
@@ -55,8 +54,8 @@ export function changesBetweenViews(before: View | undefined, after: View): Chan
 	];
 }
 
-const holdCodesText = (gates: readonly string[]): string =>
-	gates.map((gate) => `[held-by-${gate}]`).join(' ');
+const holdCodesText = (holds: readonly { readonly gate: string }[]): string =>
+	holds.map(({ gate }) => `[held-by-${codeOfGate(gate)}]`).join(' ');
 
 /** Describes one change of a controller's view in one line. */
 export function changeText(change: Change): string {
@@ -67,7 +66,7 @@ export function changeText(change: Change): string {
 			return `${change.host} no longer counts as failed`;
 		case 'held':
 			// No remedy is given: it depends on whether the host is partly reachable, which a view lacks.
-			return `${change.host} is not evacuated: ${causesText(change.holds)} ${holdCodesText(change.holds.map(({ gate }) => gate))}`;
+			return `${change.host} is not evacuated: ${causesText(change.holds)} ${holdCodesText(change.holds)}`;
 		case 'released':
 			return `no safety rule holds ${change.host} any longer`;
 		case 'unreadable':
@@ -101,8 +100,8 @@ export const journalTexts = {
 	recoveryStatus: (status: string | undefined) => `evacuation status in Masakari: ${status}`,
 	closed: (reason: string) =>
 		`closed the incident: ${reason === 'returned' ? 'the host is back' : 'an operator ran hostmonitor forget'}`,
-	wasHeld: (gates: readonly string[]) =>
-		`the host is back, and was not evacuated ${holdCodesText(gates)}`,
+	wasHeld: (holds: HeldOutage['holds']) =>
+		`the host is back, and was not evacuated ${holdCodesText(holds)}`,
 	startedNotification: (outcome: string) =>
 		`notification of the host's return (STARTED): ${outcome}`,
 	enabledInNova: 'enabled the compute service in Nova',

@@ -38,8 +38,7 @@ export class Networks {
 	changeCount = 1;
 	/** Controllers whose agents are not running. */
 	readonly stoppedControllers = new Set<string>();
-	/** Whether the hosts' agents have reach checks. */
-	hasReachChecks = true;
+	readonly hostsWithoutReachChecks = new Set<string>();
 	/** Hosts whose agents still gossip, but can no longer write to any catalog. */
 	readonly hostsWithoutCatalogAccess = new Set<string>();
 	readonly #time: Timeline;
@@ -295,7 +294,8 @@ export class Networks {
 				(controller === host ? this.#networkNames : reached).map((n) => reachCheckId(n, i + 1)),
 			);
 		};
-		return new Map(this.hasReachChecks ? hosts.map((host) => [host, passing(host)]) : []);
+		const checked = hosts.filter((host) => !this.hostsWithoutReachChecks.has(host));
+		return new Map(checked.map((host) => [host, passing(host)]));
 	}
 
 	/** Updates the reach checks of each agent of a host, within their interval plus timeout. */

@@ -42,7 +42,7 @@ test('a host with a local disk is neither powered off nor reported, and is criti
 	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
 	const [finding] = decidePipelineFindings((await runOneCycle(sandbox)).plan);
 	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
-	assert.deepEqual(gatesIn(sandbox, 'n1'), ['masakari']);
+	assert.deepEqual(gatesIn(sandbox, 'n1'), ['disks']);
 });
 
 test('recover accepts the loss of local disks only with --yes', async () => {

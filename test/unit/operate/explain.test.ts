@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { masakariWaitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';

@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
+import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
+import type { Hold } from '../../../handlers/lib/model/hold.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import { bmcFaultsCodec } from '../../../handlers/lib/schema/kv/codecs/bmc-faults.ts';
 import { type Codec, mapValues } from '../../../handlers/lib/schema/kv/codecs/codec.ts';
@@ -131,6 +133,23 @@ for (const [read_at, result] of [
 	test(`a read_at of ${read_at} is the result ${JSON.stringify(result)}`, () => {
 		const fencing = { ...(incident.fencing ?? assert.fail()), read_at };
 		assert.deepEqual(incidentCodec.decode({ ...incident, fencing }).fencing?.last_result, result);
+	});
+}
+
+const said = { who: 'ann', why: 'repair', at: 1 };
+const renamed: readonly Hold[] = [
+	{ gate: 'overdue', kind: 'overdue', said },
+	{ gate: 'gap', kind: 'fell-in-gap', network: 'storage' },
+	{ gate: 'gap', kind: 'after-total-outage' },
+	{ gate: 'hourly-limit', kind: 'per-hour', others: ['n2'] },
+	{ gate: 'heartbeat', kind: 'sends-heartbeats' },
+	{ gate: 'quorum', kind: 'needed-for-quorum', network: 'management', remaining: 1, servers: 3 },
+	{ gate: 'disks', kind: 'local-disks', vms: 1 },
+	{ gate: 'disks', kind: 'disks-unknown', error: null },
+];
+for (const hold of renamed) {
+	test(`the cause ${hold.kind} comes back from KV as a hold of the gate ${hold.gate}`, () => {
+		assert.deepEqual(decodeHolds(encodeHolds([hold])).map(describeHold), [describeHold(hold)]);
 	});
 }
 

@@ -219,24 +219,20 @@ export function bmcsToReadEarly(
  *
  * - `is-off`: this controller has read the host as off since it failed.
  * - `needless`: it has another result, the host is not failed, or Masakari is already notified.
- * - `later`: another controller has read `off`, and needs the BMC once more before it notifies.
+ 
  * - `now`: this controller reads too, so that it can take over if the other one cannot notify.
  */
 export function decideReadingAfterWait(
 	host: string,
 	stored: Stored,
 	self: string,
-	uptime: number,
-): 'now' | 'later' | 'is-off' | 'needless' {
+): 'now' | 'is-off' | 'needless' {
 	const state = stored.views[self]?.value.hosts.get(host);
 	const failedSince = failedAt(state);
 	if (failedSince === null || stored.incidents[host]?.value.state === 'notified') return 'needless';
 	if (state?.power && state.power.lastAt >= failedSince)
 		return state.power.answer === 'off' ? 'is-off' : 'needless';
-	const isReadOff = liveViews({ stored }).some(
-		([, { hosts }]) => hosts.get(host)?.power?.answer === 'off',
-	);
-	return isReadOff && uptime - failedSince < timers.powerLossHandover ? 'later' : 'now';
+	return 'now';
 }
 
 /**
