@@ -18,11 +18,9 @@ import { timers } from './model/timers.ts';
 import type { View } from './model/view.ts';
 import { correctedWallTime, isSameJson, type Stored, type World } from './model/world.ts';
 import { changesBetweenViews, changeText, journalTexts } from './report/journal.ts';
-import type { CounterIncrement } from './report/totals.ts';
-import { addIncrements, incrementsOf } from './report/totals.ts';
+import { addIncrements, type CounterIncrement, incrementsOf } from './report/totals.ts';
 import { viewCodec, viewText } from './schema/kv/codecs/view.ts';
-import type { KvEntry } from './schema/kv/entry.ts';
-import { parseEntry } from './schema/kv/entry.ts';
+import { type KvEntry, parseEntry } from './schema/kv/entry.ts';
 import {
 	annotationParsers,
 	parseBmcFaults,

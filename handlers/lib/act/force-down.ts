@@ -4,8 +4,7 @@
  */
 
 import { type Context, withPatientNova } from '../context.ts';
-import type { Plan } from '../decide/plan.ts';
-import { contextOf } from '../decide/plan.ts';
+import { contextOf, type Plan } from '../decide/plan.ts';
 import {
 	awaitsForceDown,
 	type ForceDownOutcome,

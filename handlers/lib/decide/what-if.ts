@@ -4,11 +4,9 @@
  */
 
 import type { Health, Vector } from '../model/health.ts';
-import type { ShownHold } from '../model/hold.ts';
-import { shownHold } from '../model/hold.ts';
+import { type ShownHold, shownHold } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
-import type { Verdict } from '../model/matrix.ts';
-import { decideVerdict } from '../model/matrix.ts';
+import { decideVerdict, type Verdict } from '../model/matrix.ts';
 import type { HostState, View } from '../model/view.ts';
 import type { HostFacts, PlanContext, ProbeResult, Stored, World } from '../model/world.ts';
 import { evaluateGates } from './gates/gates.ts';

@@ -28,7 +28,10 @@ import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
 
-/** Whether two values serialise to the same JSON, so that replacing one in KV would be needless. */
+/**
+ * Whether two values serialise to the same JSON, so that replacing one in KV would be needless. It
+ * is not for views, whose Maps JSON does not show.
+ */
 export const isSameJson = (a: unknown, b: unknown): boolean =>
 	JSON.stringify(a) === JSON.stringify(b);
 

@@ -3,8 +3,7 @@
 import { emptyState, isLastKnownFailed } from '../decide/host/state.ts';
 import { causesText } from '../messages/hold-causes.ts';
 import { networksText } from '../messages/text.ts';
-import type { ShownHold } from '../model/hold.ts';
-import { codeOfGate, shownHold } from '../model/hold.ts';
+import { codeOfGate, type ShownHold, shownHold } from '../model/hold.ts';
 import type { HeldOutage } from '../model/incident.ts';
 import type { HostState, View } from '../model/view.ts';
 

@@ -13,8 +13,7 @@ import { openContext } from '../../../handlers/lib/open-context.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import { decodeValue } from '../../../handlers/lib/schema/kv/entry.ts';
+import { decodeValue, type KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
 import {
 	checkWritable,

@@ -17,8 +17,7 @@ import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import type { World } from '../../../handlers/lib/model/world.ts';
-import { isUnanswered } from '../../../handlers/lib/model/world.ts';
+import { isUnanswered, type World } from '../../../handlers/lib/model/world.ts';
 import {
 	bmcFaultFinding,
 	checkTimeoutMs,

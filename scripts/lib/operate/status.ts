@@ -36,12 +36,12 @@ import {
 } from '../../../handlers/lib/report/overview.ts';
 import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import type { StoredHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
-import { encodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
-import type { StoredIncident } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
-import { incidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
-import type { StoredView } from '../../../handlers/lib/schema/kv/codecs/view.ts';
-import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
+import { encodeHolds, type StoredHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import {
+	incidentCodec,
+	type StoredIncident,
+} from '../../../handlers/lib/schema/kv/codecs/incident.ts';
+import { type StoredView, viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';

@@ -6,8 +6,7 @@
 import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Hold } from '../../../handlers/lib/model/hold.ts';
-import { shownHold } from '../../../handlers/lib/model/hold.ts';
+import { type Hold, shownHold } from '../../../handlers/lib/model/hold.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';

@@ -10,8 +10,7 @@ import {
 	parseSession,
 	parseVotingPeers,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
+import { type KvEntry, parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { type Parse, parseJson } from '../../../handlers/lib/schema/parse.ts';
 import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';

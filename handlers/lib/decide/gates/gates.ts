@@ -26,8 +26,13 @@ import {
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
-import type { Votes } from '../host/vote.ts';
-import { blockingVoters, collectVotes, majorityDigest, otherViews } from '../host/vote.ts';
+import {
+	blockingVoters,
+	collectVotes,
+	majorityDigest,
+	otherViews,
+	type Votes,
+} from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
 import { isWaitingForBlock } from '../recovery/block.ts';

@@ -12,8 +12,13 @@ import { reasons } from '../../messages/reasons.ts';
 import { type Fencing, type Incident, lastReadingAt } from '../../model/incident.ts';
 import { type FencingSettings, powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
-import { zeroIfFarAhead } from '../../model/world.ts';
+import {
+	type AttemptStart,
+	type HostFacts,
+	type Stored,
+	type World,
+	zeroIfFarAhead,
+} from '../../model/world.ts';
 import { offReadingsInRounds, provesPowerOff } from '../host/power.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';

@@ -36,8 +36,7 @@ import { bmcFaultsCodec } from './codecs/bmc-faults.ts';
 import { storedAsIs } from './codecs/codec.ts';
 import { closedIncidentCodec, heldOutageCodec, incidentCodec } from './codecs/incident.ts';
 import { viewCodec } from './codecs/view.ts';
-import type { KvEntry } from './entry.ts';
-import { parseEntry } from './entry.ts';
+import { type KvEntry, parseEntry } from './entry.ts';
 import {
 	upgradeClosedIncident,
 	upgradeHeldOutage,
