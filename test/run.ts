@@ -8,7 +8,9 @@ import { execa } from 'execa';
 import { messageOf } from '../handlers/lib/errors.ts';
 import { runSideBySide } from './suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from './suites/select.ts';
-import { type Suite, setups, suites } from './suites/table.ts';
+import type { Suite } from './suites/suite.ts';
+import { setups } from './suites/suite.ts';
+import { suites } from './suites/table.ts';
 
 const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
 

@@ -1,6 +1,6 @@
 /**
  * The KV transactions: writes that change several keys atomically, or that require the lock. KV is
- * written only by this file, `store.ts` and `lock.ts`.
+ * written only by this file, `store.ts` and the two locks.
  */
 
 import { generatedTimeAt } from './decide/recovery/notification.ts';

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { failedAt } from '../../handlers/lib/decide/host/state.ts';
+import { graceStartOf } from '../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../handlers/lib/io/clock.ts';
 import { nonPowerProofOf } from '../../handlers/lib/model/incident.ts';
 import { startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
@@ -54,7 +54,8 @@ test('only the messages of a host that is down on all networks have it reported,
 	const stored = await cloud.until('both failed for a while', (current) => {
 		const isFailed = (host: string) =>
 			Object.values(current.views).every(
-				({ value }) => systemClock.uptime() - (failedAt(value.hosts.get(host)) ?? Infinity) > 12,
+				({ value }) =>
+					systemClock.uptime() - (graceStartOf(value.hosts.get(host)) ?? Infinity) > 12,
 			);
 		return isFailed('compute-1') && isFailed('compute-2') && current;
 	});

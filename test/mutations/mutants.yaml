@@ -162,8 +162,8 @@
 
 - name: late-force-down-unobserved
   breaks: "A host is forced down on a proof from before the wait for a busy Nova."
-  find: "if (isStillAllowed && !(await isStillAllowed()))"
-  replace: "if (false)"
+  find: "if (!(await isStillAllowed())) return notYet("
+  replace: "if (false) return notYet("
   test: "a host that is switched on while a busy Nova is awaited is not forced down (I10)"
 
 - name: force-down-after-its-deadline
@@ -701,14 +701,14 @@
 
 - name: no-revalidation
   breaks: "The plan from before the lock authorises the POST, without another observation."
-  find: "plan(await observe(context, previous, reusedProbes));"
-  replace: "plan(previous);"
+  find: "plan(await observe(context, previous)); const isSameStep"
+  replace: "plan(previous); const isSameStep"
   test: "a host that is up again at the revalidation is not reported"
 
 - name: old-probes-count
   breaks: "The observation under the lock sends no new probes."
-  find: "previous, reusedProbes));"
-  replace: "previous, previous.probes));"
+  find: "previous)); const isSameStep"
+  replace: "previous, previous.probes)); const isSameStep"
   test: "when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)"
 
 # Masakari's answers
@@ -1168,6 +1168,12 @@
   replace: "2 * remaining + 2 > voterCount"
   test: "it keeps its power for the quorum"
 
+- name: uncounted-quorum
+  breaks: "A controller that cannot read the hub powers off a server that the hub may need."
+  find: "!reads[hub]?.ok && snapshots[hub]?.servers.includes(host)"
+  replace: "false"
+  test: "cannot count the hub's voters powers no server off"
+
 - name: quorum-ignores-lost-voters
   breaks: "A power-off costs the quorum, because servers that gossip has lost are not counted."
   find: "voterCount: responses.peers.length,"
@@ -1261,6 +1267,12 @@
   find: "{ hasCommittedPowerOff: false }"
   replace: "{}"
   test: "a power-off that is delayed after its commit needs a new observation: the host is one of many"
+
+- name: late-power-off-unobserved
+  breaks: "A slow device powers off a host whose networks can no longer be read."
+  find: "if (verdictOn(facts, world) !== 'recovery' && !hasRecoverOverride(world, job.host)) return false;"
+  replace: ""
+  test: "needs a new observation: the host cannot be observed any more"
 
 - name: storm-proof-of-running-host
   breaks: "A host that is up on a network is evacuated, because another machine's BMC reports off."

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failedAt } from '../../handlers/lib/decide/host/state.ts';
+import { graceStartOf } from '../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../handlers/lib/io/clock.ts';
 import { slowIf } from '../suites/slow.ts';
 import { startPartitionCloud } from './partition.ts';
@@ -23,7 +23,7 @@ for (const controllers of [1, 2, 3]) {
 		const { notified_at = Infinity } = incident;
 		const { views } = await cloud.until('views', (stored) => stored);
 		const failureTimes = Object.values(views).map(
-			({ value }) => failedAt(value.hosts.get('compute-1')) ?? Infinity,
+			({ value }) => graceStartOf(value.hosts.get('compute-1')) ?? Infinity,
 		);
 		const notifiedAt = systemClock.uptime() - (systemClock.now() - notified_at) / 1000;
 		const secondsAfterConfirm = notifiedAt - Math.min(...failureTimes) - confirmSeconds;

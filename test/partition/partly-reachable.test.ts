@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { failedAt } from '../../handlers/lib/decide/host/state.ts';
+import { graceStartOf } from '../../handlers/lib/decide/host/state.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { renderReachChecks } from '../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../fixtures/memory/world.ts';
@@ -66,7 +66,7 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 	// They must be left alone because they are up, not because the storm gate holds them.
 	const views = await cloud.until('views', (stored) => Object.values(stored.views));
 	const failed = views.flatMap(({ value }) =>
-		['hung', 'moved'].filter((name) => failedAt(value.hosts.get(name))),
+		['hung', 'moved'].filter((name) => graceStartOf(value.hosts.get(name))),
 	);
 	assert.deepEqual(failed, []);
 	cloud.assertReportedExactly('dead');

@@ -1,6 +1,6 @@
 /** Runs suites side by side, as far as the machine's cores and the suites' resources allow. */
 
-import type { Suite } from './table.ts';
+import type { Suite } from './suite.ts';
 
 type Demand = Pick<Suite, 'cores' | 'exclusive'>;
 

@@ -1,6 +1,8 @@
 /** Chooses suites from the table: by tier, by name, or by the files that have changed. */
 
-import { coveredByAll, suites, type Tier, tiers } from './table.ts';
+import type { Tier } from './suite.ts';
+import { tiers } from './suite.ts';
+import { coveredByAll, suites } from './table.ts';
 
 const names = Object.keys(suites);
 

@@ -1,50 +1,6 @@
 /** Every test suite: what it proves, what it needs, how it is run, and which paths it covers. */
 
-/**
- * When a suite runs without being named. Each tier includes those before it: `default` is
- * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm run test:all`.
- */
-export const tiers = ['default', 'ci', 'nightly'] as const;
-export type Tier = (typeof tiers)[number];
-
-/** Shell commands that prepare a suite, in the order in which they run. Each may run again. */
-export const setups = {
-	consul: 'sh scripts/setup',
-	build: 'npm run -s build',
-	prometheus: 'sh scripts/setup-prometheus',
-	receivers: 'sh scripts/setup-receivers',
-	chromium: 'sh scripts/setup-chromium',
-	fencing: 'sh scripts/setup-fencing',
-	ceph: 'sh scripts/setup-ceph',
-	ansible: 'sh scripts/setup-ansible',
-	machine: 'sh scripts/setup-machine',
-	namespaces: 'sh scripts/partition true',
-	openstack: 'sh scripts/openstack true',
-	guests: 'bash scripts/setup-guests',
-	masakari22: 'MASAKARI=22 sh scripts/openstack true',
-	newConsul: 'sh scripts/setup-consul 1.14.11 true',
-	actionlint: 'sh scripts/setup-actionlint',
-} as const;
-export type Setup = keyof typeof setups;
-
-export interface Suite {
-	readonly proves: string;
-	readonly tier: Tier;
-	readonly setup: readonly Setup[];
-	/** A shell command, run in the repository's root. Arguments after `--` are appended. */
-	readonly command: string;
-	/** Replaces `command` in CI. `QUICK=1` skips the tests that are marked as slow. */
-	readonly commandInCi?: string;
-	/** Prefixes of the paths whose change selects the suite for `--changed`. */
-	readonly covers: readonly string[];
-	/**
-	 * A suite on real clusters mostly waits, and this many cores are reserved for it. A suite that
-	 * only computes has `spare`: it runs at a low priority, on what the others leave.
-	 */
-	readonly cores: number | 'spare';
-	/** Suites with the same value never run at the same time. */
-	readonly exclusive?: 'hosts' | 'openstack';
-}
+import type { Suite, Tier } from './suite.ts';
 
 const tsx = 'node --import tsx';
 const nodeTest = (files: string, concurrency = 1) =>

@@ -1,7 +1,7 @@
 /**
  * Carries out the steps of a plan, the most urgent first. A step that fails does not stop the
- * others, and is retried by the next cycle. Steps that power a host off, force it down, report it
- * as failed or close its incident run under the lock.
+ * others, and is retried by the next cycle. A power-off, a force-down, a notification and the close
+ * of an incident are committed under the lock. The first two are carried out without it.
  */
 
 import type { Context } from '../context.ts';

@@ -1,7 +1,7 @@
 /**
  * The two safeguards before every irreversible request (a power-off, a force-down or a
- * notification). `revalidate` observes everything again under the lock. `commitIntent` then records
- * the intent in KV, so that other controllers can continue if this one dies.
+ * notification). `revalidate` plans again under the lock. `commitIntent` then records the intent in
+ * KV, so that other controllers can continue if this one dies.
  */
 
 import type { Context } from '../context.ts';
@@ -31,9 +31,12 @@ interface DroppedStep {
 }
 
 /**
- * Observes and plans again under the lock, and returns the step if it is still planned. If it is
- * not, the new view is stored, so that a host that was seen alive starts a new grace period. If
- * this controller can no longer determine the host's state, it yields to its peers.
+ * Plans again under the lock, on new reads of KV, the networks, the probes and the reach checks.
+ * Masakari's lists, and what the gates have from Nova, are those of the `previous` observation.
+ *
+ * Returns the step if it is still planned. If it is not, the new view is stored, so that a host that
+ * was seen alive starts a new grace period. If this controller can no longer determine the host's
+ * state, it yields to its peers.
  */
 export async function revalidate<S extends RecoveryStep>(
 	{ kind, host: { host, name } }: S,

@@ -6,7 +6,9 @@
 
 import type { Context } from '../context.ts';
 import { evaluateGates } from '../decide/gates/gates.ts';
-import { failedAt } from '../decide/host/state.ts';
+import { verdictOn } from '../decide/host/evaluate.ts';
+import { hasRecoverOverride } from '../decide/host/recover-override.ts';
+import { graceStartOf } from '../decide/host/state.ts';
 import { contextOf, type Plan, plan } from '../decide/plan.ts';
 import {
 	isCurrentRound,
@@ -70,8 +72,8 @@ export const makeLeaseRenewer =
 /**
  * Returns the check that runs right before an outlet is switched, or a host is forced down. If the
  * device or Nova was slow, the commit has expired: the host may be back, or in maintenance by now
- * (I1, I4). Everything is then observed again, and `allows` decides. `readFirst` is for a reading
- * that may take longer than an observation lasts.
+ * (I1, I4). Everything is then observed again, and `allows` decides. `readFirst` runs before that
+ * observation, for a request to Nova that would outlast it.
  */
 export function makeRequestGuard(
 	context: Context,
@@ -98,14 +100,16 @@ export function makeRequestGuard(
 }
 
 /**
- * Whether the host has been failed ever since this round's commit, and no gate holds it. The gates
- * that the commit has opened count again, because the power is still on (I6, I11).
+ * Whether the host has been failed ever since this round's commit, and no gate holds it. The power
+ * is still on, so the commit neither makes it failed (I5) nor opens this controller's gates (I6,
+ * I11). The gate `gap` holds no host that has an incident.
  */
 function isStillFailed(job: FencingJob, current: Plan): boolean {
-	const { hosts, view } = current;
+	const { hosts, view, world } = current;
 	const facts = hosts.get(job.host);
 	if (facts?.verdict !== 'recovery' || !isCurrentRound(facts.incident, job)) return false;
-	if ((failedAt(view.hosts.get(job.host)) ?? Infinity) > job.deadline) return false;
+	if (verdictOn(facts, world) !== 'recovery' && !hasRecoverOverride(world, job.host)) return false;
+	if ((graceStartOf(view.hosts.get(job.host)) ?? Infinity) > job.deadline) return false;
 	return evaluateGates(facts, contextOf(current), { hasCommittedPowerOff: false }).length === 0;
 }
 

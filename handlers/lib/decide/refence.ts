@@ -1,8 +1,10 @@
 /**
- * Decides whether a fenced host that runs again during its evacuation is powered off again (I12).
+ * Decides on a refence: the power-off of a host that was reported on a proof, and runs again during
+ * its evacuation (I12). It is the host's first if the proof needed none, as after a power loss.
+ *
  * This cuts the power of a host that is up, so two independent sources must agree: the networks or
- * Nova show it running, and the BMC that proved it off now reports on. Under the lock,
- * `powerOffObjection` then checks Masakari's and Nova's latest answers.
+ * Nova show it running, and its fence agent reports on. Under the lock, `powerOffObjection` then
+ * checks Masakari's and Nova's latest answers.
  */
 
 import { causeText } from '../messages/hold-causes.ts';
@@ -35,7 +37,7 @@ export function reasonNotToRefence(
 	if (earlyReturn.doubt) return reasons.bmcForeign;
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
 	const context = { ...world, states: new Map() };
-	const forbidding = Object.values(gates).filter((gate) => gate.forbidsSecondPowerOff);
+	const forbidding = Object.values(gates).filter((gate) => gate.forbidsRefence);
 	const [cause] = forbidding.flatMap((gate) => gate.check(facts, context) ?? []);
 	return cause ? causeText(cause) : null;
 }

@@ -53,6 +53,8 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 		'Nova still receives its heartbeats, so it is running and Consul is wrong',
 	'needed-for-quorum': ({ network, remaining, servers }) =>
 		`powering it off would leave ${remaining} of ${servers} Consul servers on the ${network} network, and without a quorum no host can be evacuated`,
+	'quorum-unknown': ({ network }) =>
+		`powering it off may cost Consul its quorum, and this controller cannot query the ${network} network to find out`,
 	outvoted: ({ controllers }) =>
 		`no majority of the controllers votes for it (against: ${nameListText(controllers)})`,
 	answers: ({ controller }) =>

@@ -147,6 +147,10 @@ const remedies: { readonly [Kind in keyof Causes]: Remedy<Causes[Kind]> } = {
 		advice(
 			`${noTimeout} Repair the network that ${name} has lost. If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${name} is powered off and evacuated. To prevent that, use hostmonitor maintenance.`,
 		),
+	'quorum-unknown': ({ network }) =>
+		advice(
+			`A controller that can query it decides. Check this controller's link to the ${network} network.`,
+		),
 	outvoted: (_, host) => {
 		const compare = 'Compare hostmonitor status on each controller.';
 		const lead = `${compare} ${host.name} may be down with its VMs. ${ifItStaysOff(host)}`;

@@ -41,7 +41,7 @@ export const gateCodes: readonly GateCode[] = [...new Set(gateNames.map(codeOfGa
 
 /** The facts of each kind of cause. `said` is always the override that an operator has set. */
 export interface Causes {
-	/** KV holds only the message of this cause, which an earlier cycle found. */
+	/** KV holds only the message of this cause, in a view or as an incident's `doubt`. */
 	stored: { text: string };
 	'key-unreadable': { key: string; error: string };
 	/** A later release wrote a KV value that the decision needs. */
@@ -69,6 +69,8 @@ export interface Causes {
 	'sends-heartbeats': unknown;
 	/** After the host's power-off, only `remaining` of the hub's `servers` would be up. */
 	'needed-for-quorum': { network: string; remaining: number; servers: number };
+	/** The host runs a Consul server, and this controller cannot count the hub's voters. */
+	'quorum-unknown': { network: string };
 	outvoted: { controllers: readonly string[] };
 	/** The host's agent answers the probes of this other controller. */
 	answers: { controller: string };

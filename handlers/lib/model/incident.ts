@@ -90,7 +90,7 @@ export interface Fencing {
 	readonly round: number;
 	/** The controller that runs this round. */
 	readonly controller: string;
-	/** The number of power-offs that were committed. `off_at` is about when the last ended. */
+	/** The power-offs that were committed, whether or not sent. `off_at` is about when the last ended. */
 	readonly offs: number;
 	readonly off_at?: number;
 	/** The number of consecutive readings of `off`, each made before the previous one expired. */

@@ -51,7 +51,7 @@ export interface HostState {
 export type Status =
 	/** It was neither observed failed, nor alive for certain. */
 	| { readonly kind: 'unseen' }
-	/** The matrix's verdict is `none`. */
+	/** The verdict is `none`. */
 	| { readonly kind: 'alive'; readonly since: number }
 	| Failed
 	/**
@@ -64,7 +64,7 @@ export type Status =
 			readonly failure: Pick<Failed, 'since' | 'starts'>;
 	  };
 
-/** The matrix's verdict is `recovery`. */
+/** The verdict is `recovery`. */
 export interface Failed {
 	readonly kind: 'failed';
 	/** The start of the grace period. It restarts when the host loses its last network. */

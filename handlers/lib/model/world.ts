@@ -154,6 +154,7 @@ export interface HostFacts {
 	/** The name in its original case, preferably as the hub's cluster spells it. */
 	readonly name: string;
 	readonly vector: Vector;
+	/** The matrix's verdict, unless `recover` or our own power-off overrides it: see `evaluateHost`. */
 	readonly verdict: Verdict;
 	/** The networks where Consul has lost its agent, but a probe or a reach check shows it up. */
 	readonly upDespiteConsul: readonly string[];

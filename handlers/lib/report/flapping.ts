@@ -1,7 +1,7 @@
 /** Reports hosts that fail again and again. `decide/host/flapping.ts` counts their failures. */
 
 import { failuresInSeries } from '../decide/host/flapping.ts';
-import { failedAt, isLastKnownFailed, lastOutageStart } from '../decide/host/state.ts';
+import { graceStartOf, isLastKnownFailed, lastOutageStart } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import type { Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -32,8 +32,8 @@ export function staysDownAfterFlapping(host: string, { hosts, view, world }: Pla
 	if (!state || !isLastKnownFailed(state) || failuresInSeries(host, view) < flappingFailures)
 		return false;
 	if (uptime - (lastOutageStart(state) ?? uptime) >= timers.stormCooldown) return true;
-	// `failedAt` starts again when a host loses its last network.
-	const failedForMs = (uptime - (failedAt(state) ?? uptime)) * 1000;
+	// `graceStartOf` starts again when a host loses its last network.
+	const failedForMs = (uptime - (graceStartOf(state) ?? uptime)) * 1000;
 	const isUnreachable = vector !== undefined && isUpNowhere(vector);
 	return isUnreachable && failedForMs >= Math.max(2 * settings.confirmMs, minUnreachableMs);
 }

@@ -7,7 +7,7 @@ import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import { isPlannedOutage } from '../decide/host/probes.ts';
 import {
-	failedAt,
+	graceStartOf,
 	isHeldBy,
 	isLastKnownFailed,
 	lastOutageStart,
@@ -208,7 +208,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
 	const isLate = world.now - zeroIfFarAhead(opened_at, world.now) >= world.settings.confirmMs;
 	const level =
-		facts && hostState && failedAt(hostState) !== null
+		facts && hostState && graceStartOf(hostState) !== null
 			? failedHostLevel(hostState, facts, world)
 			: isLate
 				? 2
@@ -337,7 +337,7 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		if (level === 0) return null;
 		const holds = holdsOn(host, plan);
 		// The first controller to see a failure is briefly outvoted. That is no hold before `confirm`.
-		const isEarly = (uptime - (failedAt(hostState) ?? 0)) * 1000 < settings.confirmMs;
+		const isEarly = (uptime - (graceStartOf(hostState) ?? 0)) * 1000 < settings.confirmMs;
 		const isOnlyAheadOfPeers =
 			level === 1 && isEarly && holds.every(({ gate }) => gate === 'outvoted');
 		if (!holds[0] || isOnlyAheadOfPeers)

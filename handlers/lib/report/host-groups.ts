@@ -8,7 +8,7 @@
  */
 
 import { mayOmitFlappingHosts } from '../decide/host/flapping.ts';
-import { failedAt } from '../decide/host/state.ts';
+import { graceStartOf } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
 import type { Finding, GroupFacts } from '../model/finding.ts';
@@ -64,7 +64,7 @@ function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): num
 	const state = view.hosts.get(host ?? '');
 	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
-	return state?.undecidedSince ?? failedAt(state);
+	return state?.undecidedSince ?? graceStartOf(state);
 }
 
 type FailureTime = (found: Finding) => number | null;

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { failedAt, isHeldByStormGates } from '../../../handlers/lib/decide/host/state.ts';
+import { graceStartOf, isHeldByStormGates } from '../../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
@@ -121,6 +121,6 @@ then the VMs would still be running. An operator confirms that both hosts are of
 function awaitStormHold({ cloud }: Demo, host: string): Promise<number> {
 	return untilStored(cloud, `${host} held in a view`, ({ views }) => {
 		const states = Object.values(views).map(({ value }) => value.hosts.get(host));
-		return failedAt(states.find(isHeldByStormGates)) ?? undefined;
+		return graceStartOf(states.find(isHeldByStormGates)) ?? undefined;
 	});
 }

@@ -109,6 +109,11 @@ for (const [what, meanwhile, expected] of [
 		[],
 	],
 	[
+		'cannot be observed any more',
+		(sandbox: FencingSandbox) => Object.assign(sandbox, { unreadable: ['tenant', 'storage'] }),
+		[],
+	],
+	[
 		'is one of many that have failed',
 		(sandbox: FencingSandbox) => {
 			sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down', n3: 'down/down/down' };

@@ -143,6 +143,7 @@ const renamed: readonly Hold[] = [
 	{ gate: 'hourly-limit', kind: 'per-hour', others: ['n2'] },
 	{ gate: 'heartbeat', kind: 'sends-heartbeats' },
 	{ gate: 'quorum', kind: 'needed-for-quorum', network: 'management', remaining: 1, servers: 3 },
+	{ gate: 'quorum', kind: 'quorum-unknown', network: 'management' },
 	{ gate: 'disks', kind: 'local-disks', vms: 1 },
 	{ gate: 'disks', kind: 'disks-unknown', error: null },
 ];

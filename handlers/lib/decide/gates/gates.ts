@@ -51,10 +51,10 @@ interface Gate {
 	 */
 	readonly votesNo: boolean;
 	/**
-	 * The gate also forbids the power-off of a host that runs again during its evacuation, and
-	 * nothing opens it there. The others only ask whether the host has failed, or can be reported.
+	 * The gate also forbids a power-off after the notification (`decide/refence.ts`), and nothing
+	 * opens it there. The others only ask whether the host has failed, or can be reported.
 	 */
-	readonly forbidsSecondPowerOff: boolean;
+	readonly forbidsRefence: boolean;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
 	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
@@ -76,7 +76,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	unreadable: {
 		check: unreadableKeyHold,
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 	},
 	// An operator has paused all recoveries (I4).
 	paused: {
@@ -86,14 +86,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return pause && name !== undefined ? { kind: 'paused', pause: name, said: pause } : null;
 		},
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 		isIntentional: true,
 	},
 	// The host is in maintenance (I4).
 	maintenance: {
 		check: ({ maintenance }) => maintenance,
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 		isIntentional: true,
 	},
 	// The host was down when its maintenance expired, so it may still be under repair (I4).
@@ -105,14 +105,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return isOverdue ? { kind: 'overdue', said: maintenance } : null;
 		},
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 	},
 	// An agent of the host left gracefully, as it does in a shutdown (I4).
 	leaving: {
 		check: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
@@ -127,14 +127,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 				: null;
 		},
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 		isOpenedByRecover: true,
 	},
 	// The storm gate: other hosts failed at about the same time, so a switch may be the cause (I6).
 	together: {
 		check: stormHold,
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
@@ -142,7 +142,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	gap: {
 		check: gapHold,
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
@@ -150,7 +150,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	'hourly-limit': {
 		check: hourlyLimitHold,
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
@@ -158,7 +158,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	heartbeat: {
 		check: heartbeatHold,
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 		// It needs Masakari's spelling of the host's name to query Nova.
@@ -168,7 +168,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	quorum: {
 		check: quorumHold,
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 		isOpenedByPowerOff: true,
 		keepsReadingMasakari: true,
 	},
@@ -181,7 +181,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return controllers && { kind: 'outvoted', controllers };
 		},
 		votesNo: false,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 		keepsReadingMasakari: true,
@@ -196,7 +196,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
 		votesNo: true,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 
 		keepsReadingMasakari: true,
 	},
@@ -207,14 +207,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
 		votesNo: false,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		keepsReadingMasakari: true,
 	},
 	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
 		check: ({ host }, context) => disksHold(host, context),
 		votesNo: false,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		isOpenedByRecover: true,
 		keepsReadingMasakari: true,
 	},
@@ -222,14 +222,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	masakari: {
 		check: masakariHold,
 		votesNo: false,
-		forbidsSecondPowerOff: false,
+		forbidsRefence: false,
 		keepsReadingMasakari: true,
 	},
 	// This controller runs with `mode: observe`.
 	mode: {
 		check: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
 		votesNo: false,
-		forbidsSecondPowerOff: true,
+		forbidsRefence: true,
 		isIntentional: true,
 		keepsReadingMasakari: true,
 	},
@@ -286,9 +286,15 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
  * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
  * host or of any other. Powering off a server that is already down on the hub loses no voter.
  */
-function quorumHold({ host, vector }: HostFacts, { settings, reads }: PlanContext): Cause | null {
+function quorumHold(
+	{ host, vector }: HostFacts,
+	{ settings, reads, snapshots }: PlanContext,
+): Cause | null {
 	const { hub, fencing } = settings;
-	if (fencing.mode !== powerOffMode || vector[hub] !== 'up') return null;
+	if (fencing.mode !== powerOffMode) return null;
+	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
+		return { kind: 'quorum-unknown', network: hub };
+	if (vector[hub] !== 'up') return null;
 	const loss = quorumLossWithout(host, reads[hub]);
 	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
 }

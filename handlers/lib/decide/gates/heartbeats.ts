@@ -9,7 +9,7 @@ import type { Cause } from '../../model/hold.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
-import { failedAt, isHeldByStormGates, isLastKnownFailed } from '../host/state.ts';
+import { graceStartOf, isHeldByStormGates, isLastKnownFailed } from '../host/state.ts';
 
 /** Nova is queried for at most this many hosts per cycle. */
 const maxQueriedHosts = 16;
@@ -25,7 +25,7 @@ function heartbeatCutoffMs(
 ): number | null {
 	const network = settings.heartbeatNetwork;
 	if (network === undefined || vector[network] !== 'down' || !isUpNowhere(vector)) return null;
-	const since = state && isLastKnownFailed(state) ? failedAt(state) : null;
+	const since = state && isLastKnownFailed(state) ? graceStartOf(state) : null;
 	// Nova dates a heartbeat by its own clock, which may be ahead of ours.
 	return since === null ? null : now - (uptime - since) * 1000 + timersMs.maxClockBehind;
 }

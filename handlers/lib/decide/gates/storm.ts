@@ -216,8 +216,8 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 
 /** Whether the notification or the power-off was within the period. `now` is wall time in ms. */
 function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
-	// A power-off counts from its commit, until it turns out to have failed. One that was contradicted
-	// (`doubt`) still counts, because it may have cut another host's power.
+	// A power-off counts from its commit. After a failure of fencing it counts only once the BMC
+	// reports off, or if it was contradicted (`doubt`): it may then have cut another host's power.
 	const hasPowerOffFailed =
 		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
 	const at = notified_at ?? (hasPowerOffFailed ? undefined : fencing?.off_at);

@@ -10,7 +10,7 @@ import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { parseAddress } from '../network/reading.ts';
 import { addressIn, snapshotLists } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
-import { failedAt } from './state.ts';
+import { graceStartOf } from './state.ts';
 
 /** A failed host, and what is stored if a message comes from one of its addresses. */
 export interface KdumpCandidate extends Pick<CrashKernelMessage, 'network' | 'outage'> {
@@ -94,7 +94,7 @@ export function runsCrashKernel({ host }: HostFacts, context: PlanContext): bool
 	const { novaHeartbeatsForProofs, states, uptime, now } = context;
 	if (crashKernelNetwork(host, context) === null) return false;
 	const heartbeatAt = novaHeartbeatsForProofs?.get(host) ?? Infinity;
-	const failedAtMs = now - (uptime - (failedAt(states.get(host)) ?? uptime)) * 1000;
+	const failedAtMs = now - (uptime - (graceStartOf(states.get(host)) ?? uptime)) * 1000;
 	const isBeforeFailure = heartbeatAt <= failedAtMs + timersMs.maxClockBehind;
 	return isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss;
 }

@@ -52,13 +52,13 @@ export function lastFailure(state: HostState | undefined): Pick<Failed, 'since' 
 }
 
 /** When the grace period of the host's last failure started; null if no failure is recorded. */
-export const failedAt = (state: HostState | undefined): number | null =>
+export const graceStartOf = (state: HostState | undefined): number | null =>
 	lastFailure(state)?.since ?? null;
 
 export const outageStartsOf = (state: HostState | undefined): OutageStarts | null =>
 	lastFailure(state)?.starts ?? null;
 
-/** When the last outage began. That can be before `failedAt`, and even before the boot. */
+/** When the last outage began. That can be before `graceStartOf`, and even before the boot. */
 export const lastOutageStart = (state: HostState | undefined): number | null =>
 	outageStartsOf(state)?.latest ?? null;
 
@@ -116,7 +116,7 @@ export function lastState(world: World, host: string): HostState | undefined {
 	const last = world.stored.views[world.self]?.value.hosts.get(host);
 	if (last === undefined) return undefined;
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
-	const isFromThisBoot = Math.max(failedAt(last) ?? 0, returnedAt(last) ?? 0) <= world.uptime;
+	const isFromThisBoot = Math.max(graceStartOf(last) ?? 0, returnedAt(last) ?? 0) <= world.uptime;
 	if (ownView(world) && isFromThisBoot) return last;
 	const { outages, isPlanned } = last;
 	return { ...emptyState, status: atBoot(last.status), outages, isPlanned, undecidedSince: 0 };

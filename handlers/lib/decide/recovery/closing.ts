@@ -19,7 +19,7 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
-import { failedAt, failedAtMs, returnedAt } from '../host/state.ts';
+import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { keepsIncidentOpen } from './early-return.ts';
@@ -84,7 +84,7 @@ export function heldOutageToRecord(
 	world: World,
 ): HeldOutage | null {
 	const { stored, now, uptime } = world;
-	const since = failedAt(last);
+	const since = graceStartOf(last);
 	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
 	const isLongEnough = (uptime - since) * 1000 >= world.settings.confirmMs;
 	if (!isLongEnough || last.holds.length === 0) return null;

@@ -101,6 +101,7 @@ export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored' | 'now'>)
  * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
  * Either is null if it could not be read. The evacuation must be unfinished, and the host must be
  * disabled or forced down in Nova. Otherwise it may have new VMs, which the power-off would kill.
+ * Without Nova's answer that is assumed only if Masakari has begun, and we did not force it down.
  */
 export function powerOffObjection(
 	{ nova }: Incident,

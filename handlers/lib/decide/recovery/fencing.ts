@@ -52,8 +52,8 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 const hasRecentReading = (fencing: Pick<Fencing, 'last_result'>, now: number): boolean =>
 	Math.abs(now - (lastReadingAt(fencing) ?? -Infinity)) <= timersMs.fencingProofLifetime;
 
-/** Returns the fencing state that a new round or an operator's proof builds on: only readings stay. */
-function withOnlyReadings(fencing: Fencing | undefined): typeof initialFencing {
+/** Removes a `last_result` that is no reading, and the proof that rested on it. */
+function withoutNonReadingResult(fencing: Fencing | undefined): typeof initialFencing {
 	if (fencing === undefined) return initialFencing;
 	const { last_result, ...withoutResult } = fencing;
 	if (last_result?.kind === 'unanswered') return withoutResult;
@@ -134,7 +134,7 @@ export function withNewRound(
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
-	const { doubt: _, ...lastFencing } = withOnlyReadings(previous?.fencing);
+	const { doubt: _, ...lastFencing } = withoutNonReadingResult(previous?.fencing);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, last_result: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const carriedOver = {
@@ -183,14 +183,14 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...lastFencing } = withOnlyReadings(incident.fencing);
+	const { error: _, ...lastFencing } = withoutNonReadingResult(incident.fencing);
 	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
 
 /**
- * Whether no network has the host up, and its BMC does not answer. The proof then has to come from
- * an operator, or from a block in Ceph.
+ * Whether no network has the host up, and fencing has failed without a recent reading of its BMC.
+ * The proof may then have to come from an operator, or from a block in Ceph.
  */
 export function isDownWithBmcUnanswered(
 	host: HostFacts,
@@ -295,7 +295,8 @@ export function withUnansweredBmc(
 /**
  * Withdraws the proof after the reading just before the notification has found the host on. This
  * counts as a failure, but `power: 'on'` is not stored: that short reading may have come from a
- * fallback PDU, whose outlet stays on while the host is off. The next round reads the BMC again.
+ * fallback PDU, whose outlet stays on while the host is off. The next round reads the BMC again,
+ * or in mode `power-off` powers the host off if that has not been done yet.
  */
 export const withProofWithdrawn = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, ({ proven_at: _, ...fencing }) =>
@@ -304,8 +305,8 @@ export const withProofWithdrawn = (incident: Incident, progress: RoundProgress):
 
 /**
  * Returns why a BMC reading cannot be trusted, or null if it can. A host that was off and is on
- * again was switched on by someone, or the BMC belongs to another host. Neither case may lead to a
- * second power-off.
+ * again was switched on by someone, or the BMC belongs to another host. In neither case is the power-off
+ * repeated.
  */
 function contradictionOf(
 	previous: Fencing,

@@ -20,7 +20,7 @@ import { hasRecoverOverride } from '../host/recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	failedAt,
+	graceStartOf,
 	isHeldByStormGates,
 	lastOutageStart,
 	liveViews,
@@ -172,7 +172,8 @@ function votesOff(state: HostState | undefined): boolean | null {
 
 /**
  * Whether a majority of the controllers that vote has read the host as off for
- * `timers.stormPowerOffProof`. If a network has the host up, that BMC is another machine's (I10).
+ * `timers.stormPowerOffProof`. Only hosts in a storm, or that Consul has forgotten, are read for so
+ * long. If a network has the host up, that BMC is another machine's (I10).
  *
  * Always false on a controller that reads the host as on, so that another one recovers it. This one
  * would take the lock in every cycle, read `on` again just before the notification, and give up.
@@ -200,7 +201,7 @@ export function bmcsToReadEarly(
 	if (settings.fencing.mode === 'none') return [];
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
 		const { power, holds } = view.hosts.get(host) ?? emptyState;
-		const failedSince = failedAt(view.hosts.get(host));
+		const failedSince = graceStartOf(view.hosts.get(host));
 		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
 			return [];
 		// A new series would replace the one that has just proven the host off.
@@ -228,7 +229,7 @@ export function decideReadingAfterWait(
 	self: string,
 ): 'now' | 'is-off' | 'needless' {
 	const state = stored.views[self]?.value.hosts.get(host);
-	const failedSince = failedAt(state);
+	const failedSince = graceStartOf(state);
 	if (failedSince === null || stored.incidents[host]?.value.state === 'notified') return 'needless';
 	if (state?.power && state.power.lastAt >= failedSince)
 		return state.power.answer === 'off' ? 'is-off' : 'needless';
@@ -247,7 +248,7 @@ export function hasFreshPowerLossProof(
 	const { settings, uptime } = world;
 	const { fencing } = settings;
 	const { power } = state;
-	const failedSince = failedAt(state);
+	const failedSince = graceStartOf(state);
 	if (fencing.mode === 'none' || power?.answer !== 'off' || !isUpNowhere(vector)) return false;
 	// A host without power accepts no connection, so the BMC may belong to another host.
 	if (acceptsConnections(host, world)) return false;

@@ -6,7 +6,9 @@ import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts'
 import { hostsToProbe } from '../../../../handlers/lib/decide/host/probes.ts';
 import { emptyState } from '../../../../handlers/lib/decide/host/state.ts';
 import { holdsOn, type Plan } from '../../../../handlers/lib/decide/plan.ts';
+import { mapValues } from '../../../../handlers/lib/schema/kv/codecs/codec.ts';
 import {
+	allUpSnapshotsOf,
 	healthyExcept,
 	healthyHosts,
 	overrideOf,
@@ -64,6 +66,16 @@ for (const [health, live, voterCount, isHeld] of [
 		assert.deepEqual(gatesOfN1(result), isHeld ? ['quorum'] : []);
 	});
 }
+
+test("a controller that cannot count the hub's voters powers no server off (I11)", () => {
+	const snapshots = allUpSnapshotsOf(readsOf(healthyHosts));
+	const gatesWith = (servers: readonly string[]) => {
+		const kv = { snapshots: mapValues(snapshots, (snapshot) => ({ ...snapshot, servers })) };
+		const settings = { fencing: powerOffFencing };
+		return gatesOfN1(planAfter(60, { ...storageDown, unreadable: ['management'], settings, kv }));
+	};
+	assert.deepEqual([gatesWith(['n1', 'n2', 'n3']), gatesWith(['n2', 'n3'])], [['quorum'], []]);
+});
 
 test('recover does not allow a power-off that costs the quorum', () => {
 	const kv = { recover: { n1: overrideOf(900) } };

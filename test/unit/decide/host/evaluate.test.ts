@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { hostsToProbe, probeAddress } from '../../../../handlers/lib/decide/host/probes.ts';
-import { failedAt } from '../../../../handlers/lib/decide/host/state.ts';
+import { graceStartOf } from '../../../../handlers/lib/decide/host/state.ts';
 import {
 	currentSnapshots,
 	emptySnapshot,
@@ -141,7 +141,7 @@ test('a failed host that Consul forgets stays failed until Masakari is notified'
 	]);
 	const unsent = incidentOf('n1', -600, { next_try: 0, attempt: { outcome: 'refused' } });
 	assert.equal(
-		failedAt(planAfterVanishing({ incidents: { n1: unsent } }).view.hosts.get('n1')),
+		graceStartOf(planAfterVanishing({ incidents: { n1: unsent } }).view.hosts.get('n1')),
 		uptime,
 	);
 	assert.deepEqual(plannedNotifications(planAfterVanishing({})), []);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-	failedAt,
+	graceStartOf,
 	lastOutageStart,
 	returnedAt,
 } from '../../../../handlers/lib/decide/host/state.ts';
@@ -101,7 +101,7 @@ test('after a reboot a host is still failed or back, and that is confirmed anew'
 	const rebooted = (view: View) => ({ ...view, bootId: 'boot-0' });
 	const { view } = planAfter(30, dead);
 	const first = planFromView(dead, 40, rebooted(view));
-	assert.equal(failedAt(first.view.hosts.get('n1')), uptime + 40);
+	assert.equal(graceStartOf(first.view.hosts.get('n1')), uptime + 40);
 	const notifiedKv = { incidents: { n1: notifiedIncidentOf('n1', 20) } };
 	const healthy = { ...healthyExcept({}), kv: notifiedKv };
 	const back = rebooted(planFromView(healthy, 40, view).view);
