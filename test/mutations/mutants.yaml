@@ -1174,6 +1174,12 @@
   replace: "false"
   test: "cannot count the hub's voters powers no server off"
 
+- name: quorum-counts-fenced-voter
+  breaks: "Two servers are powered off before gossip has detected the first power-off."
+  find: "name !== host && !isGoingOff(name)"
+  replace: "name !== host"
+  test: "whose power-off is committed does not count towards the quorum"
+
 - name: quorum-ignores-lost-voters
   breaks: "A power-off costs the quorum, because servers that gossip has lost are not counted."
   find: "voterCount: responses.peers.length,"

@@ -57,7 +57,10 @@ interface Gate {
 	readonly forbidsRefence: boolean;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
-	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
+	/**
+	 * A committed power-off opens the gate for the steps that complete the recovery: readings, the
+	 * force-down and the notification. It never does for a power-off.
+	 */
 	readonly isOpenedByPowerOff?: true;
 	/**
 	 * An operator asked for this hold, so the host's finding is only a warning, unless a
@@ -172,7 +175,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByPowerOff: true,
 		keepsReadingMasakari: true,
 	},
-	// No majority of the controllers votes for the recovery (I1).
+	// No more controllers vote for the recovery than against it (I1).
 	outvoted: {
 		check: ({ host }, context) => {
 			const controllers = isProvenOffInStorm(host, context)
@@ -288,14 +291,16 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
  */
 function quorumHold(
 	{ host, vector }: HostFacts,
-	{ settings, reads, snapshots }: PlanContext,
+	{ settings, reads, snapshots, stored }: PlanContext,
 ): Cause | null {
 	const { hub, fencing } = settings;
 	if (fencing.mode !== powerOffMode) return null;
 	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
 		return { kind: 'quorum-unknown', network: hub };
 	if (vector[hub] !== 'up') return null;
-	const loss = quorumLossWithout(host, reads[hub]);
+	// Gossip takes seconds to detect a power-off.
+	const isGoingOff = (voter: string) => isPowerOffCommitted(stored.incidents[voter]?.value);
+	const loss = quorumLossWithout(host, reads[hub], isGoingOff);
 	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
 }
 
@@ -303,11 +308,16 @@ function quorumHold(
 export function quorumLossWithout(
 	host: string,
 	reading: Reading | undefined,
+	isGoingOff = (_voter: string) => false,
 ): { readonly remaining: number; readonly servers: number } | null {
 	if (!reading?.ok) return null;
-	const { liveVoters, voterCount } = reading;
-	const remaining = liveVoters.size - 1;
-	if (!liveVoters.has(host) || 2 * remaining > voterCount) return null;
+	const { liveVoters, voterCount, servers } = reading;
+	const remaining = [...liveVoters.keys()].filter(
+		(name) => name !== host && !isGoingOff(name),
+	).length;
+	// A server that the catalog has as failed may still vote.
+	const mayVote = liveVoters.has(host) || servers.has(host);
+	if (!mayVote || 2 * remaining > voterCount) return null;
 	return { remaining, servers: voterCount };
 }
 

@@ -6,11 +6,13 @@ import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts'
 import { hostsToProbe } from '../../../../handlers/lib/decide/host/probes.ts';
 import { emptyState } from '../../../../handlers/lib/decide/host/state.ts';
 import { holdsOn, type Plan } from '../../../../handlers/lib/decide/plan.ts';
+import { initialFencing } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import { mapValues } from '../../../../handlers/lib/schema/kv/codecs/codec.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,
 	healthyHosts,
+	incidentOf,
 	overrideOf,
 	planAfter,
 	powerOffFencing,
@@ -47,7 +49,10 @@ function withVoters(health: string, live: readonly string[], voterCount: number)
 	assert.ok(hub?.ok);
 	return {
 		hosts,
-		reads: { ...reads, management: { ...hub, voterCount, liveVoters } },
+		reads: {
+			...reads,
+			management: { ...hub, voterCount, liveVoters, servers: new Set(['n1', ...live]) },
+		},
 		settings: { fencing: powerOffFencing },
 	};
 }
@@ -59,6 +64,7 @@ for (const [health, live, voterCount, isHeld] of [
 	['up/up/down', ['n1'], 1, true],
 	['up/up/down', ['n1', 'n2', 'n3'], 5, true],
 	['up/up/down', ['n2', 'n3'], 3, false],
+	['up/up/down', ['n2'], 3, true],
 	['down/down/down', ['n2', 'n3'], 3, false],
 ] as const) {
 	test(`n1 is ${health}, and ${live} of ${voterCount} voters are up: it ${isHeld ? 'keeps its power for the quorum' : 'is fenced'}`, () => {
@@ -75,6 +81,19 @@ test("a controller that cannot count the hub's voters powers no server off (I11)
 		return gatesOfN1(planAfter(60, { ...storageDown, unreadable: ['management'], settings, kv }));
 	};
 	assert.deepEqual([gatesWith(['n1', 'n2', 'n3']), gatesWith(['n2', 'n3'])], [['quorum'], []]);
+});
+
+test('a server whose power-off is committed does not count towards the quorum (I11)', () => {
+	const fencing = {
+		...initialFencing,
+		mode: 'off',
+		controller: 'c1',
+		offs: 1,
+		next_try: 0,
+	} as const;
+	const kv = { incidents: { n2: incidentOf('n2', -1, { state: 'fencing', fencing }) } };
+	const result = planAfter(60, { ...withVoters('up/up/down', ['n1', 'n2', 'n3'], 3), kv });
+	assert.deepEqual(gatesOfN1(result), ['quorum']);
 });
 
 test('recover does not allow a power-off that costs the quorum', () => {
