@@ -67,9 +67,9 @@ export function newAttemptStart({ masakari }: World, { self, clock }: Context): 
 }
 
 /**
- * Commits the incident that announces a request. The request must begin by `deadline`, in seconds
- * since boot. A process that was paused for longer must not send it, because another controller may
- * be acting by then. Returns `failure` if nothing was committed.
+ * Commits the incident that announces a request. That allows it until `deadline`, in seconds since
+ * boot. After that a notification is dropped, and other requests need `makeRequestGuard`'s consent.
+ * Returns `failure` if nothing was committed.
  */
 export async function commitIntent(
 	incident: Incident,

@@ -131,8 +131,8 @@ export const timers = {
 	 */
 	observationLifetime: 8,
 	/**
-	 * A committed request must begin within this time. A process that was stopped for longer may have
-	 * lost the lock to another controller.
+	 * A commit allows its request for this long, since the lock may be lost after that. A later
+	 * notification is dropped. A later power-off or force-down needs a new observation.
 	 */
 	commitLifetime: 2,
 	/** A controller that could not act lets the others try, for one to two times this long. */

@@ -39,7 +39,8 @@ for (const healths of ['down/down/down', 'left/left/left']) {
 			[sandbox.requests(), findings?.code, findings?.level],
 			[[], 'held-by-overdue', 2],
 		);
-		assert.deepEqual(gatesIn(sandbox, 'n1'), ['overdue']);
+		// KV stores both gates of a host that has left under one name.
+		assert.deepEqual(gatesIn(sandbox), [healths.includes('left') ? 'leaving' : 'overdue']);
 		await runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'the board is dead');
 		await sandbox.runCycles(4);
 		assert.ok(sandbox.requests().includes(notifyRequest));

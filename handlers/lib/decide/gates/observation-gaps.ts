@@ -3,8 +3,8 @@
  * on a network. All of them may have failed and come back unobserved. A switch port that is slow to
  * return then looks like a single failed host, so the gate `gap` holds it.
  *
- * While this controller is switched off, or cannot read the hub (the Consul cluster that holds our
- * KV), it runs no cycle. That is a gap on all networks.
+ * While this controller cannot read the hub (the Consul cluster that holds our KV), it runs no
+ * cycle. That is a gap on all networks, and so is a reboot during which the hub may have been down.
  */
 
 import { timers } from '../../model/timers.ts';

@@ -43,8 +43,9 @@ export function provesPowerOff(
 }
 
 /**
- * Returns the readings of a series in a view. It does not count them, but they begin at least
- * `timers.powerReadingInterval` apart. The 50 ms allow for the uptime's steps of 10 ms.
+ * Returns the readings of a series in a view. It does not count them, so the count is that of early
+ * readings, which begin `timers.powerReadingInterval` apart. The 50 ms allow for the uptime's steps
+ * of 10 ms.
  */
 export function offReadingsInView(series: PowerSeries | null, uptime: number): OffReadings | null {
 	if (series?.answer !== 'off') return null;

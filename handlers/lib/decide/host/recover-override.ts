@@ -25,7 +25,7 @@ export const isRecoverActive = (override: HostOverride | undefined, now: number)
 
 /**
  * Returns the host's `recover` override. An attempt moves it into the incident, and it stays valid
- * there until Masakari accepts a notification.
+ * there until it expires, or Masakari accepts a notification.
  */
 function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
 	const { state, recover: inIncident } = incidents[host]?.value ?? {};

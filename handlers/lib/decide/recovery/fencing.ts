@@ -305,8 +305,8 @@ export const withProofWithdrawn = (incident: Incident, progress: RoundProgress):
 
 /**
  * Returns why a BMC reading cannot be trusted, or null if it can. A host that was off and is on
- * again was switched on by someone, or the BMC belongs to another host. In neither case is the power-off
- * repeated.
+ * again was switched on by someone, or the BMC belongs to another host. Only an operator's `recover` then
+ * allows another power-off.
  */
 function contradictionOf(
 	previous: Fencing,
