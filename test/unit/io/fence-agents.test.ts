@@ -22,7 +22,7 @@ const wrapper = inDirectory('agent');
 // full path.
 writeFileSync(
 	wrapper,
-	`#!/bin/sh\nexec ${process.execPath} ${resolve(import.meta.dirname, '../../fixtures/fence/agent.mjs')}\n`,
+	`#!/bin/sh\nexec ${process.execPath} ${resolve(import.meta.dirname, '../../fixtures/fence/agent.mjs')} "$@"\n`,
 	{ mode: 0o755 },
 );
 symlinkSync('/nonexistent', inDirectory('dangling'));
