@@ -74,7 +74,6 @@ export async function updateKey<T>(
 		const after = update(before);
 		if (after === before) return after;
 		const index = entry?.ModifyIndex ?? 0;
-
 		const isWritten =
 			after === null
 				? await kv.deleteCas(key, index)

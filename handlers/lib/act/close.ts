@@ -31,7 +31,6 @@ export async function closeIncident(
 	const entry = stored.incidents[host];
 	if (entry === undefined) return false;
 	const now = correctedWallTime(clock.now(), masakari);
-
 	const closed = closedIncident(entry.value, reason, now);
 
 	const committed = await moveToHistory(kv, stored, host, closed, lock);

@@ -48,7 +48,6 @@ export async function revalidate<S extends RecoveryStep>(
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
-
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = noLongerFailedReason(name, world);

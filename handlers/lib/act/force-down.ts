@@ -126,7 +126,6 @@ async function forceDownAndRecord(
 	await recordOutcome(context, host, openedAt, outcome);
 	if (outcome.kind === 'down' || !outcome.isSlow || settings.fencing.mode === 'none') return;
 	if (!needsForceDown(incident, settings.fencing, clock.now() + timersMs.busyNovaResponse)) return;
-
 	await renewLease(context, job);
 	await context.startFencingProcess({ ...job, deadline: 0 }, 0);
 }

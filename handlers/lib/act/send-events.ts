@@ -53,13 +53,8 @@ export const queueOnDisk =
 		const queue = update(previous);
 		if (isSameJson(queue, previous)) return queue;
 		await mkdir(directory, { recursive: true, mode: 0o700 });
-		await writeFile(
-			`${file}.${process.pid}`,
-			parseOutbox.stringify({ version: 1, events: queue }),
-			{
-				flag: 'wx',
-			},
-		);
+		const text = parseOutbox.stringify({ version: 1, events: queue });
+		await writeFile(`${file}.${process.pid}`, text, { flag: 'wx' });
 		await rename(`${file}.${process.pid}`, file);
 		return queue;
 	};

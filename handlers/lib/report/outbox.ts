@@ -9,7 +9,6 @@ import { shortenMessage } from '../messages/text.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { timersMs } from '../model/timers.ts';
-
 import { type EventObservation, hostBackTrigger } from './event-triggers.ts';
 import { finding } from './findings.ts';
 import {

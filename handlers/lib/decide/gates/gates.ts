@@ -200,7 +200,6 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		},
 		votesNo: true,
 		forbidsRefence: false,
-
 		keepsReadingMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.
