@@ -183,12 +183,13 @@ describe('fencing with the playbook', slow, () => {
 		assert.match(await hosts.sh('h2', listKdumpFiles), /wants\/hostmonitor-kdump-send\.service/);
 	});
 
-	test("the sender's rules outlast a start of systemd-networkd", async () => {
+	test("the sender's rules stay when systemd-networkd configures a link, unlike another rule", async () => {
 		const rules = await hosts.sh(
 			'h2',
-			`sed -n 's/^ExecStart=//p' /etc/systemd/system/hostmonitor-kdump-drop.service | sed s/8301/9/ | sh -e
-			ip rule add ipproto tcp sport 10 blackhole
-			systemctl restart systemd-networkd
+			`set -e
+			sed -n 's/^ExecStart=//p' /etc/systemd/system/hostmonitor-kdump-drop.service | sed s/8301/9/ | sh -e
+			ip rule add ipproto 6 sport 10 blackhole
+			networkctl reconfigure host0
 			while ip rule | grep -q 'sport 10 '; do sleep 0.1; done
 			ip rule`,
 		);
