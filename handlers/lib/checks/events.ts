@@ -1,0 +1,109 @@
+import {
+	queueAndSendEvents,
+	queueInKv,
+	readEventVms,
+	type Sender,
+	type UpdateQueue,
+} from '../act/send-events.ts';
+import type { Context } from '../context.ts';
+import { plan } from '../decide/plan.ts';
+import { LaterReleaseError, messageOf, ValueError } from '../errors.ts';
+import type { EventVm } from '../messages/events.ts';
+import type { QueuedEvent } from '../model/event.ts';
+import type { Finding } from '../model/finding.ts';
+import { correctedWallTime, type World } from '../model/world.ts';
+import { observe, observeWithMasakari } from '../observe.ts';
+import { checkOutput, passingTexts } from '../report/check-output.ts';
+import {
+	controllerProblemTrigger,
+	decideTriggers,
+	type EventObservation,
+} from '../report/event-triggers.ts';
+import { finding } from '../report/findings.ts';
+import { unsentEventFindings } from '../report/outbox.ts';
+import type { EventTrigger } from '../report/trigger.ts';
+import type { CheckResult } from '../run.ts';
+import { outboxKey } from '../schema/kv/outbox.ts';
+
+/** What the check needs of its machine. All of it but `openContext` works without the hub. */
+export interface EventCheckMachine {
+	readonly kvPrefix: string;
+	readonly hostname: string;
+	/** The wall time in ms. */
+	readonly now: () => number;
+	readonly hasTimeToSend: () => boolean;
+	readonly openContext: () => Promise<Context>;
+	/** The queue for the events that cannot be stored in KV. */
+	readonly localQueue: UpdateQueue;
+	/** Returns null if the event was delivered, or else the error. */
+	readonly deliver: (event: QueuedEvent, vms: readonly EventVm[] | null) => Promise<string | null>;
+}
+
+const observationOf = (...triggers: EventTrigger[]): EventObservation => ({
+	triggers,
+	isBack: () => false,
+});
+
+interface ObservedContext {
+	readonly context: Context;
+	readonly world: World;
+}
+
+async function observeForEvents(context: Context): Promise<ObservedContext> {
+	const world = await observe(context);
+	// If this controller has stored a fault that keeps it from notifying, the cause may be its clock.
+	// Then Masakari is read, to take the time from there.
+	const needsMasakariTime = world.masakari === null && world.stored.notifiers[context.self];
+	return { context, world: needsMasakariTime ? await observeWithMasakari(context) : world };
+}
+
+function senderOf(machine: EventCheckMachine, observed?: ObservedContext): Sender {
+	return {
+		self: observed?.context.self ?? machine.hostname,
+		now: () => Math.round(correctedWallTime(machine.now(), observed?.world.masakari ?? null)),
+		hasTimeToSend: machine.hasTimeToSend,
+		send: async (event) => {
+			const vms = observed && (await readEventVms(event, observed.world, observed.context.nova));
+			return machine.deliver(event, vms ?? null);
+		},
+	};
+}
+
+export async function checkEvents(machine: EventCheckMachine): Promise<CheckResult> {
+	const { kvPrefix, localQueue } = machine;
+	const findings: Finding[] = [];
+	let sender = senderOf(machine);
+	let eventObservation = observationOf();
+	try {
+		const observed = await observeForEvents(await machine.openContext());
+		sender = senderOf(machine, observed);
+		eventObservation = decideTriggers(plan(observed.world), kvPrefix);
+		findings.push(
+			...unsentEventFindings(
+				await queueAndSendEvents(
+					queueInKv(observed.context.uninterruptibleKv),
+					eventObservation,
+					sender,
+				),
+			),
+		);
+		eventObservation = observationOf();
+	} catch (error) {
+		if (error instanceof ValueError && error.key === outboxKey) {
+			// A malformed outbox is never overwritten (I8). Until it is repaired, each controller sends
+			// all events.
+			const facts = { prefix: kvPrefix, key: outboxKey, error: error.why };
+			findings.push(
+				finding(error instanceof LaterReleaseError ? 'key-too-new' : 'key-unreadable', 1, facts),
+			);
+		} else {
+			const failed = finding('hub-unreadable', 2, { error: messageOf(error) });
+			findings.push(failed);
+			eventObservation = observationOf(controllerProblemTrigger(failed));
+		}
+	}
+	findings.push(
+		...unsentEventFindings(await queueAndSendEvents(localQueue, eventObservation, sender)),
+	);
+	return { findings, ...checkOutput(findings, passingTexts.events, 'journalctl -t hostmonitor') };
+}

@@ -1,0 +1,78 @@
+/** The work of `checks/fencing`: it reads the BMCs and Ceph, and stores what is wrong with them. */
+
+import type { checkBmcsOf } from '../act/check-bmcs.ts';
+import { checkCeph } from '../act/check-ceph.ts';
+import type { Context } from '../context.ts';
+import { hostsOfConsul, rekeyByHost } from '../decide/network/host-match.ts';
+import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
+import { textWithCode } from '../messages/findings.ts';
+import { isSameJson } from '../model/world.ts';
+import { checkOutput, passingTexts } from '../report/check-output.ts';
+import {
+	countBmcs,
+	decideBmcFindings,
+	findBmcFaults,
+	isAnyBmcContradicted,
+	mergeBmcFaults,
+	nextBmcProgress,
+	pollingOrder,
+	unreadBmcFindings,
+} from '../report/fencing-check.ts';
+import { finding } from '../report/findings.ts';
+import type { CheckResult } from '../run.ts';
+import { putAnnotation, readStored, updateBmcFaults } from '../store.ts';
+
+/**
+ * A BMC can report a change before the networks detect it. If they disagree, the networks are read
+ * again after this time.
+ */
+const recheckDelayMs = 30_000;
+
+/** The devices of the fencing file. */
+interface FenceDevices {
+	/** Returns the file's entries, by its own spelling of the hosts' names. */
+	readonly loadAgents: () => ReadonlyMap<string, unknown>;
+	/** `known` are all hosts in Consul. */
+	readonly checkBmcs: (
+		hosts: Iterable<string>,
+		known: ReadonlySet<string>,
+	) => ReturnType<typeof checkBmcsOf>;
+}
+
+export async function checkFencing(context: Context, devices: FenceDevices): Promise<CheckResult> {
+	const { settings, clock, ceph } = context;
+	const readVectors = async () =>
+		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
+	const stored = await readStored(context);
+	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
+	const hostsWithBmc = new Set(rekeyByHost(devices.loadAgents(), consulHosts).keys());
+	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
+	const lastProgress = stored.annotations['bmcs-read'][context.self]?.value;
+	const order = pollingOrder(hostsToRead, lastProgress);
+	const { block } = settings.fencing;
+	const [{ readings, obstacles, warnings }, cephCheck] = await Promise.all([
+		devices.checkBmcs(order, consulHosts),
+		block && ceph ? checkCeph(block, { ...context, ceph }, context.self) : null,
+	]);
+	if (isAnyBmcContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
+	const vectors = await readVectors();
+	await updateBmcFaults(context, (previous) =>
+		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors, obstacles)),
+	);
+	const progress = nextBmcProgress(lastProgress, order, readings);
+	if (!isSameJson(progress, lastProgress))
+		await putAnnotation(context, stored, 'bmcs-read', context.self, progress);
+	// With a block, a host needs no BMC. Its stored fault lets `status` ask whether it can be blocked.
+	const expected = new Map([...readings].filter(([host]) => !block || hostsWithBmc.has(host)));
+	const count = countBmcs(expected);
+	const findings = [
+		...(cephCheck?.findings ?? []),
+		...decideBmcFindings(expected, vectors, hostsWithBmc, obstacles),
+		...warnings,
+		...unreadBmcFindings(progress),
+	];
+	const summaries = [passingTexts.fencing(count), ...(cephCheck ? [cephCheck.summary] : [])];
+	const { exit, text } = checkOutput(findings, summaries.join(', '));
+	if (exit === 0 || count.left === 0) return { exit, findings, text };
+	return { exit, findings, text: `${text}\n${textWithCode(finding('bmcs-left', 1, count))}` };
+}
