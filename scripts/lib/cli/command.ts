@@ -31,6 +31,8 @@ export interface Command {
 export interface Call extends Run {
 	/** Prints a line to stderr immediately, before the command has finished. */
 	readonly printToStderr: (line: string) => void;
+	/** Replaces stdout for the lines that a command prints while it waits. */
+	readonly printProgress?: (line: string) => void;
 	/** Absent unless the command runs as a process of its own. */
 	readonly screen?: Screen | undefined;
 	/** Opens the clients that the command uses. In a dry run, their KV writes stay in memory. */

@@ -27,6 +27,7 @@ async function tryToReturn(
 	host: string,
 	world: World,
 	operator: OperatorContext,
+	print: (line: string) => void,
 ): Promise<string | null> {
 	const { name, vector, verdict, upDespiteConsul } = evaluateHost(host, world);
 	if (verdict !== 'none') {
@@ -43,7 +44,7 @@ async function tryToReturn(
 		);
 	if (stored.incidents[host])
 		return 'the controllers close its incident once it has stayed up for a while.';
-	const printForHost = (text: string) => printToStdout(`${name}: ${text}`);
+	const printForHost = (text: string) => print(`${name}: ${text}`);
 	const next = await returnToService(
 		masakariHost,
 		stored,
@@ -61,20 +62,21 @@ async function run(call: Call): Promise<CommandResult> {
 	const name = requireOneArgument(positionals, 'HOST');
 	const operator = await call.open(call, values);
 	const { clock } = operator;
+	const { printProgress = printToStdout } = call;
 	const deadline = clock.uptime() + timeoutMs / 1000;
 	let host: string | null = null;
 	let lastPrinted: string | null = null;
 	for (;;) {
 		const world = await observeWithMasakari(operator);
 		host ??= resolveOneHost(name, knownHosts(world));
-		const waitingFor = await tryToReturn(host, world, operator);
+		const waitingFor = await tryToReturn(host, world, operator, printProgress);
 		if (waitingFor === null)
 			return {
 				text: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
 			};
 		if (clock.uptime() >= deadline)
 			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
-		if (waitingFor !== lastPrinted) printToStdout(`${host}: waiting: ${waitingFor}`);
+		if (waitingFor !== lastPrinted) printProgress(`${host}: waiting: ${waitingFor}`);
 		lastPrinted = waitingFor;
 		await clock.sleep(retryIntervalMs, call.signal);
 	}

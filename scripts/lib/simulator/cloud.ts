@@ -58,7 +58,12 @@ const timeLimits = {
 	fenceHost: { timeout: 900, killed: Infinity, lastPost: 0, fence: 880 },
 	listenKdump: { timeout: 180, killed: Infinity, lastPost: 150, fence: 175 },
 	snapshot: { timeout: 20, killed: Infinity, lastPost: 0, fence: 0 },
+	events: { timeout: 80, killed: Infinity, lastPost: 0, fence: 0 },
+	masakari: { timeout: 45, killed: Infinity, lastPost: 0, fence: 0 },
+	fencing: { timeout: 110, killed: Infinity, lastPost: 0, fence: 70 },
+	command: { timeout: 700, killed: Infinity, lastPost: 0, fence: 0 },
 };
+export type Executable = keyof typeof timeLimits;
 const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
 /** The KV prefix that `aggregate-hosts` watches. Every other watch is named after its network. */
 const snapshotsPrefix = 'networks/';
@@ -87,6 +92,8 @@ export class Cloud implements Environment {
 	faults = () => noFaults;
 	/** Creates the observer of each new process. */
 	observerOf: (machine: Machine) => Observer = () => ({});
+	/** Can replace clients in the context of each new process. */
+	adaptContext = (context: Context, _process: Process): Context => context;
 
 	constructor(
 		seed: number,
@@ -195,6 +202,13 @@ export class Cloud implements Environment {
 		this.time.at(to, () => this.killProcesses(name, { isReboot }));
 	}
 
+	/** Boots a controller that was stopped without an end. */
+	bootController(name: string): void {
+		this.networks.restartAgents(name);
+		this.networks.reconnect(name);
+		this.killProcesses(name, { isReboot: true });
+	}
+
 	/**
 	 * Reloads the controller's hub agent, which starts a handler. Returns whether the previous
 	 * handler is still running beside the new one.
@@ -208,9 +222,10 @@ export class Cloud implements Environment {
 
 	// Checks and handlers, as Consul agents run them
 
-	#spawn(
+	/** Starts a process on a controller, with the time limits of this executable. */
+	spawn(
 		controller: Controller,
-		executable: keyof typeof timeLimits,
+		executable: Executable,
 		body: (context: Context, process: Process) => Promise<void>,
 	) {
 		const { timeout, killed, lastPost, fence } = timeLimits[executable];
@@ -227,7 +242,7 @@ export class Cloud implements Environment {
 		this.time.after(killed, () => process.end('killed'));
 		process
 			.effect(() => openContext(run, lastPost, fence))
-			.then((context) => body(context, process))
+			.then((context) => body(this.adaptContext(context, process), process))
 			.catch((error: unknown) => {
 				if (!(error instanceof Error && error.name === 'HostmonitorError')) this.bugs.push(error);
 			})
@@ -236,15 +251,13 @@ export class Cloud implements Environment {
 	}
 
 	startFencingProcess(name: string, job: FencingJob): Process {
-		return this.#spawn(this.controller(name), 'fenceHost', (context) =>
-			runFencingJob(job, context),
-		);
+		return this.spawn(this.controller(name), 'fenceHost', (context) => runFencingJob(job, context));
 	}
 
 	startKdumpListener(name: string): void {
 		const { crashKernels } = this;
 		if (crashKernels.listeners.get(name)?.isAlive) return;
-		const listener = this.#spawn(this.controller(name), 'listenKdump', (context, process) =>
+		const listener = this.spawn(this.controller(name), 'listenKdump', (context, process) =>
 			listenForCrashKernels(context, crashKernels.openPort(process, context.clock.now), 120),
 		);
 		crashKernels.listeners.set(name, listener);
@@ -265,7 +278,7 @@ export class Cloud implements Environment {
 			previous?.isAlive ||
 			this.networks.stoppedControllers.has(controller.name) ||
 			this.#trySkipCycle(controller);
-		const process = isSkipped ? previous : this.#spawn(controller, 'check', runCheckCycle);
+		const process = isSkipped ? previous : this.spawn(controller, 'check', runCheckCycle);
 		this.time.after(checkIntervalSeconds, () => this.#runCheckPeriodically(controller, process));
 	}
 
@@ -328,8 +341,8 @@ export class Cloud implements Environment {
 		};
 		const process =
 			watch === snapshotsPrefix
-				? this.#spawn(controller, 'aggregate', aggregate)
-				: this.#spawn(controller, 'snapshot', (context) => refreshSnapshot(context, watch));
+				? this.spawn(controller, 'aggregate', aggregate)
+				: this.spawn(controller, 'snapshot', (context) => refreshSnapshot(context, watch));
 		const handler = { process, needsRerun: false };
 		controller.handlers.set(watch, handler);
 		process.onEnd(() => {

@@ -248,7 +248,8 @@ function openMasakari(run: ProcessRun): Masakari {
 			return status ? { ok: true, status } : unanswered;
 		},
 		testNotifyPermission: async () => ((await request(() => true)) ? { ok: true } : unanswered),
-		endMaintenance: async () => unanswered,
+		endMaintenance: async ({ name }) =>
+			(await request(() => masakari.endMaintenance(name))) ?? unanswered,
 		connect: async () => {
 			if (!(await request(() => true))) return unanswered;
 			observer.waited?.();

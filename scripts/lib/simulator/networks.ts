@@ -4,10 +4,11 @@
  */
 
 import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { alive, failed, left } from '../../../handlers/lib/decide/network/reading.ts';
+import { alive, failed, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
 import type { ReachChecks } from '../../../handlers/lib/model/health.ts';
 import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import { Agent, addressOn } from './agent.ts';
+import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
 
 /** One network and its Consul cluster. Each controller's agent is a server. */
@@ -41,6 +42,10 @@ export class Networks {
 	readonly hostsWithoutReachChecks = new Set<string>();
 	/** Hosts whose agents still gossip, but can no longer write to any catalog. */
 	readonly hostsWithoutCatalogAccess = new Set<string>();
+	/** Networks whose leader answers no request, while gossip goes on. */
+	readonly stalledNetworks = new Set<string>();
+	/** Returns the random numbers for the delays of one node's gossip and checks. */
+	randomOf = (_node: string): Random => this.#time;
 	readonly #time: Timeline;
 	readonly #networkNames: readonly string[];
 	readonly #hosts: readonly string[];
@@ -81,15 +86,26 @@ export class Networks {
 	 * 13 s, and on all networks of one host within 2.5 s of each other.
 	 */
 	cut(node: string, from: number, to = Infinity, on = this.#networkNames): void {
-		const time = this.#time;
-		const detectedAt = from + this.detectionTimeFactor * time.between(5, on.length > 1 ? 10.5 : 13);
+		const [time, random] = [this.#time, this.randomOf(node)];
+		const detectedAt =
+			from + this.detectionTimeFactor * random.between(5, on.length > 1 ? 10.5 : 13);
 		for (const network of on) {
 			time.at(from, () => this.#changeLink(node, network, 1));
 			time.at(to, () => this.#changeLink(node, network, -1));
-			const at = detectedAt + (on.length > 1 ? this.detectionTimeFactor * time.between(0, 2.5) : 0);
+			const at =
+				detectedAt + (on.length > 1 ? this.detectionTimeFactor * random.between(0, 2.5) : 0);
 			if (!this.#hosts.includes(node) || at >= to) continue;
 			time.at(at, () => this.#spreadStatus(network, node, failed, [0, 0.2]));
 			time.at(to, () => this.#spreadStatus(network, node, alive, [1, 25]));
+		}
+	}
+
+	/** Ends a `cut` or a `hang` that was given no end. */
+	reconnect(node: string, on = this.#networkNames, { wasHung = false } = {}): void {
+		for (const network of on) {
+			if (wasHung) this.#cluster(network).hung.delete(node);
+			this.#changeLink(node, network, -1);
+			if (this.#hosts.includes(node)) this.#spreadStatus(network, node, alive, [1, 25]);
 		}
 	}
 
@@ -111,25 +127,25 @@ export class Networks {
 		this.changeCount++;
 	}
 
-	/**
-	 * Stops a controller's agents for a while. After the restart their gossip lacks the hosts that
-	 * are already dead.
-	 */
+	/** Stops a controller's agents for a while. */
 	stopAgents(name: string, from: number, to: number): void {
 		this.#time.at(from, () => this.stoppedControllers.add(name));
-		this.#time.at(to, () => {
-			this.stoppedControllers.delete(name);
-			for (const [network, { leader }] of this.#clusters) {
-				const agent = this.agentOf(name, network);
-				const dead = [...agent.members].flatMap(([node, member]) =>
-					member.Status === alive ? [] : [node],
-				);
-				agent.setMemberStatus(dead, null);
-				// A single server elects itself.
-				if (leader === agent) this.makeLeader(name, network);
-			}
-		});
+		this.#time.at(to, () => this.restartAgents(name));
 		this.cut(name, from, to);
+	}
+
+	/** After a restart, gossip lacks the hosts that are dead, also those that died meanwhile. */
+	restartAgents(name: string): void {
+		this.stoppedControllers.delete(name);
+		for (const [network, { leader, gossipStatus }] of this.#clusters) {
+			const agent = this.agentOf(name, network);
+			const isDead = ({ Name, Status }: Member) =>
+				Status !== alive || (Name !== name && (gossipStatus.get(Name) ?? alive) !== alive);
+			const dead = [...agent.members.values()].filter(isDead).map(({ Name }) => Name);
+			agent.setMemberStatus(dead, null);
+			// A single server elects itself.
+			if (leader === agent) this.makeLeader(name, network);
+		}
 	}
 
 	/**
@@ -241,6 +257,7 @@ export class Networks {
 	reachesLeader(name: string, network: string): boolean {
 		const { leader } = this.#cluster(network);
 		if (leader === null || this.stoppedControllers.has(name)) return false;
+		if (this.stalledNetworks.has(network)) return false;
 		return leader.controller === name || !this.#isCut(name, network);
 	}
 
@@ -302,7 +319,7 @@ export class Networks {
 	#updateReachChecks(host: string): void {
 		const isReached = (network: string) => this.#hasLink(host, network);
 		for (const network of this.#networkNames) {
-			this.#time.after(this.#time.between(1, 13), () => {
+			this.#time.after(this.randomOf(host).between(1, 13), () => {
 				if (this.#isCut(host, network) || this.hostsWithoutCatalogAccess.has(host)) return;
 				this.setReachChecks(host, network, this.#networkNames.filter(isReached));
 			});
@@ -325,7 +342,7 @@ export class Networks {
 		if (!isStillTrue() || gossipStatus.get(host) === (status === alive ? undefined : left)) return;
 		gossipStatus.set(host, status);
 		for (const agent of agents) {
-			this.#time.after(this.#time.between(...delaySeconds), () => {
+			this.#time.after(this.randomOf(host).between(...delaySeconds), () => {
 				const isCurrent = isStillTrue() && gossipStatus.get(host) === status;
 				if (isCurrent && !this.#isCut(agent.controller, network))
 					this.#deliverStatus(agent, host, status);
@@ -363,13 +380,14 @@ export class Networks {
 			time.after(25, () => this.#failMembersWhileIsolated(agent));
 		} else {
 			for (const host of this.#hosts) {
-				time.after(time.between(1, 25), () => {
+				time.after(this.randomOf(node).between(1, 25), () => {
 					if (!this.#isCut(node, network))
 						this.#deliverStatus(agent, host, gossipStatus.get(host) ?? alive);
 				});
 			}
 		}
-		if (cluster.leader === null) time.after(time.between(3, 11), () => this.#elect(network));
+		if (cluster.leader === null)
+			time.after(this.randomOf(network).between(3, 11), () => this.#elect(network));
 	}
 
 	/** The gossip of an isolated server marks one host after another as failed. */
@@ -392,7 +410,7 @@ export class Networks {
 	}
 
 	#elect(network: string): void {
-		const next = this.#time.pick(this.#majority(network));
+		const next = this.randomOf(network).pick(this.#majority(network));
 		if (next && this.#cluster(network).leader === null) this.makeLeader(next.controller, network);
 	}
 

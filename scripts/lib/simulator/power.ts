@@ -48,6 +48,12 @@ export class VirtualPower {
 	hasNova = true;
 	/** Called when a fence agent has cut a host's power. */
 	onPowerOff = (_host: string) => {};
+	/** Carries out a power-off that was sent at that time. By default the host stays off for good. */
+	cutPower = (host: string, _sentAt: number): void => {
+		this.poweredOff.add(host);
+		this.#networks.cut(host, this.#time.seconds);
+		this.onPowerOff(host);
+	};
 	/** The VMs that Nova lists on a host. */
 	vmsOn = (host: string): readonly Vm[] => this.vms.get(host) ?? [];
 	/** By device, when its current login ends. */
@@ -66,14 +72,14 @@ export class VirtualPower {
 		const sharedDevice = this.singleLoginDevices.get(target);
 		const request = async (action: 'status' | 'off', limitMs: number) => {
 			const host = this.wrongBmcs.get(target) ?? target;
-			const reading = this.bmcReading(host, controller);
+			const [reading, sentAt] = [this.bmcReading(host, controller), this.#time.seconds];
 			const offSeconds = action === 'off' ? this.slowPowerOffSeconds.get(host) : undefined;
 			const answerSeconds = offSeconds ?? this.slowBmcSeconds.get(host) ?? bmcSeconds;
 			const seconds = reading === 'nothing' ? Infinity : answerSeconds;
 			const runSeconds = Math.min(seconds, limitMs / 1000);
 			if (sharedDevice !== undefined && !this.#logIn(sharedDevice, runSeconds)) return 'nothing';
 			// A slow BMC cuts the power even after the fence agent has timed out.
-			if (action === 'off') this.#time.after(seconds, () => this.#powerOff(host));
+			if (action === 'off') this.#time.after(seconds, () => this.cutPower(host, sentAt));
 			await process.sleep(runSeconds);
 			if (seconds > runSeconds) return 'nothing';
 			return this.poweredOff.has(host) ? 'off' : reading;
@@ -97,12 +103,6 @@ export class VirtualPower {
 		if (isFree) this.#busyUntil.set(device, now + seconds);
 		else this.refusedLogins++;
 		return isFree;
-	}
-
-	#powerOff(host: string): void {
-		this.poweredOff.add(host);
-		this.#networks.cut(host, this.#time.seconds);
-		this.onPowerOff(host);
 	}
 
 	/** Returns the Nova client of one process. */

@@ -7,6 +7,8 @@ import type {
 	Notification,
 	PostResult,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
+import type { UpdateResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
 import type {
 	MasakariFacts,
 	NotificationRow,
@@ -60,6 +62,9 @@ const secondsUntilRefusal = 180;
 
 const generatedAt = (row: { readonly generated_time: string }) => Date.parse(row.generated_time);
 
+export const isUnfinished = ({ status }: NotificationRow): boolean =>
+	!finalStatuses.some((final) => final === status);
+
 export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
 	isUnreachable = false;
@@ -69,6 +74,10 @@ export class VirtualMasakari {
 	waitSeconds = 0;
 	/** Whether Nova refuses to evacuate a host, because it still gets its heartbeats. */
 	isStillInUse = (_host: string) => false;
+	/** What `postWithIrregularAnswer` picks from. */
+	irregularAnswers = irregularAnswers;
+	/** Processes an accepted notification. By default it moves no VM, and only changes the status. */
+	engine = (row: VirtualRow): void => this.#simulateRecovery(row);
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
 	readonly #hosts: readonly string[];
@@ -92,11 +101,12 @@ export class VirtualMasakari {
 	}
 
 	/** Returns copies, newest first, so that an answer does not change after it was given. */
-	#rowsSince(since: number): NotificationRow[] {
-		return this.rows.flatMap((row) => (generatedAt(row) >= since ? [{ ...row }] : [])).reverse();
+	#rowsSince(since: number, isListed = (_: NotificationRow) => false): NotificationRow[] {
+		const rows = this.rows.filter((row) => generatedAt(row) >= since || isListed(row));
+		return rows.map((row) => ({ ...row })).reverse();
 	}
 
-	/** Returns Masakari's hosts and recent notifications. `now` is the caller's wall clock. */
+	/** Returns Masakari's hosts, and its recent or unprocessed notifications. `now` is the caller's wall clock. */
 	facts(now: () => number): MasakariFacts {
 		const date = Math.floor(this.#time.wallTimeMs / 1000) * 1000;
 		const hosts = this.#hosts.map((name): [string, SegmentHost] => {
@@ -104,7 +114,10 @@ export class VirtualMasakari {
 			const segment = { segment: 'az1', segment_enabled: true };
 			return [name, { uuid: `uuid-${name}`, name, on_maintenance, ...segment }];
 		});
-		const rows = this.#rowsSince(this.#time.wallTimeMs - 3_600_000);
+		const rows = this.#rowsSince(
+			this.#time.wallTimeMs - 3_600_000,
+			({ status }) => status === 'new',
+		);
 		return { ok: true, date, offsetMs: now() - date, hosts: new Map(hosts), rows };
 	}
 
@@ -141,7 +154,7 @@ export class VirtualMasakari {
 		};
 		this.rows.push(row);
 		this.changeCount++;
-		this.#simulateRecovery(row);
+		this.engine(row);
 		const { uuid, status } = row;
 		return {
 			kind: 'answered',
@@ -154,7 +167,7 @@ export class VirtualMasakari {
 
 	/** Processes a POST with a random irregular answer. Returns null if no answer comes. */
 	postWithIrregularAnswer(body: Notification, sender: string): PostResult | null {
-		const { status, isStored } = this.#time.pick(irregularAnswers) ?? stored(null);
+		const { status, isStored } = this.#time.pick(this.irregularAnswers) ?? stored(null);
 		if (isStored) this.post(body, sender);
 		return status === null ? null : errorAnswer(status, 'refused');
 	}
@@ -172,6 +185,17 @@ export class VirtualMasakari {
 				this.changeCount++;
 			});
 		});
+	}
+
+	isOnMaintenance(host: string): boolean {
+		return this.#onMaintenance.has(host);
+	}
+
+	/** Masakari refuses to change a host while any notification of its segment is unfinished. */
+	endMaintenance(host: string): UpdateResult {
+		if (this.rows.some(isUnfinished)) return { ok: false, error: 'Conflict', status: 409 };
+		this.setMaintenance(host, false);
+		return { ok: true };
 	}
 
 	/**

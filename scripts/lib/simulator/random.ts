@@ -1,0 +1,43 @@
+/** Seeded random numbers, so that the same seed repeats a simulation exactly. */
+
+/** Returns a generator of numbers from 0 to 1. Mulberry32 is small, fast and random enough here. */
+function seededRandom(seed: number): () => number {
+	let state = seed | 0;
+	return () => {
+		state = (state + 0x6d2b79f5) | 0;
+		let t = Math.imul(state ^ (state >>> 15), 1 | state);
+		t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
+		return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
+	};
+}
+
+export class Random {
+	/** Returns a random number from 0 to 1. */
+	random: () => number;
+
+	constructor(seed: number) {
+		this.random = seededRandom(seed);
+	}
+
+	/** Returns a random number in this range. */
+	between(from: number, to: number): number {
+		return from + this.random() * (to - from);
+	}
+
+	chance(probability: number): boolean {
+		return this.random() < probability;
+	}
+
+	/** Runs `action` with every random number fixed at `value`. */
+	withFixedRandom(value: number, action: () => void): void {
+		const { random } = this;
+		this.random = () => value;
+		action();
+		this.random = random;
+	}
+
+	/** Returns a random element. */
+	pick<T>(items: readonly T[]): T | undefined {
+		return items[Math.floor(this.between(0, items.length))];
+	}
+}
