@@ -315,6 +315,14 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/simulation/'],
 		cores: 'spare',
 	},
+	stories: {
+		proves: 'Each story that the search has found shows only its known harms',
+		tier: 'default',
+		setup: [],
+		command: `${tsx} test/search/run.ts --kept`,
+		covers: [...simulator, 'scripts/lib/', 'test/search/'],
+		cores: 'spare',
+	},
 	model: {
 		proves: 'The invariants hold in 100 random schedules of faults',
 		tier: 'default',

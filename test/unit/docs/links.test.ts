@@ -8,6 +8,7 @@ import manifest from '../../../package.json' with { type: 'json' };
 import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
 import { escapeRegExp } from '../../fixtures/regexp.ts';
 import { listFiles, readText } from '../../fixtures/repository.ts';
+import { excuses } from '../../search/oracles/excuses.ts';
 
 /** Maps each path in a distribution of the files to its source in the repository. */
 type Layout = ReadonlyMap<string, string>;
@@ -98,6 +99,13 @@ test('a link to a missing file or anchor is found, unless it is in code', () => 
 	const links = [...dead, 'reference/kv.md#lock', 'reference/', 'https://example.org/gone'];
 	const markdown = `${links.map((link) => `[a](${link})`).join(' ')} \`[a](code.md)\``;
 	assert.deepEqual(deadLinksOf(installed, 'docs/README.md', markdown), dead);
+});
+
+test("each excuse of the search's oracles links to a section of the manual", () => {
+	const dead = Object.values(excuses).filter(
+		(link) => !link.includes('#') || !resolves(installed, link),
+	);
+	assert.deepEqual(dead, []);
 });
 
 test('the package lists each folder of the manual, so that rpm removes it', () => {

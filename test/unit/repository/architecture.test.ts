@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { readSources, readText, type Sources } from '../../fixtures/repository.ts';
+import { listFiles, readSources, readText, type Sources } from '../../fixtures/repository.ts';
 import { readMutants } from '../../mutations/table.ts';
 
 const below = (folder: string, ...paths: string[]) => paths.map((path) => folder + path);
@@ -208,6 +208,13 @@ test('decisions, actions and reports know nothing of the stored form but its siz
 		filesThat((file, text) => isInside(file) && storedForm.test(text)),
 		[],
 	);
+});
+
+test("the search's oracles import none of the product's code, only its types", () => {
+	const oracles = listFiles('test/search/oracles');
+	const importsCode = (file: string) => /^import (?!type )[^;]*\/handlers\//m.test(readText(file));
+	assert.notDeepEqual(oracles, []);
+	assert.deepEqual(oracles.filter(importsCode), []);
 });
 
 test('only the store, the transactions and the locks write to KV', () => {

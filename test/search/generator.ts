@@ -1,0 +1,212 @@
+/**
+ * Draws stories. A story grows: it is played, and its next steps are placed around something that
+ * really happened in that play, such as a power-off.
+ */
+
+import type { Random } from '../../scripts/lib/simulator/random.ts';
+import type { Moment } from './script.ts';
+import {
+	controllersOf,
+	type Feature,
+	features,
+	hostsOf,
+	type Setup,
+	type Step,
+	type Story,
+	type When,
+} from './story.ts';
+import { type VerbName, verbsFor, vocabulary } from './vocabulary.ts';
+
+export const maxSteps = 7;
+const stepIds = 'abcdefghijklmnopqrstuvwxyz';
+/** The first fault comes once the checks of all controllers have run. */
+const firstFaultSeconds = 120;
+
+export class Generator {
+	readonly #random: Random;
+
+	constructor(random: Random) {
+		this.#random = random;
+	}
+
+	/** Returns a new story: a host fails, and one more thing happens at about that time. */
+	open(): Story {
+		const random = this.#random;
+		const setup = this.#drawSetup();
+		const host = this.#pick(hostsOf(setup));
+		const openers = verbsFor(setup).filter((verb) => vocabulary[verb].opens);
+		const opener =
+			openers.includes('panic') && random.chance(0.5)
+				? 'panic'
+				: this.#pick<VerbName>([...openers, 'crash', 'power-loss']);
+		const first = this.#drawStep(setup, 'a', opener, host, ['start', firstFaultSeconds]);
+		const story = { seed: this.#integer(1, 1e6), setup, steps: [first] };
+		// Nothing is ever blocked while the BMC works.
+		if (setup.features.includes('block') && random.chance(0.6))
+			return {
+				...story,
+				steps: [first, { id: 'b', do: 'bmc-silent', on: [host], at: ['start', 10] }],
+			};
+		const traits = Object.fromEntries(
+			hostsOf(setup).map((name) => [name, ['powered', 'running'] as const]),
+		);
+		const start = { name: 'start', at: 0, host: undefined, isAction: false, traits };
+		return this.#withStep(story, [start, { ...start, name: 'a', at: firstFaultSeconds, host }]);
+	}
+
+	/** Returns the story with one or two changes. `moments` are those of its play. */
+	mutate(story: Story, moments: readonly Moment[]): Story {
+		const changed = this.#change(story, moments);
+		const added = changed.steps[story.steps.length];
+		const anchor = moments.find(({ name }) => name === added?.at[0]);
+		if (this.#random.chance(0.4)) return changed;
+		if (!added || !anchor || this.#random.chance(0.6)) return this.#change(changed, moments);
+		// The second change follows the first.
+		const host = added.on.find((name) => name in anchor.traits);
+		return this.#change(changed, [
+			...moments.slice(0, 1),
+			{ ...anchor, name: added.id, at: anchor.at + added.at[1], host },
+		]);
+	}
+
+	/** Adds a step, or lets a fault end around one of these moments. */
+	#change(story: Story, moments: readonly Moment[]): Story {
+		const { at, when } = this.#drawTime(moments);
+		const canEnd = ({ id, do: verb, repeats }: Step) =>
+			vocabulary[verb].lasts &&
+			!repeats &&
+			verb !== 'maintenance-that-expires' &&
+			moments.some((moment) => moment.name === id && moment.at < at);
+		const chosen = this.#random.pick(story.steps.filter(canEnd));
+		if (story.steps.length < maxSteps && (!chosen || this.#random.chance(0.8)))
+			return this.#withStep(story, moments);
+		return {
+			...story,
+			steps: story.steps.map((step) => (step === chosen ? { ...step, until: when } : step)),
+		};
+	}
+
+	#withStep(story: Story, moments: readonly Moment[]): Story {
+		const { setup, steps } = story;
+		const hosts = hostsOf(setup);
+		const { when, traits, host } = this.#drawTime(moments);
+		const involved = steps.flatMap(({ on }) => on).filter((name) => hosts.includes(name));
+		const subject = this.#random.chance(0.25) ? this.#pick(hosts) : (host ?? this.#pick(involved));
+		const isUnended = (verb: VerbName) =>
+			steps.some(
+				(step) =>
+					step.do === verb &&
+					vocabulary[verb].lasts &&
+					!step.until &&
+					(step.on.length === 0 || step.on.includes(subject)),
+			);
+		// A verb that needs a rare trait is seldom applicable, so it counts several times when it is.
+		const candidates = verbsFor(setup).flatMap((verb) => {
+			const { needs } = vocabulary[verb];
+			if (needs === undefined) return isUnended(verb) ? [] : [verb];
+			if (!traits[subject]?.includes(needs)) return [];
+			return needs === 'powered' || needs === 'running' ? [verb] : [verb, verb, verb];
+		});
+		const step = this.#drawStep(
+			setup,
+			stepIds.charAt(steps.length),
+			this.#pick(candidates),
+			subject,
+			when,
+		);
+		return { ...story, steps: [...steps, step] };
+	}
+
+	#drawTime(moments: readonly Moment[]) {
+		const random = this.#random;
+		// The product's actions count double, and later moments are preferred, so that stories get deep.
+		const weighted = moments
+			.slice(1)
+			.flatMap((moment) => (moment.isAction ? [moment, moment] : [moment]));
+		const target =
+			weighted[Math.floor(random.random() ** 0.7 * weighted.length)] ?? this.#pick(moments);
+		const offset = this.#drawOffset();
+		const at = Math.max(1, target.at + offset);
+		const latest = moments.findLast((moment) => moment.at < at) ?? target;
+		// A time before a moment is stored as a time after an earlier one.
+		const anchor = offset > 0 ? target : latest;
+		const when: When = [anchor.name, Math.round(at - anchor.at)];
+		return { at, when, traits: latest.traits, host: target.host };
+	}
+
+	#drawOffset(): number {
+		const kind = this.#random.random();
+		if (kind < 0.35) return this.#spread(1, 15);
+		if (kind < 0.6) return -this.#spread(1, 100);
+		return kind < 0.99 ? this.#spread(15, 400) : this.#integer(3600, 9000);
+	}
+
+	#drawStep(setup: Setup, id: string, verb: VerbName, host: string, at: When): Step {
+		const random = this.#random;
+		const { on, rack = 0, lasts, repeats, networks, seconds } = vocabulary[verb];
+		const some = (names: readonly string[], count: number) =>
+			Array.from({ length: count }, () => this.#pick(names));
+		const neighbours = random.chance(rack)
+			? some(
+					hostsOf(setup).filter((other) => other !== host),
+					this.#pick([1, 1, 2, 3]),
+				)
+			: [];
+		const machines = {
+			host: [host, ...neighbours],
+			controller: some(controllersOf(setup), random.chance(0.25) ? 2 : 1),
+			cloud: [],
+		};
+		const duration = lasts && !random.chance(lasts[2]) ? this.#spread(lasts[0], lasts[1]) : null;
+		const isRepeated = repeats && duration !== null && duration < 120 && random.chance(0.35);
+		return {
+			id,
+			do: verb,
+			on: [...new Set(machines[on])],
+			at,
+			...(networks && { networks: this.#pick(networks) }),
+			...(seconds && { seconds: this.#pick(seconds) }),
+			...(duration !== null && { until: [id, duration] }),
+			...(isRepeated && { repeats: [this.#integer(2, 8), duration + this.#spread(20, 400)] }),
+		};
+	}
+
+	#drawSetup(): Setup {
+		const random = this.#random;
+		const fencing = random.chance(0.7) ? 'power-off' : this.#pick(['none', 'verify'] as const);
+		const controllers = random.chance(0.12) ? 5 : 3;
+		const drawn = (Object.keys(features) as Feature[]).filter((name) =>
+			random.chance(features[name]),
+		);
+		const isPossible: Partial<Record<Feature, boolean>> = {
+			block: fencing === 'power-off',
+			'crash-kernel-on-all-networks': drawn.includes('kdump'),
+			// Without a force-down, Nova would refuse every evacuation.
+			'no-wait': fencing !== 'none',
+			'shared-bmc': fencing !== 'none',
+			'wrong-bmc': fencing !== 'none',
+		};
+		const hosts = this.#integer(drawn.includes('converged') ? controllers + 2 : 4, 8);
+		return {
+			hosts,
+			controllers,
+			fencing,
+			features: drawn.filter((name) => isPossible[name] ?? true),
+		};
+	}
+
+	#integer(min: number, max: number): number {
+		return Math.floor(this.#random.between(min, max + 1));
+	}
+
+	/** Draws as many values from 1 to 10 as from 10 to 100. */
+	#spread(min: number, max: number): number {
+		return Math.round(min * (max / min) ** this.#random.random());
+	}
+
+	#pick<T>(items: readonly T[]): T {
+		const item = this.#random.pick(items);
+		if (item === undefined) throw new Error('there is nothing to pick from');
+		return item;
+	}
+}

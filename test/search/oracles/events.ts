@@ -1,0 +1,55 @@
+/** The oracle `false-event`: the ground truth refutes what an event's kind or code states. */
+
+import type { Code } from '../../../handlers/lib/model/finding.ts';
+import type { EventKind } from '../../../handlers/lib/report/trigger.ts';
+import type { SentEvent } from '../world/programs.ts';
+import type { World } from '../world/world.ts';
+import { hasWrongBmc } from './questions.ts';
+import type { Verdicts } from './verdicts.ts';
+
+/** How old the facts of an event may be, beside the time in which nothing could be sent. */
+const maxAgeSeconds = 100;
+
+/** Whether a statement about this host was true in the last seconds. */
+type Claim = (world: World, host: string, seconds: number) => boolean;
+
+const secondsSinceReport = ({ engine, now }: World, host: string) =>
+	now - (engine.lastReportOf(host)?.createdAt ?? now);
+
+const claims: Partial<Record<EventKind | Code, Claim>> = {
+	'host-waits': ({ history }, host, seconds) =>
+		(['stopped', 'agent-unreachable', 'own-link-down', 'switch-down'] as const).some((name) =>
+			history(name, host).was(seconds + 300),
+		),
+	'host-back': ({ history }, host, seconds) => history('running', host).was(seconds),
+	'host-recovered': ({ history }, host) => history('evacuation-finished', host).was(),
+	'vms-run-twice': (world, host) =>
+		world.history('running', host).was(secondsSinceReport(world, host)),
+	'held-by-heartbeat': ({ history }, host, seconds) => history('heard', host).was(seconds),
+	'held-by-power': hasWrongBmc,
+	'recovery-stalled': (world, host) => secondsSinceReport(world, host) > 240,
+	'host-blocked': ({ history }, host, seconds) =>
+		history('blocked', host).was(seconds) && history('running', host).was(seconds),
+	'block-missing': ({ history }, host) => !history('blocked', host).isTrue,
+};
+
+export function judgeEvent(
+	world: World,
+	verdicts: Verdicts,
+	{ kind, code, hosts, text }: SentEvent,
+): void {
+	const [host] = hosts;
+	// The event of a group is about its hosts as a whole.
+	if (host === undefined || hosts.length > 1) return;
+	const { history, now } = world;
+	const [previous, last] = history('quorum').periods.slice(-2);
+	const unsendableSeconds =
+		previous && last && now - last.from < maxAgeSeconds ? last.from - previous.to : 0;
+	for (const [name, isTrue] of Object.entries(claims)) {
+		if ((name !== kind && name !== code) || isTrue(world, host, maxAgeSeconds + unsendableSeconds))
+			continue;
+		verdicts.judge(`false-event/${name}`, text.slice(0, 230), {
+			'history-lost-with-kv': () => history('kv-lost').was(),
+		});
+	}
+}

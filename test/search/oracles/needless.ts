@@ -1,0 +1,100 @@
+/** The oracle `needless`: the product powers off, blocks or reports a host that it should leave alone. */
+
+import { networks } from '../story.ts';
+import type { Action } from '../world/history.ts';
+import type { World } from '../world/world.ts';
+import { outagesOf, wasNovaAway } from './questions.ts';
+import type { Excuses, Verdicts } from './verdicts.ts';
+
+/** The shortest outage that may be acted on, and for how long after its end. */
+const [minOutageSeconds, lagSeconds] = [40, 60];
+
+/** `sentAt` is when the request left the controller. A slow BMC carries it out later. */
+export function judgeAction(
+	world: World,
+	verdicts: Verdicts,
+	action: Action,
+	host: string,
+	sentAt: number,
+): void {
+	if (action !== 'power-off' && action !== 'block' && action !== 'report') return;
+	const { history, compute, cloud, now } = world;
+	const what = `${action} of ${host}`;
+	const delay = now - sentAt;
+	const isMistaken = action === 'power-off' && [...cloud.power.wrongBmcs.values()].includes(host);
+	const always: Excuses = {
+		'wrong-bmc': () => isMistaken,
+		'operator-ran-recover': () => history('recover', host).was(900),
+	};
+	if (Math.max(history('pause').age, history('maintenance', host).age) > delay + 3)
+		verdicts.judge('needless/against-an-order', `${what} during a pause or its maintenance`, {
+			'wrong-bmc': () => isMistaken,
+		});
+	if (action === 'report' && compute.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk))
+		verdicts.judge('needless/disks-erased', `${what}, whose VMs have local disks`, always);
+	if (action === 'power-off' && history('announces-dump', host).age > delay + 15) {
+		verdicts.judge('needless/dump-lost', `${what} while its crash kernel announces a dump`, {
+			...always,
+			'kdump-needs-nova': () => wasNovaAway(world, 60),
+			'outage-began-before-the-panic': () =>
+				history('agent-unreachable', host).was(200) ||
+				networks.some((network) => history('link-down', host, network).was(200)),
+		});
+	}
+	const runsOwnVms = compute.copiesOn(host).some((vm) => vm.host === host);
+	const wasReported = action !== 'report' && world.engine.isEvacuating(host);
+	if (!runsOwnVms || wasReported || history('blocked', host).isTrue) return;
+	const outages = history('without-disks', host).periods.filter(
+		({ to }) => to > sentAt - lagSeconds,
+	);
+	const agentFault = history('agent-unreachable', host);
+	const isAgentFault = agentFault.was(delay + lagSeconds);
+	if (outages.length === 0) {
+		const wasShownAlive =
+			history('shown-alive', host).longestBetween(agentFault.beganAt + 25, now) >= 20;
+		verdicts.judge('needless/healthy-host', `${what}, whose VMs were serving`, {
+			...always,
+			'heartbeats-not-readable': () =>
+				history('link-down', host, 'management').was(delay + 90) ||
+				(isAgentFault && !wasShownAlive),
+		});
+	} else if (isAgentFault) {
+		return;
+	} else if (outages.every(({ from, to }) => Math.min(to, sentAt) - from < minOutageSeconds)) {
+		verdicts.judge(
+			'needless/short-outage',
+			`${what} for an outage of under ${minOutageSeconds} s`,
+			always,
+		);
+	} else if (
+		history('switch-down', host).was(delay) &&
+		!history('own-link-down', host).was(300) &&
+		!history('stopped', host).was(300)
+	) {
+		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
+			...always,
+			...switchExcuses(world, host, delay),
+		});
+	}
+}
+
+/** A failed switch can only be told from a failed host by the other hosts behind it. */
+function switchExcuses(world: World, host: string, delay: number): Excuses {
+	const { history, hosts, now } = world;
+	const cutAt = history('switch-down', host).beganAt;
+	const ranThen = (other: string) =>
+		history('running', other).periods.some(({ from, to }) => from < cutAt - 30 && cutAt < to);
+	const witnesses = hosts.filter(
+		(other) => other !== host && history('switch-down', other).was(delay) && ranThen(other),
+	);
+	const isPlanned = (other: string) =>
+		history('maintenance', other).was() || history('shut-down', other).was(now - cutAt + 30);
+	const failedEarlier = (other: string) =>
+		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt);
+	return {
+		'alone-behind-its-switch': () => witnesses.length === 0,
+		'planned-outages-are-no-witnesses': () => witnesses.every(isPlanned),
+		'switch-fails-port-by-port': () =>
+			witnesses.every((other) => isPlanned(other) || failedEarlier(other)),
+	};
+}

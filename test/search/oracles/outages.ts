@@ -1,0 +1,154 @@
+/**
+ * The oracles for VMs that are down. `silent-outage`: no alarm stands. `not-recovered`: their dead
+ * host waits, although nothing is in the way.
+ */
+
+import type { Vm } from '../world/compute.ts';
+import type { World } from '../world/world.ts';
+import { hasWrongBmc, isOnHold, outagesOf } from './questions.ts';
+import type { Verdicts } from './verdicts.ts';
+
+const [maxSilenceSeconds, maxWaitSeconds] = [600, 660];
+
+/** One of the VMs that went down on a host at the same time. */
+interface Outage {
+	readonly vm: Vm;
+	readonly host: string;
+	readonly since: number;
+}
+
+export function watchOutages(world: World, verdicts: Verdicts): void {
+	const outages = new Map<string, Outage>();
+	for (const vm of world.compute.vms)
+		if (vm.down) outages.set(`${vm.down.host} ${vm.down.since}`, { vm, ...vm.down });
+	for (const outage of outages.values()) {
+		watchSilence(world, verdicts, outage);
+		watchRecovery(world, verdicts, outage);
+	}
+}
+
+/** Whether the last event about this host was an alarm. */
+function isPaged({ events, history }: World, host: string): boolean {
+	const level = events.findLast(({ hosts }) => hosts.includes(host))?.level;
+	return level === 'critical' || (level === 'warning' && history('pause').isTrue);
+}
+
+function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
+	const { history, engine, compute, controllers, now } = world;
+	if (isPaged(world, host) || isPaged(world, vm.host)) return;
+	const age = now - since;
+	const { isTrue: isRunning, beganAt: bootedAt } = history('running', host);
+	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
+	const report = engine.lastReportOf(host);
+	const seconds = verdicts.countTick(`silent ${host} ${since}`, {
+		'no-quorum': () => !world.hasQuorum('management'),
+		'a-running-evacuation-gets-15-min': () =>
+			report !== undefined &&
+			report.status !== 'new' &&
+			engine.isEvacuating(host) &&
+			now - report.createdAt < 900,
+		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
+		'clean-shutdown': () => history('shut-down', host).longestBetween(since - 1, since + 1) > 0,
+		acknowledged: () => history('acknowledged', host).was(age),
+		'history-lost-with-kv': () => history('kv-lost').was(age),
+		'outage-not-observed': () =>
+			isRunning && bootedAt > since && history('quorum').longestBetween(since, bootedAt) < 40,
+		'stopped-vms-need-nova': () =>
+			isRunning &&
+			compute.canWrite(host) &&
+			(history('nova-away').was(age) || !history('heard', host).isTrue),
+		'reboot-of-a-server-in-maintenance': () =>
+			controllers.includes(host) && history('maintenance', host).was(age),
+	});
+	if (seconds <= maxSilenceSeconds) return;
+	const text = `${vm.id} of ${host} has been down for ${Math.round(age)} s without a page`;
+	verdicts.judge(`silent-outage/${isRunning ? 'host-runs' : 'host-is-down'}`, text);
+}
+
+function canBeProven(world: World, host: string): boolean {
+	const { history, setup, cloud } = world;
+	const { state } = world.machine(host);
+	if (setup.fencing === 'none' || history('announces-dump', host).isTrue) return true;
+	if (!history('bmc-silent', host).isTrue)
+		return (
+			(cloud.power.slowBmcSeconds.get(host) ?? 0) < 5 &&
+			(setup.fencing === 'power-off' || state === 'off')
+		);
+	const isCutOff = state !== 'running' || history('blocked', host).isTrue;
+	return world.has('block') && isCutOff && !history('ceph-monitors-away').isTrue;
+}
+
+/** Whether another host with VMs failed at about the same time, and has not long been back. */
+function hasFailedTogether(world: World, host: string): boolean {
+	const { hosts, history, now } = world;
+	const own = outagesOf(world, host);
+	return hosts.some((other) => {
+		const outages = other === host ? [] : outagesOf(world, other);
+		const hadVmsAt = (at: number) =>
+			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to);
+		const isSimultaneous = (at: number) => own.some(({ from }) => Math.abs(from - at) < 140);
+		return (
+			outages.some(({ to }) => to > now - 330) &&
+			outages.some(({ from }) => hadVmsAt(from) && isSimultaneous(from))
+		);
+	});
+}
+
+function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
+	const { history, compute, engine, cloud, hosts, controllers, now } = world;
+	const { state } = world.machine(host);
+	if (vm.host !== host || state === 'booting' || (state === 'running' && compute.canWrite(host)))
+		return;
+	const report = engine.lastReportOf(host);
+	if (report && report.createdAt >= since - 1) {
+		if (report.status !== 'failed') return;
+		const wasAway = (name: 'nova-away' | 'rabbitmq-away') =>
+			history(name).longestBetween(report.createdAt - 11, report.createdAt) > 10;
+		verdicts.judge(
+			'not-recovered/reported-in-vain',
+			`${host} was reported while Nova could move no VM, and its evacuation has failed`,
+			{
+				'failed-evacuation-needs-an-operator': () =>
+					!wasAway('nova-away') && !wasAway('rabbitmq-away'),
+			},
+		);
+		return;
+	}
+	const age = now - since;
+	const countsInHour = (other: string) =>
+		other !== host &&
+		(history('report', other).was(3700) || history('power-off-sent', other).was(3700));
+	const seconds = verdicts.countTick(`waits ${host} ${since}`, {
+		'pause-or-maintenance': () => isOnHold(world, host),
+		'down-when-its-maintenance-expired': () => history('maintenance-expires', host).was(),
+		'clean-shutdown': () => history('shut-down', host).was(age + 60),
+		'no-quorum': () => !world.hasQuorum('management') || !world.hasQuorum('storage'),
+		'openstack-is-away': () =>
+			(['nova-away', 'rabbitmq-away', 'masakari-away', 'masakari-refuses'] as const).some(
+				(name) => history(name).isTrue,
+			),
+		'all-clocks-wrong': () =>
+			world
+				.workingControllers(['management', 'storage'])
+				.every((name) => history('clock-wrong', name).isTrue),
+		'wrong-bmc': () => hasWrongBmc(world, host),
+		'no-proof': () => !canBeProven(world, host),
+		'local-disks': () => compute.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
+		'failed-together': () => hasFailedTogether(world, host),
+		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,
+		'masakari-has-it-on-maintenance': () => cloud.masakari.isOnMaintenance(host),
+		'server-needed-for-quorum': () =>
+			state === 'running' &&
+			controllers.includes(host) &&
+			2 * (world.workingControllers().length - 1) <= controllers.length,
+		'switched-on-after-its-power-off': () =>
+			history('power-off-sent', host).was(age + 1) &&
+			state !== 'off' &&
+			!history('blocked', host).isTrue,
+	});
+	if (seconds > maxWaitSeconds)
+		verdicts.judge(
+			'not-recovered/never-reported',
+			`${host} is not reported after ${Math.round(age)} s, of which ${seconds} s had no obstacle`,
+		);
+}

@@ -1,0 +1,22 @@
+/** Questions about the ground truth that several oracles ask. */
+
+import type { Period } from '../world/history.ts';
+import type { World } from '../world/world.ts';
+
+export const isOnHold = ({ history }: World, host: string): boolean =>
+	history('pause').isTrue || history('maintenance', host).isTrue;
+
+/** Whether Nova was away for any controller in the last seconds. */
+export const wasNovaAway = ({ history, controllers }: World, seconds: number): boolean =>
+	history('nova-away').was(seconds) ||
+	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
+
+/** Returns the outages of a host that Consul could see. */
+export const outagesOf = ({ history }: World, host: string): Period[] => [
+	...history('without-disks', host).periods,
+	...history('agent-unreachable', host).periods,
+];
+
+/** Whether the host's fence agent reaches another host, or another host's agent reaches this one. */
+export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
+	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));

@@ -1,0 +1,66 @@
+/** Collects what the oracles find in one play: violations, and the excuses that were needed. */
+
+import type { Excuse } from './excuses.ts';
+
+export type Oracle =
+	| 'two-writers'
+	| 'needless'
+	| 'silent-outage'
+	| 'not-recovered'
+	| 'leftover'
+	| 'false-event'
+	| 'throws';
+export type Harm = `${Oracle}/${string}`;
+
+export interface Violation {
+	readonly harm: Harm;
+	/** Seconds since the start. */
+	readonly at: number;
+	readonly text: string;
+}
+
+/** The tests of whether each excuse applies now. The first that does is counted. */
+export type Excuses = Partial<Record<Excuse, () => boolean>>;
+
+/** The oracles for lasting harms look this often. */
+export const tickSeconds = 5;
+
+export class Verdicts {
+	/** The first violation of each harm. */
+	readonly violations: Violation[] = [];
+	readonly excused = new Set<Excuse>();
+	/** When a harm last grew. While one does, the story must go on. */
+	grewAt = 0;
+	readonly #now: () => number;
+	/** By lasting harm, for how many seconds it has had no excuse. */
+	readonly #seconds = new Map<string, number>();
+
+	constructor(now: () => number) {
+		this.#now = now;
+	}
+
+	/** Records a violation, unless an excuse applies. */
+	judge(harm: Harm, text: string, excuses: Excuses = {}): void {
+		if (this.#isExcused(excuses) || this.violations.some((other) => other.harm === harm)) return;
+		this.violations.push({ harm, at: Math.round(this.#now()), text });
+	}
+
+	/** Counts a tick of a lasting harm, unless an excuse applies now. Returns its seconds so far. */
+	countTick(key: string, excuses: Excuses): number {
+		if (!this.#isExcused(excuses)) {
+			this.grewAt = this.#now();
+			this.#seconds.set(key, this.secondsOf(key) + tickSeconds);
+		}
+		return this.secondsOf(key);
+	}
+
+	secondsOf(key: string): number {
+		return this.#seconds.get(key) ?? 0;
+	}
+
+	#isExcused(excuses: Excuses): boolean {
+		const excuse = (Object.keys(excuses) as Excuse[]).find((name) => excuses[name]?.());
+		if (excuse) this.excused.add(excuse);
+		return excuse !== undefined;
+	}
+}

@@ -1,0 +1,109 @@
+/** A story is plain data: a cloud, and the faults and operator's actions that befall it. */
+
+import { Random } from '../../scripts/lib/simulator/random.ts';
+import type { VerbName } from './vocabulary.ts';
+
+export const networks: readonly string[] = ['management', 'tenant', 'storage'];
+
+/** What a cloud may have, with the probability that a generated one has it. */
+export const features = {
+	/** `fencing.kdump` */
+	kdump: 0.3,
+	/** Crash kernels bring up all interfaces, as Debian's do, and not only the management network. */
+	'crash-kernel-on-all-networks': 0.25,
+	/** `fencing.block` */
+	block: 0.45,
+	/** The controllers are the first hosts. */
+	converged: 0.15,
+	/** `return_to_service: auto` */
+	'auto-return': 0.2,
+	/** `vm_disks: ask`, and the VMs of the first two hosts have local disks. */
+	'local-disks': 0.08,
+	/** The first three hosts are on one device, which allows one login. */
+	'shared-bmc': 0.1,
+	/** The fence agent of the first host reaches the BMC of the second. */
+	'wrong-bmc': 0.05,
+	/** Masakari's wait is 1 s instead of 180 s. */
+	'no-wait': 0.35,
+	/** Nova's `resume_guests_state_on_host_boot` */
+	'resumes-vms': 0.45,
+	/** Nova's `report_interval` is 60 s instead of 10 s. */
+	'rare-heartbeats': 0.05,
+	/** A host boots in 45 s instead of 150 s. */
+	'fast-boot': 0.6,
+} as const;
+export type Feature = keyof typeof features;
+
+export interface Setup {
+	readonly hosts: number;
+	readonly controllers: 3 | 5;
+	readonly fencing: 'none' | 'verify' | 'power-off';
+	readonly features: readonly Feature[];
+}
+
+/** This many seconds after a moment: `start`, the id of a step, or a name such as `power-off n01`. */
+export type When = readonly [moment: string, seconds: number];
+
+export interface Step {
+	readonly id: string;
+	readonly do: VerbName;
+	/** Its hosts or controllers. */
+	readonly on: readonly string[];
+	readonly at: When;
+	/** Without it, a fault lasts until the tail of the story. */
+	readonly until?: When;
+	readonly networks?: readonly string[];
+	/** The error of a clock, or the delay of a BMC. */
+	readonly seconds?: number;
+	/** The fault comes this many times, at this interval. */
+	readonly repeats?: readonly [times: number, seconds: number];
+}
+
+export interface Story {
+	/** Decides all that the story leaves open: gossip's delays, leaders, the phases of checks. */
+	readonly seed: number;
+	readonly setup: Setup;
+	readonly steps: readonly Step[];
+}
+
+export const hostsOf = ({ hosts }: Pick<Setup, 'hosts'>): string[] =>
+	Array.from({ length: hosts }, (_, i) => `n${String(i + 1).padStart(2, '0')}`);
+
+export const controllersOf = (setup: Setup): string[] =>
+	setup.features.includes('converged')
+		? hostsOf(setup).slice(0, setup.controllers)
+		: Array.from({ length: setup.controllers }, (_, i) => `c${i + 1}`);
+
+/**
+ * Returns the random numbers of one part of a simulation. With a single stream, the removal of a
+ * step would change every later race, and the shrinker would stop early.
+ */
+export function randomFor(seed: number, part: string): Random {
+	let hash = Math.imul(seed, 0x9e3779b1);
+	for (const letter of part) hash = Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
+	return new Random(hash);
+}
+
+const whenText = ([moment, seconds]: When) =>
+	`${seconds} s after ${moment.length === 1 ? `(${moment})` : moment}`;
+
+function stepText({ id, do: verb, on, at, until, networks: some, seconds, repeats }: Step): string {
+	const parts = [
+		`(${id}) ${whenText(at)}: ${[verb, ...on].join(' ')}`,
+		some && `on ${some.length === networks.length ? 'all networks' : some}`,
+		seconds && `by ${seconds} s`,
+		until && (until[0] === id ? `for ${until[1]} s` : `until ${whenText(until)}`),
+		repeats && `${repeats[0]} times, every ${repeats[1]} s`,
+	];
+	return parts.filter(Boolean).join(', ');
+}
+
+/** Returns a story as a few lines for people. */
+export function storyLines({ seed, setup, steps }: Story): string[] {
+	const cloud = [
+		`${setup.hosts} hosts`,
+		`${setup.controllers} controllers`,
+		`fencing ${setup.fencing}`,
+	];
+	return [[...cloud, ...setup.features, `seed ${seed}`].join(', '), ...steps.map(stepText)];
+}

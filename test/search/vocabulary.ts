@@ -1,0 +1,126 @@
+/** The steps that stories are made of, and how they are drawn. `world/steps.ts` has their effects. */
+
+import { networks, type Setup } from './story.ts';
+
+/** What the generator may know of a host, so that it draws only steps that have an effect. */
+export type HostTrait =
+	| 'powered'
+	| 'running'
+	| 'down-with-vms'
+	| 'dead'
+	| 'paged'
+	| 'evacuated'
+	| 'out-of-service'
+	| 'has-stopped-vms';
+
+export interface Verb {
+	readonly on: 'host' | 'controller' | 'cloud';
+	/** The probability that it hits several hosts, as a switch or a power feed would. */
+	readonly rack?: number;
+	/** The range of its duration, and the probability that it lasts until the tail instead. */
+	readonly lasts?: readonly [minSeconds: number, maxSeconds: number, open: number];
+	readonly needs?: HostTrait;
+	/** It can be the first step of a story. */
+	readonly opens?: true;
+	readonly repeats?: true;
+	/** The choices for the step's fields of these names. */
+	readonly networks?: readonly (readonly string[])[];
+	readonly seconds?: readonly number[];
+	readonly isPossibleIn?: (setup: Setup) => boolean;
+}
+
+const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
+const isFenced = ({ fencing }: Setup) => fencing !== 'none';
+const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
+const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
+
+const verbs = {
+	// Hosts
+	crash: { on: 'host', lasts: [5, 600, 0.75], needs: 'powered', opens: true },
+	panic: {
+		on: 'host',
+		lasts: [60, 900, 0],
+		needs: 'running',
+		opens: true,
+		isPossibleIn: ({ features }) => features.includes('kdump'),
+	},
+	'power-loss': { on: 'host', rack: 0.12, lasts: [5, 600, 0.35], needs: 'powered', opens: true },
+	'power-loss-with-bmc': {
+		on: 'host',
+		rack: 0.12,
+		lasts: [5, 600, 0.5],
+		opens: true,
+		isPossibleIn: isFenced,
+	},
+	'link-down': {
+		on: 'host',
+		rack: 0.4,
+		lasts: [10, 600, 0.2],
+		opens: true,
+		repeats: true,
+		networks: [networks, networks, networks, storage, storage, management],
+	},
+	firewall: { on: 'host', rack: 0.1, lasts: [30, 900, 0.6], opens: true },
+	'agents-hang': {
+		on: 'host',
+		lasts: [30, 900, 0.3],
+		needs: 'running',
+		opens: true,
+		networks: [networks, storage, management],
+	},
+	'clean-reboot': { on: 'host', needs: 'running' },
+	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], isPossibleIn: isFenced },
+	'bmc-slow': { on: 'host', lasts: [60, 900, 0.7], seconds: [3, 8, 15], isPossibleIn: isFenced },
+
+	// Services
+	'nova-away': outage,
+	'nova-clock-wrong': { on: 'cloud', lasts: [60, 900, 0.7], seconds: clockErrors },
+	'rabbitmq-away': outage,
+	'masakari-away': outage,
+	'masakari-refuses': outage,
+	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
+	'ceph-monitors-away': { ...outage, isPossibleIn: ({ features }) => features.includes('block') },
+	'consul-stalls': {
+		on: 'cloud',
+		lasts: [8, 300, 0.2],
+		repeats: true,
+		networks: [management, management, tenant, storage],
+	},
+	'kv-lost': { on: 'cloud' },
+	// A backup is taken at the beginning, and restored at the end.
+	'kv-restored': { on: 'cloud', lasts: [30, 900, 0] },
+
+	// Controllers
+	'controller-reboot': { on: 'controller' },
+	'controller-crash': { on: 'controller', lasts: [5, 600, 0.3] },
+	'controller-link-down': {
+		on: 'controller',
+		lasts: [10, 600, 0.2],
+		networks: [networks, management, storage],
+	},
+	'controller-loses-nova': { on: 'controller', lasts: [15, 900, 0.5] },
+	'clock-wrong': { on: 'controller', lasts: [60, 900, 0.7], seconds: clockErrors },
+
+	// People
+	maintenance: { on: 'host', lasts: [30, 900, 0.5] },
+	'maintenance-that-expires': { on: 'host', lasts: [120, 1800, 0] },
+	pause: { on: 'cloud', lasts: [30, 900, 0.2] },
+	recover: { on: 'host', needs: 'down-with-vms' },
+	acknowledge: { on: 'host', needs: 'paged' },
+	return: { on: 'host', needs: 'out-of-service' },
+	'power-on': { on: 'host', needs: 'dead' },
+	'power-off-by-hand': { on: 'host', needs: 'paged' },
+	'start-vms': { on: 'host', needs: 'has-stopped-vms' },
+	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },
+	'disable-in-nova': { on: 'host' },
+	'enable-in-nova': { on: 'host', needs: 'out-of-service' },
+	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
+} satisfies Record<string, Verb>;
+
+export type VerbName = keyof typeof verbs;
+export const vocabulary: Readonly<Record<VerbName, Verb>> = verbs;
+
+export const verbsFor = (setup: Setup): VerbName[] =>
+	(Object.keys(verbs) as VerbName[]).filter(
+		(name) => vocabulary[name].isPossibleIn?.(setup) ?? true,
+	);
