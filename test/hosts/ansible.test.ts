@@ -13,6 +13,7 @@ import { execa } from 'execa';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
+import { slowIf } from '../suites/slow.ts';
 import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -250,8 +251,9 @@ const invalidVariables = [
 		/hostmonitor_config: another program listens on port 5001/,
 	],
 ] as const;
-for (const [variable, expectedError] of invalidVariables) {
-	test(`${variable} stops the playbook before it changes anything`, async () => {
+for (const [index, [variable, expectedError]] of invalidVariables.entries()) {
+	// The first rows stop it within seconds.
+	test(`${variable} stops the playbook before it changes anything`, slowIf(index > 3), async () => {
 		writeInventory();
 		const { exitCode, all } = await runPlaybook('-e', variable);
 		assert.equal(exitCode, 2, all);

@@ -349,11 +349,10 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	'simulation-long': {
-		proves: 'The scenarios pass with 20 seeds each, or 5 in CI',
-		tier: 'ci',
+		proves: 'The scenarios pass with 20 seeds each',
+		tier: 'nightly',
 		setup: [],
 		command: `${tsx} test/simulation/run.ts`,
-		commandInCi: `RUNS=5 ${tsx} test/simulation/run.ts`,
 		covers: [...simulator, 'test/simulation/'],
 		cores: 'spare',
 	},
@@ -366,7 +365,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/model/'],
 		cores: 'spare',
 	},
-	'node/20': unitsOnNode(20, 'ci'),
+	'node/20': unitsOnNode(20, 'nightly'),
 	'node/22': unitsOnNode(22, 'nightly'),
 	'node/24': unitsOnNode(24, 'ci'),
 	alerts: {
