@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
+import { lastClosedIncident } from '../../handlers/lib/decide/recovery/return-to-service.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { eventually } from '../harness/eventually.ts';
 import type { ComputeHost } from '../harness/guests/compute-host.ts';
@@ -31,6 +32,7 @@ export type Story = ReturnType<typeof openStory>;
 
 function openStory(t: TestContext, lab: Lab, host: ComputeHost, guest: Guest) {
 	const { controllers, openstack } = lab;
+	const beganAt = Date.now();
 	const earlierEvents = controllers.readEvents().length;
 	const earlierPowerOffs = host.bmc.powerOffCount();
 	const readDisk = async (disk?: string): Promise<DiskReport> => {
@@ -43,10 +45,12 @@ function openStory(t: TestContext, lab: Lab, host: ComputeHost, guest: Guest) {
 		countPowerOffs: () => host.bmc.powerOffCount() - earlierPowerOffs,
 		/** Waits until Masakari is notified and, if one is given, has this status. */
 		untilNotified: (status?: 'running' | 'finished' | 'failed') =>
-			controllers.until(
-				`${host.name} ${status ?? 'reported'}`,
-				notifiedIncident(host.name, status),
-			),
+			controllers.until(`${host.name} ${status ?? 'reported'}`, (stored) => {
+				// A host that is back may have its incident closed before Masakari has finished.
+				const closed = lastClosedIncident(host.name, stored)?.record;
+				const isFinal = status && closed?.masakari_status === status && closed.opened_at >= beganAt;
+				return notifiedIncident(host.name, status)(stored) || (isFinal && closed);
+			}),
 		/** Waits for an event of this story about its host. */
 		untilEvent: (kind: string, level: string) =>
 			eventually(
