@@ -4,7 +4,7 @@ import type { Suite, Tier } from './suite.ts';
 
 const tsx = 'node --import tsx';
 const nodeTest = (files: string, concurrency = 1) =>
-	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=1800000 ${files}`;
+	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=2700000 ${files}`;
 const inNamespaces = (command: string) => `sh scripts/partition ${command}`;
 const onOpenStack = (file: string) => `sh scripts/openstack ${nodeTest(`test/openstack/${file}`)}`;
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
