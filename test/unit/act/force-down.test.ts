@@ -96,18 +96,13 @@ test('the time that Nova takes to answer does not age a heartbeat (I10)', async 
 	assert.deepEqual(requests(sandbox), []);
 });
 
-test('the revalidation before the POST probes again, unless the host was just forced down (I1)', async () => {
-	for (const [seconds, expected] of [
-		[1, [forceDownRequest, notifyRequest]],
-		[3, [forceDownRequest]],
-	] as const) {
-		const sandbox = await sandboxProvenOff();
-		await runOneCycle(sandbox);
-		sandbox.advanceSeconds(seconds);
-		sandbox.after('connect', () => Object.assign(sandbox, { probeResult: 'answered' }));
-		await runOneCycle(sandbox);
-		assert.deepEqual(requests(sandbox), expected);
-	}
+test('the revalidation before the POST probes again, also right after a force-down (I1)', async () => {
+	const sandbox = await sandboxProvenOff();
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(1);
+	sandbox.after('connect', () => Object.assign(sandbox, { probeResult: 'answered' }));
+	await runOneCycle(sandbox);
+	assert.deepEqual(requests(sandbox), [forceDownRequest]);
 });
 
 test('a host that is not proven off is not forced down (I10)', async () => {
