@@ -204,7 +204,10 @@ export class Cloud implements Environment {
 
 	/** Boots a controller that was stopped without an end. */
 	bootController(name: string): void {
-		this.networks.restartAgents(name);
+		this.networks.restartAgents(
+			name,
+			this.hosts.filter((host) => host !== name),
+		);
 		this.networks.reconnect(name);
 		this.killProcesses(name, { isReboot: true });
 	}

@@ -4,7 +4,7 @@
  */
 
 import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { alive, failed, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
+import { alive, failed, left } from '../../../handlers/lib/decide/network/reading.ts';
 import type { ReachChecks } from '../../../handlers/lib/model/health.ts';
 import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import { Agent, addressOn } from './agent.ts';
@@ -134,15 +134,17 @@ export class Networks {
 		this.cut(name, from, to);
 	}
 
-	/** After a restart, gossip lacks the hosts that are dead, also those that died meanwhile. */
-	restartAgents(name: string): void {
+	/**
+	 * After a restart, gossip lacks the hosts that the agents had as dead, and those `candidates` that
+	 * have died meanwhile.
+	 */
+	restartAgents(name: string, candidates: readonly string[] = []): void {
 		this.stoppedControllers.delete(name);
-		for (const [network, { leader, gossipStatus }] of this.#clusters) {
+		for (const [network, { leader }] of this.#clusters) {
 			const agent = this.agentOf(name, network);
-			const isDead = ({ Name, Status }: Member) =>
-				Status !== alive || (Name !== name && (gossipStatus.get(Name) ?? alive) !== alive);
-			const dead = [...agent.members.values()].filter(isDead).map(({ Name }) => Name);
-			agent.setMemberStatus(dead, null);
+			const dead = [...agent.members.values()].filter(({ Status }) => Status !== alive);
+			const isGone = (host: string) => this.linkDownSince(host, network) !== null;
+			agent.setMemberStatus([...dead.map(({ Name }) => Name), ...candidates.filter(isGone)], null);
 			// A single server elects itself.
 			if (leader === agent) this.makeLeader(name, network);
 		}
