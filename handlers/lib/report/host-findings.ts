@@ -62,8 +62,8 @@ function failedHostLevel(
 	hostState: HostState,
 	{ host, left, vector, incident }: HostFacts,
 	world: World,
+	holds = hostState.holds,
 ): 0 | 1 | 2 {
-	const { holds } = hostState;
 	const outageStart = lastOutageStart(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
@@ -207,13 +207,15 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
 	const isLate = world.now - zeroIfFarAhead(opened_at, world.now) >= world.settings.confirmMs;
+	const holds = holdsOn(host, plan);
+	// Between a POST and its record, our own notification closes a gate. Nothing waits for that.
+	const isBeingRecorded = holds.length === 1 && holds[0]?.kind === 'told-already';
 	const level =
 		facts && hostState && graceStartOf(hostState) !== null
-			? failedHostLevel(hostState, facts, world)
+			? failedHostLevel(hostState, facts, world, isBeingRecorded ? [] : hostState.holds)
 			: isLate
 				? 2
 				: 1;
-	const holds = holdsOn(host, plan);
 	const needsPowerOffConfirmation =
 		facts && holds.length === 0 && isDownWithBmcUnanswered(facts, incident, world.now);
 	const details = {

@@ -13,10 +13,12 @@ import { summarizeFinding } from '../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
 	allUpSnapshotsOf,
+	closedGatesOf,
 	healthyExcept,
 	healthyHosts,
 	incidentOf,
 	masakariOf,
+	notificationRowOf,
 	notifiedIncidentOf,
 	now,
 	overrideOf,
@@ -277,6 +279,19 @@ test('an attempt whose outcome is unknown is a warning for the first 30 s', () =
 	const progress = { kind: 'attempt', number: 1, outcome: 'open', error: null };
 	assert.deepEqual(factsOf(planAfter(16, { ...dead, kv })), [{ name: 'n1', progress, holds: [] }]);
 	assert.deepEqual(levels(planAfter(31, { ...dead, kv })), [2]);
+});
+test('a notification that Masakari has, and that is being recorded, is no hold that pages', () => {
+	const spec = {
+		...dead,
+		settings: { unreachableGraceMs: 45_000 },
+		kv: { incidents: { n1: incidentOf('n1', -1) } },
+		masakari: masakariOf(Object.keys(healthyHosts), [notificationRowOf('n1', -1)]),
+	};
+	assert.deepEqual(closedGatesOf(planAfter(46, spec)), ['masakari']);
+	assert.deepEqual(
+		[46, 91].map((seconds) => levels(planAfter(seconds, spec))),
+		[[1], [2]],
+	);
 });
 test("an unsent notification is also critical if the host's verdict is undecided", () => {
 	const kv = { incidents: { n1: incidentOf('n1', -60, { attempt: { outcome: 'refused' } }) } };
