@@ -70,13 +70,17 @@ export async function untilSerfHealth(
 	return byNode(await untilConsulResponse(http, path, (body) => isDone(byNode(body)), waitOptions));
 }
 
+/** Whether the gossip of the agent at `http` has this node alive. */
+export async function isAliveInGossip(http: string, node: string): Promise<boolean> {
+	const members = (await consulGet(http, '/v1/agent/members')) as Member[];
+	return members.some(({ Name, Status }) => Name === node && Status === alive);
+}
+
 /** Waits until the gossip of the agent at `http` has this node alive. */
 export async function untilAliveInGossip(http: string, node: string): Promise<void> {
-	const isAlive = async () => {
-		const members = (await consulGet(http, '/v1/agent/members')) as Member[];
-		return members.some(({ Name, Status }) => Name === node && Status === alive);
-	};
-	await eventually(isAlive, { what: `${node} alive in the gossip of ${http}` });
+	await eventually(() => isAliveInGossip(http, node), {
+		what: `${node} alive in the gossip of ${http}`,
+	});
 }
 
 async function get(http: string, path: string, timeoutMs: number) {

@@ -13,6 +13,7 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { gracePeriodsOf } from '../../../scripts/lib/rehearse/grace-periods.ts';
 import {
 	consulGet,
+	isAliveInGossip,
 	type NodeCheck,
 	parseKvResponse,
 	untilConsulResponse,
@@ -178,19 +179,20 @@ export async function untilStored<Found>(
 	return first;
 }
 
-/** Resolves when the host's serfHealth has this status on the network. */
+/**
+ * Resolves when the host's serfHealth has this status on the network, and the first controller's
+ * gossip agrees. That may take longer, and the commands that run there depend on it.
+ */
 export async function untilSerfStatus(
 	cloud: Cloud,
 	network: string,
 	host: string,
 	status: 'passing' | 'critical',
 ): Promise<void> {
-	const what = `${host} ${status} on ${network}`;
-	const hasStatus = (byNode: ReadonlyMap<string, string>) => byNode.get(host) === status;
-	await untilSerfHealth(firstControllerUrl(cloud, network), hasStatus, {
-		timeoutMs: waitTimeoutMs,
-		what,
-	});
+	const url = firstControllerUrl(cloud, network);
+	const wait = { timeoutMs: waitTimeoutMs, what: `${host} ${status} on ${network}` };
+	await untilSerfHealth(url, (byNode) => byNode.get(host) === status, wait);
+	await eventually(async () => (await isAliveInGossip(url, host)) === (status === 'passing'), wait);
 }
 
 /** The waits on Consul from which a demo's story is told. A unit test replaces them. */
