@@ -34,11 +34,12 @@ interface Limits {
 	readonly masakariGetTimeoutMs: number;
 }
 
-/**
- * Short, because an idle Nova answers within a tenth of a second, and a cycle that waits for it
- * recovers no other host. What needs the answer of a busy Nova uses `patientNova` outside the cycle.
- */
-export const novaLimits = { timeoutMs: 3000, connectTimeoutMs: 2000, now: Date.now };
+/** What needs the answer of a busy Nova uses `patientNova`, outside the cycle. */
+export const novaLimits = {
+	timeoutMs: timersMs.novaResponse,
+	connectTimeoutMs: 2000,
+	now: Date.now,
+};
 
 /** The context of a real executable, with its configuration and Consul clients. */
 export interface OpenedContext extends Context {

@@ -1,4 +1,4 @@
-/** Runs all stories with real guests in one process, so that they share one lab. */
+/** Runs all stories in one process, so that they share one lab. */
 
 import './power-off.test.ts';
 import './no-fencing.test.ts';

@@ -10,9 +10,8 @@ story(
 	'without fencing, the guest of a host that hangs writes again elsewhere',
 	setting,
 	async (story) => {
-		const { host, guest } = story;
-		await host.hang();
-		await guest.untilWritesElsewhere(host.name);
+		await story.host.hang();
+		await story.untilWritesElsewhere();
 		await story.repair();
 		await story.assertMovedSafely();
 	},
@@ -23,15 +22,15 @@ story(
 	setting,
 	async (story) => {
 		const { lab, host, guest } = story;
-		await lab.nets.cut(host.name);
+		await host.cut();
 		await story.untilNotified();
 		// A new copy that finds the lock's owner unreachable blocklists it, which hides the missing fence.
-		await story.whileMasakariWaits(async () => {
-			await lab.nets.reconnect(host.name, 'storage');
-			const backAt = Date.now();
+		await lab.whileMasakariWaits(async () => {
+			await host.reconnect('storage');
+			const backAt = lab.now();
 			await guest.untilWrite('the old copy', (write) => isStored(write) && write.at > backAt);
 		});
-		const { at } = await guest.untilWritesElsewhere(host.name);
+		const { at } = await story.untilWritesElsewhere();
 		await guest.untilWrite(
 			'the old copy beside the new one',
 			(write) => isStored(write) && write.host === host.name && write.at > at + 5000,
@@ -47,16 +46,16 @@ story(
 	'a host that loses only storage pages at once, and a power-off by hand lets its guest move',
 	setting,
 	async (story) => {
-		const { lab, host, guest } = story;
-		await lab.nets.cut(host.name, 'storage');
+		const { lab, host } = story;
+		await host.cut('storage');
 		await story.untilNotified();
-		await story.whileMasakariWaits(async () => {
+		await lab.whileMasakariWaits(async () => {
 			const page = await story.untilEvent('recovery-failed', 'critical');
 			assert.equal(page.code, 'needs-power-off');
 			await host.losePower();
-			await lab.nova.untilService(host.name, 'disabled', 'down');
+			await lab.untilService('disabled', 'down');
 		});
-		await guest.untilWritesElsewhere(host.name);
+		await story.untilWritesElsewhere();
 		await story.untilNotified('finished');
 		await story.repair();
 		await story.assertMovedSafely();
@@ -68,13 +67,13 @@ story(
 	setting,
 	async (story) => {
 		const { lab, host, guest } = story;
-		await lab.nets.cut(host.name, 'storage');
+		await host.cut('storage');
 		await story.untilNotified('failed');
-		assert.equal((await lab.nova.readVm(guest.id)).host, host.name);
-		await lab.nets.reconnect(host.name);
-		const backAt = Date.now();
+		assert.equal(await guest.readHost(), host.name);
+		await host.reconnect();
+		const backAt = lab.now();
 		await guest.untilWrite('the old copy', (write) => isStored(write) && write.at > backAt);
-		await lab.returnToService(host);
+		await lab.returnToService();
 		const { copies, lostWrites, refusedWrites } = await story.readDisk();
 		assert.deepEqual([copies, lostWrites, refusedWrites], [1, 0, 0]);
 	},

@@ -1,7 +1,7 @@
 /** Forwards the effects of one simulated process to the model's invariant checker. */
 
 import { classifyPostResult } from '../../handlers/lib/decide/recovery/notification.ts';
-import type { Machine, Observer } from '../../scripts/lib/simulator/context.ts';
+import type { ControllerState, Observer } from '../../scripts/lib/simulator/context.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import type { Actor, InvariantChecker } from './invariant-checker.ts';
 import type { CountCoverage } from './schedule.ts';
@@ -27,7 +27,7 @@ const clockLimitMs = 7500;
 /** Matches the error of a transaction that failed because an operator's override had changed. */
 const overrideConflict = /^(paused|maintenance|recover)\b/;
 
-export function createObserver(machine: Machine, listeners: Listeners): Observer {
+export function createObserver(machine: ControllerState, listeners: Listeners): Observer {
 	const { time, invariants, countCoverage, log, beforeCommitHooks } = listeners;
 	const actor: Actor = {
 		controller: machine.name,

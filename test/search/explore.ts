@@ -3,10 +3,11 @@
  * stories are mutations of kept ones. A batch depends only on its seed, so any core can play it.
  */
 
+import { randomFor } from '../../scripts/lib/simulator/random.ts';
 import { Generator, maxSteps } from './generator.ts';
 import { type Played, play } from './play.ts';
 import type { Moment } from './script.ts';
-import { randomFor, type Story } from './story.ts';
+import type { Story } from './story.ts';
 
 /** The share of stories that start from nothing, and the longest that is mutated, in seconds. */
 const [newStoryShare, maxParentSeconds] = [0.15, 3600];

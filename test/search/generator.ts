@@ -158,7 +158,7 @@ export class Generator {
 			cloud: [],
 		};
 		const duration = lasts && !random.chance(lasts[2]) ? this.#spread(lasts[0], lasts[1]) : null;
-		const isRepeated = repeats && duration !== null && duration < 120 && random.chance(0.35);
+		const isRepeated = repeats && (duration ?? (lasts ? Infinity : 0)) < 120 && random.chance(0.35);
 		return {
 			id,
 			do: verb,
@@ -167,7 +167,9 @@ export class Generator {
 			...(networks && { networks: this.#pick(networks) }),
 			...(seconds && { seconds: this.#pick(seconds) }),
 			...(duration !== null && { until: [id, duration] }),
-			...(isRepeated && { repeats: [this.#integer(2, 8), duration + this.#spread(20, 400)] }),
+			...(isRepeated && {
+				repeats: [this.#integer(2, 8), (duration ?? 0) + this.#spread(20, 400)],
+			}),
 		};
 	}
 

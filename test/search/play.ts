@@ -12,12 +12,12 @@ import { judgeFindings, judgeReturn } from './oracles/leftovers.ts';
 import { judgeAction } from './oracles/needless.ts';
 import { watchOutages } from './oracles/outages.ts';
 import { wasNovaAway } from './oracles/questions.ts';
-import { watchWriters } from './oracles/two-writers.ts';
+import { judgeProof, watchWriters } from './oracles/two-writers.ts';
 import { type Harm, tickSeconds, Verdicts, type Violation } from './oracles/verdicts.ts';
 import { type Moment, Script } from './script.ts';
 import type { Story } from './story.ts';
 import type { VerbName } from './vocabulary.ts';
-import { loadConfigFor } from './world/settings.ts';
+import { loadConfigFor } from './world/setup.ts';
 import { type Listener, World } from './world/world.ts';
 
 export interface Played {
@@ -95,6 +95,7 @@ class Play {
 			onNote: (text) => this.#note(text),
 			onAction: (action, host, sentAt) => {
 				judgeAction(this.#world, this.#verdicts, action, host, sentAt);
+				judgeProof(this.#world, this.#verdicts, action, host);
 				this.#note(`${action} ${host}`);
 				this.#script.onMoment(`${action} ${host}`, host, { isAction: true });
 			},
@@ -149,8 +150,7 @@ class Play {
 		let evacuatedAt = world.now;
 		return this.#runWhile(() => {
 			const { lastStepAt } = this.#script;
-			if (world.engine.isEvacuating() && !world.history('engine-away').isTrue)
-				evacuatedAt = world.now;
+			if (world.isEvacuating() && !world.history('engine-away').isTrue) evacuatedAt = world.now;
 			const calmAt = Math.max(evacuatedAt, this.#verdicts.grewAt, lastStepAt) + calmSeconds;
 			return world.now < Math.min(lastStepAt + settleSeconds, calmAt);
 		});
@@ -180,22 +180,22 @@ class Play {
 	/** Starts the dead hosts and the stopped VMs, and runs `return` wherever a finding says so. */
 	async #repair(): Promise<void> {
 		const world = this.#world;
-		const { compute, engine, history } = world;
+		const { nova, history } = world;
 		const needsReboot = (host: string) =>
-			history('running', host).isTrue && compute.awaitsCleanUp(host);
+			history('running', host).isTrue && nova.awaitsCleanUp(host);
 		this.#isRepairing = true;
 		this.#note('-- the operator repairs the hosts');
 		this.#script.endFaults(() => false);
-		for (const machine of world.machines) {
-			if (needsReboot(machine.name)) world.reboot(machine.name);
-			else machine.powerOn();
+		for (const { name } of world.machines) {
+			if (needsReboot(name)) world.shutDown(name, 'booting');
+			else world.powerOn(name);
 		}
 		await this.#runFor(world.has('fast-boot') ? 150 : 255);
-		for (const host of world.hosts) if (!engine.isEvacuating(host)) compute.startVms(host);
+		for (const host of world.hosts) if (!world.isEvacuating(host)) world.startVms(host);
 		await this.#runFor(45);
 		const findings = await this.#inspect();
 		const isFit = (host: string) =>
-			history('heard', host).age > 60 && !needsReboot(host) && !engine.isEvacuating();
+			history('heard', host).age > 60 && !needsReboot(host) && !world.isEvacuating();
 		const named = world.hosts.filter(
 			(host) => isFit(host) && findings.some(({ fix }) => fix === `hostmonitor return ${host}`),
 		);

@@ -75,8 +75,8 @@ export class Script {
 		if (endings.length > 0)
 			this.#endings.set(step, [...(this.#endings.get(step) ?? []), ...endings]);
 		this.onMoment(id, on[0]);
-		if (!repeats || !until) return;
-		if (times < repeats[0]) this.#schedule(until[1], () => this.#end(step));
+		if (!repeats) return;
+		if (until && times < repeats[0]) this.#schedule(until[1], () => this.#end(step));
 		if (times > 1) this.#schedule(repeats[1], () => this.#begin(step, times - 1));
 	}
 

@@ -1,6 +1,5 @@
 /** A story is plain data: a cloud, and the faults and operator's actions that befall it. */
 
-import { Random } from '../../scripts/lib/simulator/random.ts';
 import type { VerbName } from './vocabulary.ts';
 
 export const networks: readonly string[] = ['management', 'tenant', 'storage'];
@@ -29,6 +28,10 @@ export const features = {
 	'resumes-vms': 0.45,
 	/** Nova's `report_interval` is 60 s instead of 10 s. */
 	'rare-heartbeats': 0.05,
+	/** Nova needs 90 s instead of 8 s to move a VM. */
+	'slow-evacuations': 0.15,
+	/** Masakari takes each VM for moved at once, as it does if Nova's short and full host names differ. */
+	'masakari-finishes-at-once': 0.08,
 	/** A host boots in 45 s instead of 150 s. */
 	'fast-boot': 0.6,
 } as const;
@@ -73,16 +76,6 @@ export const controllersOf = (setup: Setup): string[] =>
 	setup.features.includes('converged')
 		? hostsOf(setup).slice(0, setup.controllers)
 		: Array.from({ length: setup.controllers }, (_, i) => `c${i + 1}`);
-
-/**
- * Returns the random numbers of one part of a simulation. With a single stream, the removal of a
- * step would change every later race, and the shrinker would stop early.
- */
-export function randomFor(seed: number, part: string): Random {
-	let hash = Math.imul(seed, 0x9e3779b1);
-	for (const letter of part) hash = Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
-	return new Random(hash);
-}
 
 const whenText = ([moment, seconds]: When) =>
 	`${seconds} s after ${moment.length === 1 ? `(${moment})` : moment}`;

@@ -31,6 +31,7 @@ export interface Verb {
 
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
 const isFenced = ({ fencing }: Setup) => fencing !== 'none';
+const blocks = ({ features }: Setup) => features.includes('block');
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
@@ -44,7 +45,14 @@ const verbs = {
 		opens: true,
 		isPossibleIn: ({ features }) => features.includes('kdump'),
 	},
-	'power-loss': { on: 'host', rack: 0.12, lasts: [5, 600, 0.35], needs: 'powered', opens: true },
+	'power-loss': {
+		on: 'host',
+		rack: 0.12,
+		lasts: [5, 600, 0.35],
+		needs: 'powered',
+		opens: true,
+		repeats: true,
+	},
 	'power-loss-with-bmc': {
 		on: 'host',
 		rack: 0.12,
@@ -60,6 +68,7 @@ const verbs = {
 		repeats: true,
 		networks: [networks, networks, networks, storage, storage, management],
 	},
+	'core-switch-down': { on: 'host', lasts: [30, 300, 0], opens: true, seconds: [0, 50, 120] },
 	firewall: { on: 'host', rack: 0.1, lasts: [30, 900, 0.6], opens: true },
 	'agents-hang': {
 		on: 'host',
@@ -69,17 +78,21 @@ const verbs = {
 		networks: [networks, storage, management],
 	},
 	'clean-reboot': { on: 'host', needs: 'running' },
+	'shut-down': { on: 'host', needs: 'running' },
+	'ceph-route-changes': { on: 'host', needs: 'running', isPossibleIn: blocks },
+	'bmc-ignores': { on: 'host', lasts: [60, 900, 0.7], isPossibleIn: isFenced },
 	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], isPossibleIn: isFenced },
 	'bmc-slow': { on: 'host', lasts: [60, 900, 0.7], seconds: [3, 8, 15], isPossibleIn: isFenced },
 
 	// Services
 	'nova-away': outage,
+	'nova-slow': { ...outage, seconds: [2, 6, 13] },
 	'nova-clock-wrong': { on: 'cloud', lasts: [60, 900, 0.7], seconds: clockErrors },
 	'rabbitmq-away': outage,
 	'masakari-away': outage,
 	'masakari-refuses': outage,
 	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
-	'ceph-monitors-away': { ...outage, isPossibleIn: ({ features }) => features.includes('block') },
+	'ceph-monitors-away': { ...outage, isPossibleIn: blocks },
 	'consul-stalls': {
 		on: 'cloud',
 		lasts: [8, 300, 0.2],
@@ -108,7 +121,7 @@ const verbs = {
 	recover: { on: 'host', needs: 'down-with-vms' },
 	acknowledge: { on: 'host', needs: 'paged' },
 	return: { on: 'host', needs: 'out-of-service' },
-	'power-on': { on: 'host', needs: 'dead' },
+	'power-on': { on: 'host', needs: 'dead', repeats: true },
 	'power-off-by-hand': { on: 'host', needs: 'paged' },
 	'start-vms': { on: 'host', needs: 'has-stopped-vms' },
 	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },

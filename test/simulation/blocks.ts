@@ -90,7 +90,7 @@ export const blockScenarios: readonly Scenario[] = [
 		name: "block: a blocked host is back during Masakari's wait: it stays blocked",
 		until: 600,
 		script: withoutBmcs((cloud) => {
-			cloud.masakari.waitSeconds = 180;
+			cloud.engine.waitSeconds = 180;
 			cloud.networks.cut('n01', 100, 230);
 		}),
 		expected: n01Reported,

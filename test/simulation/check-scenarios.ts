@@ -25,8 +25,12 @@ async function checkRun(
 	}
 	for (const row of unmatched)
 		deviations.push(`${row.host} is reported at ${row.createdAt.toFixed(0)}`);
+	const hostsBy = {
+		poweredOff: [...cloud.power.poweredOff],
+		forcedDown: cloud.hosts.filter((host) => cloud.nova.serviceOf(host).flags.isForcedDown),
+	};
 	for (const action of ['poweredOff', 'forcedDown'] as const) {
-		const actual = [...cloud.power[action]].sort().join();
+		const actual = hostsBy[action].sort().join();
 		if (actual !== (scenario[action] ?? []).join()) deviations.push(`${action} is [${actual}]`);
 	}
 	const blocked = [...cloud.ceph.blocked].map((address) => address.split('.')[0]).sort();

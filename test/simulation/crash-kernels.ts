@@ -18,8 +18,8 @@ const panics =
 	(cloud) => {
 		enableWatches(cloud);
 		for (const [host, at] of Object.entries(times)) {
-			cloud.networks.cut(host, at);
-			cloud.crashKernels.boot(host, at, network);
+			cloud.machine(host).crashKernelNetworks = [network];
+			cloud.machine(host).fail('dumping', at);
 		}
 	};
 
@@ -91,9 +91,9 @@ export const crashKernelScenarios: readonly Scenario[] = [
 		until: 260,
 		script: (cloud) => {
 			enableWatches(cloud);
-			cloud.masakari.waitSeconds = 180;
-			cloud.networks.cut('n01', 100, 210);
-			cloud.crashKernels.boot('n01', 100, 'management', 160);
+			cloud.engine.waitSeconds = 180;
+			cloud.machine('n01').fail('dumping', 100);
+			cloud.machine('n01').fail('hung', 160, 210);
 		},
 		expected: n01Reported,
 		options,

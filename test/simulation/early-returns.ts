@@ -16,10 +16,9 @@ const powerReturns =
 	(upAt: number): Script =>
 	(cloud) => {
 		enableWatches(cloud);
-		cloud.masakari.waitSeconds = 180;
-		cloud.networks.cut('n01', 100, upAt);
-		cloud.power.bmcReading = (host) =>
-			host === 'n01' && cloud.time.seconds >= 100 && cloud.time.seconds < upAt - 10 ? 'off' : 'on';
+		cloud.engine.waitSeconds = 180;
+		cloud.machine('n01').fail('off', 100);
+		cloud.machine('n01').fail('hung', upAt - 10, upAt);
 	};
 
 const reported = { expected: n01Reported, forcedDown: ['n01'], options: fencingOptions };

@@ -287,8 +287,6 @@ const fencingDeadlines: readonly Scenario[] = [
 	},
 ];
 
-const vm = { id: 'db', name: 'db', status: 'ACTIVE', fault: null };
-
 const localDisks: Scenario = {
 	name: 'with vm_disks: ask, a crashed host with a local disk is held, one with volumes reported',
 	until: 700,
@@ -296,7 +294,7 @@ const localDisks: Scenario = {
 	poweredOff: ['n02'],
 	forcedDown: ['n02'],
 	script: (cloud) => {
-		cloud.power.vms.set('n01', [vm]).set('n02', [{ ...vm, bootsFromVolume: true }]);
+		for (const vm of cloud.nova.vmsOn('n01')) vm.hasLocalDisk = true;
 		crash(cloud);
 		cloud.networks.cut('n02', 500);
 	},

@@ -4,6 +4,7 @@
  */
 
 import { defaultMatrix } from '../../handlers/lib/model/matrix.ts';
+import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import {
 	enableWatches,
 	fencingOptions,
@@ -20,6 +21,9 @@ const blockAgents: Script = (cloud) => {
 	cloud.networks.hang('n01', 100);
 	cloud.networks.setProbeResult('n01', 100, 'silent');
 };
+
+const stopNovaCompute = ({ time, nova }: Cloud, at: number) =>
+	time.at(at, () => Object.assign(nova.serviceOf('n01'), { isStarted: false }));
 
 export const signsOfLifeScenarios: readonly Scenario[] = [
 	...[{}, fencingOptions].map(
@@ -41,7 +45,7 @@ export const signsOfLifeScenarios: readonly Scenario[] = [
 		script: (cloud) => {
 			enableWatches(cloud);
 			cloud.networks.hang('n01', 100);
-			cloud.power.heartbeatsEndAt.set('n01', 100);
+			stopNovaCompute(cloud, 100);
 		},
 		...fenced,
 	},
@@ -51,7 +55,7 @@ export const signsOfLifeScenarios: readonly Scenario[] = [
 		expected: [['n01', 1000]],
 		script: (cloud) => {
 			blockAgents(cloud);
-			cloud.power.heartbeatsEndAt.set('n01', 1000);
+			stopNovaCompute(cloud, 1000);
 		},
 		...fenced,
 	},

@@ -175,7 +175,6 @@ const severalHosts: readonly Scenario[] = [
 			until: 1100,
 			expected: isReturned ? n01Reported : [...n01Reported, ['n02', 1000]],
 			script: (cloud) => {
-				cloud.masakari.recoverySuccessRate = 1;
 				cloud.networks.cut('n01', 100, 300);
 				if (isReturned) returnToService(cloud, 'n01', 500);
 				for (const host of hostNames(2)) cloud.networks.cut(host, 1000);

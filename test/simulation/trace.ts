@@ -8,6 +8,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
+import type { Action } from '../../scripts/lib/simulator/journal.ts';
 import { runScenario, scenarios } from './scenarios.ts';
 
 /** Run 20 skips no cycle. */
@@ -16,7 +17,7 @@ const runs = [1, 2, 3, 20];
 interface TraceEvent {
 	/** Virtual seconds. */
 	readonly time: number;
-	readonly kind: 'kv' | 'probe' | 'log' | 'post' | 'power-off' | 'force-down' | 'force-up';
+	readonly kind: 'kv' | 'probe' | 'log' | 'post' | Action;
 	/** The host that was acted on, or else the controller or the KV operation. */
 	readonly subject: string;
 	/** JSON, taken at once because the simulator may change the objects later. */
@@ -46,9 +47,7 @@ function record(cloud: Cloud, events: TraceEvent[]): void {
 	for (const verb of ['putCas', 'deleteCas', 'acquire', 'release', 'transact'] as const) {
 		spyOn(cloud.kv, verb, (args, result) => add('kv', verb, args, result));
 	}
-	spyOn(cloud.power.poweredOff, 'add', ([host]) => add('power-off', String(host)));
-	spyOn(cloud.power.forcedDown, 'add', ([host]) => add('force-down', String(host)));
-	spyOn(cloud.power.forcedDown, 'delete', ([host]) => add('force-up', String(host)));
+	cloud.journal.on('action', (action, host) => action === 'report' || add(action, host));
 	cloud.observerOf = ({ name }) => ({
 		log: (...line) => add('log', name, line),
 		probed: (address, result) => add('probe', name, address, result),

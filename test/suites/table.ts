@@ -323,6 +323,14 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'scripts/lib/', 'test/search/'],
 		cores: 'spare',
 	},
+	'guests-simulated': {
+		proves: 'The stories of the real guests have the same outcome on the simulator',
+		tier: 'default',
+		setup: [],
+		command: `LAB=simulated ${nodeTest('test/guests/all.ts')}`,
+		covers: [...simulator, 'scripts/lib/', 'test/guests/'],
+		cores: 'spare',
+	},
 	model: {
 		proves: 'The invariants hold in 100 random schedules of faults',
 		tier: 'default',

@@ -81,7 +81,7 @@ const escapeStrings = (_: string, value: unknown) =>
  */
 export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | null): EventInput {
 	const vms = event.kind === 'test' ? sampleVms() : novaVms;
-	const { id, kind, level, host, code, text, fix, sender: controller } = event;
+	const { id, kind, level, host, code, text, fix, powered_off, sender: controller } = event;
 	const at = new Date(event.at).toISOString();
 	// A group's event and its all-clear have the same `group`.
 	const { group } = event;
@@ -100,7 +100,7 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...groupKeys }, escapeStrings)}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, powered_off, ...groupKeys }, escapeStrings)}\n`,
 		env: {
 			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${subjectText(event)} [${kind}]`),
 			HOSTMONITOR_MESSAGE: lines.join('\n'),

@@ -12,6 +12,14 @@ function elapsedText(ms: number): string {
 	return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
+/** Whether the summary says that hostmonitor has powered the host off. Undefined if it cannot tell. */
+export function wasPoweredOff(incident: Incident): boolean | undefined {
+	const { fencing, recover } = incident;
+	if (nonPowerProofOf(incident) || !fencing?.offs) return false;
+	const isDeclared = fencing.readings === 0 && recover;
+	return fencing.proven_at === undefined || isDeclared ? undefined : true;
+}
+
 function powerText(incident: Incident): string {
 	const { fencing, recover } = incident;
 	const proof = nonPowerProofOf(incident);

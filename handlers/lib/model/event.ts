@@ -37,6 +37,8 @@ export interface QueuedEvent {
 	readonly error: string | null;
 	/** In a `host-waits` for one host: it was down on all networks. */
 	readonly unreachable?: boolean;
+	/** In the outcome of one host's recovery: whether hostmonitor has powered it off. */
+	readonly powered_off?: boolean;
 	readonly group?: EventGroup;
 }
 

@@ -267,6 +267,11 @@ export const timers = {
 	 */
 	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
+	 * The time for one answer of Nova in a cycle. An idle Nova needs a tenth of a second, and a cycle
+	 * that waits for it recovers no other host.
+	 */
+	novaResponse: 3,
+	/**
 	 * The time for one answer of Nova in a fencing process or a command, where no cycle waits for it.
 	 * A busy Nova has needed 13 s to list one service.
 	 */

@@ -11,7 +11,7 @@ import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { eventMessages } from '../messages/events.ts';
-import { recoveredMessage } from '../messages/recovery-summary.ts';
+import { recoveredMessage, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import {
 	type ClosedIncident,
@@ -100,9 +100,8 @@ function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
 		return [];
 	const found = finding('host-reported', 1, { name, uuid, status, vms });
 	const trigger = triggerOf('host-recovered', [host, opened_at], found);
-	return [
-		{ ...trigger, ...recoveredMessage(incident), host, level: 'info', actor: attempt.controller },
-	];
+	const summary = { ...recoveredMessage(incident), wasPoweredOff: wasPoweredOff(incident) };
+	return [{ ...trigger, ...summary, host, level: 'info', actor: attempt.controller }];
 }
 
 /**

@@ -90,6 +90,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		next_try: now,
 		error: null,
 		...(host !== null && trigger.isUnreachable && { unreachable: true }),
+		...(trigger.wasPoweredOff !== undefined && { powered_off: trigger.wasPoweredOff }),
 		...(group && {
 			group: {
 				hosts: group.hosts,

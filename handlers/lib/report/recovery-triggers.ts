@@ -3,7 +3,7 @@
 import type { Plan } from '../decide/plan.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { keepsHeartbeats } from '../decide/recovery/still-in-use.ts';
-import { failureSummaryText } from '../messages/recovery-summary.ts';
+import { failureSummaryText, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import type { Incident } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
@@ -63,7 +63,8 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
-	return [{ ...trigger, ...delay, text: `${failureSummaryText(incident)} ${trigger.text}` }];
+	const text = `${failureSummaryText(incident)} ${trigger.text}`;
+	return [{ ...trigger, ...delay, text, wasPoweredOff: wasPoweredOff(incident) }];
 }
 
 /** Returns the triggers for all findings that have one of `recoveryFailureCodes`. */

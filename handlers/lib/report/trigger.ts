@@ -33,6 +33,8 @@ export interface EventTrigger extends Message {
 	readonly actor?: string;
 	/** Its host, or each of its hosts, is down on all networks. */
 	readonly isUnreachable?: boolean;
+	/** In the outcome of a recovery: whether hostmonitor has powered the host off, if that is known. */
+	readonly wasPoweredOff?: boolean | undefined;
 	/** Set if it is about several hosts. */
 	readonly group?: {
 		readonly hosts: readonly string[];

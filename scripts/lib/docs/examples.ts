@@ -41,7 +41,6 @@ async function cloudAfterFailure(failed: readonly string[], networks?: readonly 
 async function cloudAfterOutages() {
 	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
 	cloud.skipsIdleCycles = true;
-	cloud.masakari.recoverySuccessRate = 1;
 	for (const host of hosts.slice(1, 3)) cloud.networks.cut(host, failureAt, 210, ['storage']);
 	cloud.networks.cut('compute-1', 600, 900);
 	await cloud.time.runUntil(1000);

@@ -88,7 +88,7 @@ function crashHostAfterHost(
 	at = 0,
 ): void {
 	if (host === undefined || at > testbed.operatorArrivesAt - 10 * minute) return;
-	testbed.cut([host], 'crashed by the VM', { at, until: at + assumedTimes.boot.seconds });
+	testbed.stop([host], 'crashed by the VM', { at, until: at + assumedTimes.boot.seconds });
 	testbed.whenReported(host, (reportedAt) =>
 		crashHostAfterHost(testbed, nextHosts, reportedAt + assumedTimes.deadlyVm.seconds),
 	);
@@ -109,7 +109,7 @@ export function failuresOf(
 	const { controllers, settings } = input;
 	const brokenBmcVictims = settings.fencing.mode === 'none' ? [] : victims.brokenBmcHost;
 	const crash = (testbed: Testbed, hosts = firstHost, at = 0) =>
-		testbed.cut(hosts, 'crashed', { at });
+		testbed.stop(hosts, 'crashed', { at });
 	const loseSwitch = (testbed: Testbed, on: string, hosts = rack, repairSeconds = 0) =>
 		testbed.cut(hosts, `${on} network down: the switch has failed`, {
 			until: testbed.operatorArrivesAt + repairSeconds,
@@ -127,7 +127,8 @@ export function failuresOf(
 			id: 'panic',
 			name: 'a host panics and writes a crash dump',
 			hosts: firstHost,
-			inject: (testbed) => testbed.panic(firstHost),
+			inject: (testbed) =>
+				testbed.stop(firstHost, 'kernel panic: it writes a crash dump', { state: 'dumping' }),
 		},
 		brokenBmcVictims.length > 0 && {
 			id: 'broken-bmc',
@@ -140,7 +141,7 @@ export function failuresOf(
 			name: 'a host and its BMC lose power',
 			hosts: firstHost,
 			inject: (testbed) =>
-				testbed.cut(firstHost, 'power lost, BMC unreachable', { bmc: 'nothing' }),
+				testbed.stop(firstHost, 'power lost, BMC unreachable', { state: 'off', withBmc: true }),
 		},
 		!!vital && loseCable('link', vital),
 		!!secondary && loseCable('other-link', secondary),
@@ -159,7 +160,6 @@ export function failuresOf(
 			inject: (testbed) =>
 				testbed.cut(rack, 'all networks down while the switches restart, still running', {
 					until: 3 * minute,
-					keepsRunning: true,
 				}),
 		},
 		!!vital && {
@@ -185,14 +185,14 @@ export function failuresOf(
 			name: 'a rack overheats and shuts down',
 			hosts: rack,
 			inject: (testbed) =>
-				testbed.cut(rack, 'thermal shutdown, BMC still reachable', { bmc: 'off' }),
+				testbed.stop(rack, 'thermal shutdown, BMC still reachable', { state: 'off' }),
 		},
 		{
 			id: 'rack-power',
 			name: 'a rack loses power, including its BMCs',
 			hosts: rack,
 			inject: (testbed) =>
-				testbed.cut(rack, 'rack power lost, BMC unreachable', { bmc: 'nothing' }),
+				testbed.stop(rack, 'rack power lost, BMC unreachable', { state: 'off', withBmc: true }),
 		},
 		rankedHosts.length > 3 && {
 			id: 'three-crashes',
@@ -218,7 +218,7 @@ export function failuresOf(
 				repairText: 'repairs the switch',
 				inject: (testbed) => {
 					loseSwitch(testbed, vital);
-					testbed.cut(otherRackHost, 'crashed, in another rack', { at: 5 * minute });
+					testbed.stop(otherRackHost, 'crashed, in another rack', { at: 5 * minute });
 				},
 			},
 		!!vital &&
@@ -248,7 +248,8 @@ export function failuresOf(
 			hosts: firstHost,
 			repairText: 'starts the controllers',
 			inject: (testbed) => {
-				testbed.stopControllers(controllers.slice(-Math.ceil(controllers.length / 2)));
+				const majority = controllers.slice(-Math.ceil(controllers.length / 2));
+				testbed.stop(majority, 'powered off', { state: 'off', until: testbed.operatorArrivesAt });
 				crash(testbed);
 			},
 		},

@@ -108,9 +108,7 @@ export class Recorder {
 	#recordLostNetworks(at: number): void {
 		const { cloud, input } = this.#testbed;
 		for (const host of [...cloud.hosts, ...input.controllers]) {
-			const lost = input.settings.networks.filter(
-				(n) => cloud.networks.linkDownSince(host, n) !== null,
-			);
+			const lost = input.settings.networks.filter((n) => !cloud.networks.on(n).isOnline(host));
 			this.lostNetworks.set(at, host, lost);
 		}
 	}

@@ -164,7 +164,7 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 		const hostFailure = testbed.injectedEvents.findLast(
 			({ at, hosts }) => at < report.at && hosts.includes(host),
 		);
-		const needsPowerOff = testbed.cloud.masakari.isStillInUse(host);
+		const needsPowerOff = testbed.cloud.nova.sendsHeartbeats(host);
 		return {
 			...outcome(failure.isHarmless ? 'needless' : 'reported'),
 			after: report.at - (hostFailure?.at ?? 0),
@@ -206,7 +206,7 @@ async function runOperatorAction(
 	hosts: readonly string[],
 	run: ActiveRun,
 ): Promise<OperatorAction> {
-	const { testbed, recorder, signal } = run;
+	const { testbed, recorder } = run;
 	const { states, checks } = recorder;
 	const findings = checks.at(-1)?.findings ?? [];
 	const at = testbed.elapsedSeconds + 1;
@@ -216,7 +216,7 @@ async function runOperatorAction(
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
 		if (testbed.input.settings.holdsForDisks) options.push('--yes');
-		testbed.startRecoverCommand([...options, '--', ...hosts], signal, (text) => {
+		testbed.startRecoverCommand([...options, '--', ...hosts], (text) => {
 			refusal = text;
 		});
 	}

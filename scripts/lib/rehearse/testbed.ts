@@ -3,17 +3,14 @@
  * apply to it. Times are seconds since the failure began.
  */
 
-import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
-import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import type { BmcAnswer } from '../../../handlers/lib/model/view.ts';
 import { bmcFaultsCodec } from '../../../handlers/lib/schema/kv/codecs/bmc-faults.ts';
 import { closedIncidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
-import { openContext } from '../simulator/context.ts';
-import { Process } from '../simulator/process.ts';
+import type { MachineState } from '../simulator/machine.ts';
+import { Programs } from '../simulator/programs.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 
 /** An event that a failure injects, with its text for the timeline. */
@@ -23,15 +20,15 @@ export interface InjectedEvent {
 	readonly text: string;
 }
 
-interface CutOptions {
+interface FailureTimes {
 	readonly at?: number;
 	readonly until?: number;
-	/** Only this network is lost. */
-	readonly on?: string;
-	/** All networks are lost, but the machine keeps running. */
-	readonly keepsRunning?: true;
-	/** The BMC's reading from then on. */
-	readonly bmc?: BmcAnswer;
+}
+
+interface StopOptions extends FailureTimes {
+	readonly state?: Exclude<MachineState, 'running' | 'booting'>;
+	/** Its BMC answers no more. */
+	readonly withBmc?: true;
 }
 
 /** The controllers observe a healthy cloud for this long before a failure begins. */
@@ -42,8 +39,8 @@ const maxBystanders = 6;
 const seed = 7;
 /** The range in which the simulator's gossip detects a failure. */
 const [minDetectionSeconds, maxDetectionSeconds] = [5, 13];
-/** With `vm_disks: ask`, every host has this VM with a local disk. */
-const localVm = { id: 'vm', name: 'vm', status: 'SHUTOFF', fault: null };
+/** Masakari's default wait. It matters only for a host that Nova still has up. */
+const masakariWaitSeconds = 180;
 
 export class Testbed {
 	readonly cloud: Cloud;
@@ -51,7 +48,7 @@ export class Testbed {
 	/** When the operator arrives. */
 	readonly operatorArrivesAt: number;
 	readonly injectedEvents: InjectedEvent[] = [];
-	readonly #bmcReadings = new Map<string, BmcAnswer>();
+	readonly #silentBmcs = new Set<string>();
 
 	constructor(input: RehearsalInput, affected: readonly string[], operatorArrivesAt: number) {
 		const { controllers, now, stored } = input;
@@ -69,7 +66,7 @@ export class Testbed {
 		this.input = input;
 		this.operatorArrivesAt = operatorArrivesAt;
 		cloud.skipsIdleCycles = true;
-		cloud.masakari.recoverySuccessRate = 1;
+		cloud.nova.picksOnlyWorkingHosts = true;
 		// Watches react only seconds sooner than checks do. If all hosts of a large cloud fail, their
 		// handlers would take most of the run time.
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
@@ -81,30 +78,11 @@ export class Testbed {
 			const isBroken = faults
 				? Object.hasOwn(faults, host)
 				: input.hostsWithBrokenBmc.includes(host);
-			return isBroken ? 'nothing' : (this.#bmcReadings.get(host) ?? 'on');
+			return isBroken || this.#silentBmcs.has(host) ? 'nothing' : 'on';
 		};
-		cloud.masakari.isStillInUse = (host) => this.#isStillInUse(host);
-		// No evacuation of a VM is simulated, so only a VM that cannot be moved is a running one.
-		cloud.power.vmsOn = (host) => {
-			if (this.#isStillInUse(host)) return [{ ...localVm, status: 'ACTIVE' }];
-			return settings.holdsForDisks ? [localVm] : [];
-		};
+		for (const vm of cloud.nova.vms) vm.hasLocalDisk = settings.holdsForDisks === true;
 		this.#copyKv();
 		this.#copyCephClients();
-	}
-
-	/** Whether a host has lost a network, still sends heartbeats, and is not going to be fenced. */
-	#isStillInUse(host: string): boolean {
-		const { settings } = this.input;
-		const healths = settings.networks.map((network) => {
-			const isDown = this.cloud.networks.linkDownSince(host, network) !== null;
-			return [network, isDown ? 'down' : 'up'] as const;
-		});
-		return (
-			settings.fencing.mode === 'none' &&
-			healths.some(([, health]) => health === 'down') &&
-			keepsHeartbeats(Object.fromEntries(healths), settings)
-		);
 	}
 
 	#copyKv(): void {
@@ -155,61 +133,57 @@ export class Testbed {
 		this.injectedEvents.push({ at, hosts, text });
 	}
 
-	/** Disconnects hosts from all networks, or from one. */
-	cut(
-		hosts: readonly string[],
-		text: string,
-		{ at = 0, until = Infinity, on, keepsRunning, bmc }: CutOptions,
-	): void {
-		const { cloud } = this;
-		const [from, to] = [warmUpSeconds + at, warmUpSeconds + until];
-		const cutAll = () => {
-			for (const host of hosts) {
-				if (bmc) this.#bmcReadings.set(host, bmc);
-				const isController = this.input.controllers.includes(host);
-				if (isController && !on && !keepsRunning)
-					cloud.stopController(host, from, to, { isReboot: true });
-				else cloud.networks.cut(host, from, to, on === undefined ? undefined : [on]);
-			}
+	/** Applies a fault to each host at that time. */
+	#inject(hosts: readonly string[], text: string, at: number, fault: (host: string) => void): void {
+		const { time } = this.cloud;
+		const applyToAll = () => {
+			for (const host of hosts) fault(host);
 		};
 		// Several hosts are detected seconds apart, which matters with a short `confirm`. A single host
 		// is detected after the typical time.
 		const typicalRandom =
 			(assumedTimes.gossip.seconds - minDetectionSeconds) /
 			(maxDetectionSeconds - minDetectionSeconds);
-		if (hosts.length > 1) cutAll();
-		else cloud.time.withFixedRandom(typicalRandom, cutAll);
+		time.at(warmUpSeconds + at, () =>
+			hosts.length > 1 ? applyToAll() : time.withFixedRandom(typicalRandom, applyToAll),
+		);
 		this.#addEvent(at, hosts, text);
 	}
 
-	/** The hosts panic, and their crash kernels send from the hub's network. */
-	panic(hosts: readonly string[]): void {
-		this.cut(hosts, 'kernel panic: it writes a crash dump', {});
-		for (const host of hosts)
-			this.cloud.crashKernels.boot(host, warmUpSeconds, this.input.settings.hub);
+	/** Disconnects running hosts from all networks, or from one. */
+	cut(
+		hosts: readonly string[],
+		text: string,
+		{ until = Infinity, on }: Pick<FailureTimes, 'until'> & { readonly on?: string },
+	): void {
+		const { networks, engine } = this.cloud;
+		if (this.input.settings.fencing.mode === 'none') engine.waitSeconds = masakariWaitSeconds;
+		this.#inject(hosts, text, 0, (host) =>
+			networks.cut(host, warmUpSeconds, warmUpSeconds + until, on === undefined ? on : [on]),
+		);
+	}
+
+	/** Stops the kernels of these machines. By default they hang. */
+	stop(
+		names: readonly string[],
+		text: string,
+		{ at = 0, until = Infinity, state = 'hung', withBmc }: StopOptions = {},
+	): void {
+		this.#inject(names, text, at, (name) => {
+			if (withBmc) this.#silentBmcs.add(name);
+			this.cloud.machine(name).stopFor(state, until - at);
+		});
 	}
 
 	shutDown(hosts: readonly string[]): void {
-		for (const host of hosts) {
-			this.cloud.networks.leave(host, warmUpSeconds);
-			this.#bmcReadings.set(host, 'off');
-		}
-		this.#addEvent(0, hosts, 'shut down cleanly');
+		const { cloud } = this;
+		this.#inject(hosts, 'shut down cleanly', 0, (host) => cloud.machine(host).shutDown('off'));
 	}
 
 	makeMasakariUnreachable(until: number): void {
 		this.cloud.masakari.makeUnreachable(warmUpSeconds, warmUpSeconds + until);
 		this.#addEvent(0, [], "Masakari's API becomes unavailable");
 		this.#addEvent(until, [], "Masakari's API is available again");
-	}
-
-	/** The controllers stay off until the operator arrives. */
-	stopControllers(names: readonly string[]): void {
-		for (const name of names)
-			this.cloud.stopController(name, warmUpSeconds, warmUpSeconds + this.operatorArrivesAt, {
-				isReboot: true,
-			});
-		this.#addEvent(0, names, 'powered off');
 	}
 
 	whenReported(host: string, action: (at: number) => void): void {
@@ -223,38 +197,17 @@ export class Testbed {
 
 	switchOff(hosts: readonly string[]): void {
 		for (const host of hosts) {
-			this.#bmcReadings.set(host, 'off');
-			this.cloud.networks.cut(host, this.cloud.time.seconds);
+			this.#silentBmcs.delete(host);
+			this.cloud.machine(host).enter('off');
 		}
 	}
 
-	/**
-	 * Starts the real `hostmonitor recover` on a simulated controller. It proceeds with virtual time.
-	 */
-	startRecoverCommand(
-		argv: readonly string[],
-		signal: AbortSignal,
-		onRefusal: (text: string) => void,
-	): void {
-		const { cloud, firstWorkingController: machine } = this;
-		if (!machine) return;
-		const process = new Process(cloud.time, cloud.faults);
-		const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);
-		const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
-		const call = {
-			argv,
-			env: { SUDO_USER: 'you' },
-			signal,
-			open,
-			log: () => {},
-			printToStderr: () => {},
-		};
-		process
-			.sleep(0)
-			.then(() => recover.run(call))
-			.catch((error: unknown) => {
-				if (error instanceof HostmonitorError) onRefusal(error.message);
-				else cloud.bugs.push(error);
-			});
+	/** Starts the real `hostmonitor recover` on a controller. It proceeds with virtual time. */
+	startRecoverCommand(argv: readonly string[], onRefusal: (text: string) => void): void {
+		const { cloud, firstWorkingController: controller } = this;
+		if (!controller) return;
+		void new Programs(cloud)
+			.runCommand(controller.name, recover, argv, 'you')
+			.then(({ ok, text }) => ok || onRefusal(text));
 	}
 }

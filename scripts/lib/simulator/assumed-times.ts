@@ -35,6 +35,11 @@ export const assumedTimes = {
 		source: 'estimate',
 	},
 	boot: { seconds: 240, what: 'reboot of a host after that crash', source: 'estimate' },
+	crashKernel: {
+		seconds: 20,
+		what: 'from a panic until the crash kernel sends',
+		source: 'estimate',
+	},
 	gossip: {
 		seconds: 7,
 		what: 'until gossip detects a failed host',

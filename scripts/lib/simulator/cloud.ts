@@ -22,19 +22,24 @@ import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
 import { assumedTimes } from './assumed-times.ts';
-import { type Environment, type Machine, type Observer, openContext } from './context.ts';
+import { type ControllerState, type Environment, type Observer, openContext } from './context.ts';
 import { VirtualCrashKernels } from './crash-kernels.ts';
 import { idleSeconds } from './idle-cycles.ts';
+import { Journal } from './journal.ts';
+import { Machine } from './machine.ts';
+import { MasakariEngine } from './masakari-engine.ts';
 import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
 import { noFaults, Process } from './process.ts';
+import { type Random, randomFor } from './random.ts';
 import { Timeline } from './timeline.ts';
 import { VirtualCeph } from './virtual-ceph.ts';
 import { createExpiringKv, type VirtualKv } from './virtual-kv.ts';
 import { VirtualMasakari } from './virtual-masakari.ts';
+import { VirtualNova } from './virtual-nova.ts';
 
 /** One controller, and the processes that run on it. */
-export interface Controller extends Machine {
+export interface Controller extends ControllerState {
 	/** False if its watches never fire. The periodic check must then be enough for a recovery. */
 	hasWatches: boolean;
 	/**
@@ -68,6 +73,9 @@ const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
 /** The KV prefix that `aggregate-hosts` watches. Every other watch is named after its network. */
 const snapshotsPrefix = 'networks/';
 
+const storageNetworkOf = ({ fencing, networks, hub }: Settings): string =>
+	fencing.block ?? networks.find((name) => name === 'storage') ?? networks.at(-1) ?? hub;
+
 /** A cloud that has been healthy for a long time, and stays so until a fault is injected. */
 export class Cloud implements Environment {
 	readonly time: Timeline;
@@ -76,9 +84,12 @@ export class Cloud implements Environment {
 	readonly networks: Networks;
 	readonly kv: VirtualKv;
 	readonly masakari: VirtualMasakari;
+	readonly engine: MasakariEngine;
+	readonly nova: VirtualNova;
 	readonly power: VirtualPower;
 	readonly ceph: VirtualCeph;
 	readonly crashKernels: VirtualCrashKernels;
+	readonly journal = new Journal();
 	readonly blockingQueries = new Map<() => void, string>();
 	/** Unexpected errors that the product has thrown. */
 	readonly bugs: unknown[] = [];
@@ -91,9 +102,10 @@ export class Cloud implements Environment {
 	isThrottled = false;
 	faults = () => noFaults;
 	/** Creates the observer of each new process. */
-	observerOf: (machine: Machine) => Observer = () => ({});
-	/** Can replace clients in the context of each new process. */
-	adaptContext = (context: Context, _process: Process): Context => context;
+	observerOf: (machine: ControllerState) => Observer = () => ({});
+	readonly #seed: number;
+	readonly #randoms = new Map<string, Random>();
+	readonly #machines = new Map<string, Machine>();
 
 	constructor(
 		seed: number,
@@ -111,17 +123,20 @@ export class Cloud implements Environment {
 		if (hasFastGossip(settings))
 			networks.detectionTimeFactor = assumedTimes.fastGossip.seconds / assumedTimes.gossip.seconds;
 		const hasLeader = () => servers.some((name) => networks.reachesLeader(name, settings.hub));
+		this.#seed = seed;
 		this.time = time;
 		this.hosts = hosts;
 		this.networks = networks;
 		this.kv = createExpiringKv(time, hasLeader);
 		this.masakari = new VirtualMasakari(hosts, time);
-		this.power = new VirtualPower(time, networks);
-		this.ceph = new VirtualCeph(time, networks, hosts);
-		this.crashKernels = new VirtualCrashKernels(time, networks);
-		this.power.onPowerOff = (host) => {
-			if (servers.includes(host)) this.stopController(host, time.seconds);
-		};
+		this.crashKernels = new VirtualCrashKernels(time);
+		for (const name of [...hosts, ...servers])
+			this.#machines.set(name, new Machine(name, settings.hub, this));
+		this.ceph = new VirtualCeph(storageNetworkOf(settings), this);
+		this.nova = new VirtualNova(settings.heartbeatNetwork ?? settings.hub, this);
+		this.engine = new MasakariEngine(this);
+		this.power = new VirtualPower(this);
+		this.#connectParts(servers);
 		this.controllers = servers.map((name) => ({
 			name,
 			bootedAt: -time.between(1000, 1e6),
@@ -152,10 +167,40 @@ export class Cloud implements Environment {
 		}
 	}
 
+	#connectParts(servers: readonly string[]): void {
+		const { journal, nova, networks, masakari } = this;
+		masakari.onAccepted = (row) => this.engine.accept(row);
+		networks.onLinkChange = (node) => journal.emit('change', node);
+		journal.on('change', (name) => {
+			this.#machines.get(name)?.refresh();
+			nova.refresh(name);
+			masakari.changeCount++;
+		});
+		journal.on('happening', (happening, name) => {
+			if (happening === 'stop') nova.onKernelStop(name);
+			if (happening === 'boot') nova.onBoot(name);
+			if (!servers.includes(name)) return;
+			if (happening === 'stop') this.#stopAgents(name);
+			if (happening === 'boot') this.#startAgents(name, true);
+		});
+	}
+
+	machine(name: string): Machine {
+		const machine = this.#machines.get(name);
+		if (machine === undefined) throw new Error(`no machine is called ${name}`);
+		return machine;
+	}
+
+	randomOf(part: string): Random {
+		const random = this.#randoms.get(part) ?? randomFor(this.#seed, part);
+		this.#randoms.set(part, random);
+		return random;
+	}
+
 	/** Stores what `checks/fencing` would find in Ceph while all hosts are up. */
 	recordCephClients(network: string): void {
 		const up = Object.fromEntries(this.hosts.map((host) => [host, addressOn(network, host)]));
-		const clients = this.ceph.clientsOn(network);
+		const clients = this.ceph.clientsOn();
 		const record = withCephClients(noCephClients, clients, { ...emptySnapshot, up });
 		this.put(annotationKey('ceph-clients', network), record);
 	}
@@ -195,21 +240,21 @@ export class Cloud implements Environment {
 		if (isReboot) Object.assign(controller, { bootedAt: this.time.seconds, hubOutage: null });
 	}
 
-	/** Switches a controller off for a while, including its Consul agents. */
+	/** Takes a controller away for a while. Unless it reboots, only its agents start anew. */
 	stopController(name: string, from: number, to = Infinity, { isReboot = false } = {}): void {
-		this.networks.stopAgents(name, from, to);
-		this.time.at(from, () => this.killProcesses(name));
-		this.time.at(to, () => this.killProcesses(name, { isReboot }));
+		this.time.at(from, () => this.#stopAgents(name));
+		this.time.at(to, () => this.#startAgents(name, isReboot));
+		this.networks.cut(name, from, to, undefined, 'stop');
 	}
 
-	/** Boots a controller that was stopped without an end. */
-	bootController(name: string): void {
-		this.networks.restartAgents(
-			name,
-			this.hosts.filter((host) => host !== name),
-		);
-		this.networks.reconnect(name);
-		this.killProcesses(name, { isReboot: true });
+	#stopAgents(name: string): void {
+		this.networks.stoppedControllers.add(name);
+		this.killProcesses(name);
+	}
+
+	#startAgents(name: string, isReboot: boolean): void {
+		this.networks.restartAgents(name);
+		this.killProcesses(name, { isReboot });
 	}
 
 	/**
@@ -245,7 +290,7 @@ export class Cloud implements Environment {
 		this.time.after(killed, () => process.end('killed'));
 		process
 			.effect(() => openContext(run, lastPost, fence))
-			.then((context) => body(this.adaptContext(context, process), process))
+			.then((context) => body(context, process))
 			.catch((error: unknown) => {
 				if (!(error instanceof Error && error.name === 'HostmonitorError')) this.bugs.push(error);
 			})

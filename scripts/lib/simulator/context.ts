@@ -18,6 +18,7 @@ import { powerControl } from '../../../handlers/lib/io/fence/power-control.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { Period, ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
 import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
 import type { Agent } from './agent.ts';
@@ -30,9 +31,9 @@ import type { VirtualKv } from './virtual-kv.ts';
 import type { VirtualMasakari } from './virtual-masakari.ts';
 
 /**
- * The machine of one controller. Its uptime counts from `bootedAt`, and so restarts at a reboot.
+ * The state of one controller's machine. Its uptime counts from `bootedAt`, and so restarts at a reboot.
  */
-export interface Machine {
+export interface ControllerState {
 	readonly name: string;
 	bootedAt: number;
 	settings: Settings;
@@ -52,7 +53,7 @@ export interface Environment {
 	readonly networks: Networks;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
-	readonly ceph?: VirtualCeph;
+	readonly ceph: VirtualCeph;
 	/** Returns the current fault probabilities. */
 	readonly faults: () => FaultRates;
 	/**
@@ -101,7 +102,7 @@ export interface Observer {
 /** One run of an executable. */
 interface ProcessRun {
 	readonly environment: Environment;
-	readonly machine: Machine;
+	readonly machine: ControllerState;
 	readonly process: Process;
 	readonly observer: Observer;
 }
@@ -305,7 +306,7 @@ export function openContext(
 		primary: Array.from({ length: power.outletsPerHost }, () => power.openBmc(process, name, host)),
 		fallback: [],
 	});
-	const ceph = settings.fencing.block && environment.ceph?.open(process, settings.fencing.block);
+	const ceph = settings.fencing.block && environment.ceph.open(process, name);
 	// All probes of one cycle run concurrently, so they share one delay.
 	let probing = { at: -1, done: Promise.resolve() };
 	return {
@@ -343,7 +344,8 @@ export function openContext(
 			return answer;
 		},
 		latestRequestStart: uptime() + latestRequestStartSeconds,
-		nova: power.hasNova ? power.openNova(process, settings) : null,
+		nova: power.hasNova ? power.openNova(process, name, timersMs.novaResponse) : null,
+		...(power.hasNova && { patientNova: power.openNova(process, name, timersMs.busyNovaResponse) }),
 		fence: powerControl(outletsOf, { clock, timeoutMs, locks }),
 		startFencingProcess: (job, waitMs) =>
 			new Promise((resolve) => {

@@ -1,43 +1,30 @@
-/** Simulates hosts that panic and run `fence_kdump_send`, and the controllers' UDP port. */
+/** Simulates the messages of `fence_kdump_send`, and the controllers' UDP port for them. */
 
 import type { Received, ReceiveMessages } from '../../../handlers/lib/io/kdump.ts';
-import { addressOn } from './agent.ts';
-import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 
-/** The default interval of `fence_kdump_send`. */
-const intervalSeconds = 10;
-/** The assumed times from a panic to the first message, and to the end of the dump. */
-const [bootSeconds, dumpSeconds] = [20, 180];
-
 export class VirtualCrashKernels {
+	/** The default interval of `fence_kdump_send`. */
+	intervalSeconds = 10;
 	/** By controller, the process that has its port. */
 	readonly listeners = new Map<string, Process>();
 	readonly #ports = new Map<Process, (address: string) => void>();
 	readonly #time: Timeline;
-	readonly #networks: Networks;
 
-	constructor(time: Timeline, networks: Networks) {
+	constructor(time: Timeline) {
 		this.#time = time;
-		this.#networks = networks;
 	}
 
-	/** Boots the crash kernel of a host that panics at `panicAt`. It brings up only `network`. */
-	boot(host: string, panicAt: number, network: string, until = panicAt + dumpSeconds): void {
-		const from = panicAt + bootSeconds;
-		this.#networks.setProbeResult(host, from, 'refused', [network]);
-		this.#networks.setProbeResult(host, until, null, [network]);
-		this.send(addressOn(network, host), from, until);
+	/** Delivers one message from an address to all controllers. */
+	deliver(address: string): void {
+		for (const deliver of this.#ports.values()) deliver(address);
 	}
 
-	/** Sends messages from an address to all controllers for a while. */
+	/** Sends messages from an address for a while, whatever runs there. */
 	send(address: string, from: number, until: number): void {
-		for (let at = from; at < until; at += intervalSeconds) {
-			this.#time.at(at, () => {
-				for (const deliver of this.#ports.values()) deliver(address);
-			});
-		}
+		for (let at = from; at < until; at += this.intervalSeconds)
+			this.#time.at(at, () => this.deliver(address));
 	}
 
 	/** Opens the port for a process. `now` is the wall clock of its controller. */

@@ -4,10 +4,11 @@
  */
 
 import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { alive, failed, left } from '../../../handlers/lib/decide/network/reading.ts';
+import { alive, failed, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
 import type { ReachChecks } from '../../../handlers/lib/model/health.ts';
 import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import { Agent, addressOn } from './agent.ts';
+import { type FaultKind, Links } from './links.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
 
@@ -17,20 +18,17 @@ interface Cluster {
 	leader: Agent | null;
 	/** The current address of each host. */
 	readonly addresses: Map<string, string>;
-	/** By node, the number of faults that disconnect its agent. */
-	readonly cuts: Map<string, number>;
-	/** By node, since when its link is down. */
-	readonly linksDown: Map<string, number>;
+	readonly links: Links;
 	/** By host, the status that gossip converges on. A host that has never changed has no entry. */
 	readonly gossipStatus: Map<string, number>;
-	/** Hosts whose agent is unreachable although their link works. */
-	readonly hung: Set<string>;
 	/** By host, the networks whose reach checks pass in this catalog. No entry means all networks. */
 	readonly reachedNetworks: Map<string, readonly string[]>;
 }
 
 /** The networks of a cloud. All hosts and servers are up until a fault is injected. */
 export class Networks {
+	readonly names: readonly string[];
+	readonly servers: readonly string[];
 	/** The fraction of probes that get lost. */
 	probeLossRate = 0;
 	/** Multiplies the time that gossip takes to detect a disconnected node. */
@@ -46,8 +44,9 @@ export class Networks {
 	readonly stalledNetworks = new Set<string>();
 	/** Returns the random numbers for the delays of one node's gossip and checks. */
 	randomOf = (_node: string): Random => this.#time;
+	/** Called when a fault of this node begins or ends. */
+	onLinkChange = (_node: string) => {};
 	readonly #time: Timeline;
-	readonly #networkNames: readonly string[];
 	readonly #hosts: readonly string[];
 	readonly #clusters = new Map<string, Cluster>();
 	readonly #fixedProbeResults = new Map<string, ProbeResult | null>();
@@ -59,7 +58,8 @@ export class Networks {
 		hosts: readonly string[],
 	) {
 		this.#time = time;
-		this.#networkNames = networkNames;
+		this.names = networkNames;
+		this.servers = servers;
 		this.#hosts = hosts;
 		for (const network of networkNames) {
 			const agents = servers.map((name) => new Agent(name, network, servers));
@@ -69,13 +69,8 @@ export class Networks {
 			}
 			const addresses = new Map(hosts.map((host) => [host, host]));
 			const leader = time.pick(agents) ?? null;
-			const cluster = { agents, leader, addresses, cuts: new Map(), gossipStatus: new Map() };
-			this.#clusters.set(network, {
-				...cluster,
-				linksDown: new Map(),
-				hung: new Set(),
-				reachedNetworks: new Map(),
-			});
+			const records = { gossipStatus: new Map(), reachedNetworks: new Map() };
+			this.#clusters.set(network, { agents, leader, addresses, links: new Links(), ...records });
 		}
 	}
 
@@ -85,13 +80,15 @@ export class Networks {
 	 * Disconnects a node from these networks for a while. By default gossip detects that after 5 to
 	 * 13 s, and on all networks of one host within 2.5 s of each other.
 	 */
-	cut(node: string, from: number, to = Infinity, on = this.#networkNames): void {
+	cut(node: string, from: number, to = Infinity, on = this.names, kind: FaultKind = 'link'): void {
 		const [time, random] = [this.#time, this.randomOf(node)];
 		const detectedAt =
 			from + this.detectionTimeFactor * random.between(5, on.length > 1 ? 10.5 : 13);
 		for (const network of on) {
-			time.at(from, () => this.#changeLink(node, network, 1));
-			time.at(to, () => this.#changeLink(node, network, -1));
+			const begin = () => this.#changeLink(node, network, 'add', kind);
+			if (from > time.seconds) time.at(from, begin);
+			else begin();
+			time.at(to, () => this.#changeLink(node, network, 'remove', kind));
 			const at =
 				detectedAt + (on.length > 1 ? this.detectionTimeFactor * random.between(0, 2.5) : 0);
 			if (!this.#hosts.includes(node) || at >= to) continue;
@@ -100,25 +97,17 @@ export class Networks {
 		}
 	}
 
-	/** Ends a `cut` or a `hang` that was given no end. */
-	reconnect(node: string, on = this.#networkNames, { wasHung = false } = {}): void {
+	/** Ends a `cut` that was given no end. */
+	reconnect(node: string, on = this.names, kind: FaultKind = 'link'): void {
 		for (const network of on) {
-			if (wasHung) this.#cluster(network).hung.delete(node);
-			this.#changeLink(node, network, -1);
+			this.#changeLink(node, network, 'remove', kind);
 			if (this.#hosts.includes(node)) this.#spreadStatus(network, node, alive, [1, 25]);
 		}
 	}
 
-	/**
-	 * Stalls a host's agents. Its links work, its kernel accepts connections, and nova-compute goes on
-	 * sending heartbeats.
-	 */
-	hang(host: string, from: number, to = Infinity, on = this.#networkNames): void {
-		for (const { hung } of on.map((network) => this.#cluster(network))) {
-			this.#time.at(from, () => hung.add(host));
-			this.#time.at(to, () => hung.delete(host));
-		}
-		this.cut(host, from, to, on);
+	/** Stalls a host's agents. Its kernel accepts connections, and all else works. */
+	hang(host: string, from: number, to = Infinity, on = this.names): void {
+		this.cut(host, from, to, on, 'hang');
 	}
 
 	/** Sets the networks whose reach checks pass for a host in one network's catalog. */
@@ -127,24 +116,17 @@ export class Networks {
 		this.changeCount++;
 	}
 
-	/** Stops a controller's agents for a while. */
-	stopAgents(name: string, from: number, to: number): void {
-		this.#time.at(from, () => this.stoppedControllers.add(name));
-		this.#time.at(to, () => this.restartAgents(name));
-		this.cut(name, from, to);
-	}
-
-	/**
-	 * After a restart, gossip lacks the hosts that the agents had as dead, and those `candidates` that
-	 * have died meanwhile.
-	 */
-	restartAgents(name: string, candidates: readonly string[] = []): void {
+	/** A restarted server joins the members that are alive. Gossip tells it nothing of the dead. */
+	restartAgents(name: string): void {
 		this.stoppedControllers.delete(name);
-		for (const [network, { leader }] of this.#clusters) {
+		for (const [network, { leader, links }] of this.#clusters) {
 			const agent = this.agentOf(name, network);
-			const dead = [...agent.members.values()].filter(({ Status }) => Status !== alive);
-			const isGone = (host: string) => this.linkDownSince(host, network) !== null;
-			agent.setMemberStatus([...dead.map(({ Name }) => Name), ...candidates.filter(isGone)], null);
+			const isDead = ({ Name, Status }: Member) =>
+				Name !== name && (Status !== alive || (links.isCut(Name) && this.#hosts.includes(Name)));
+			agent.setMemberStatus(
+				[...agent.members.values()].filter(isDead).map(({ Name }) => Name),
+				null,
+			);
 			// A single server elects itself.
 			if (leader === agent) this.makeLeader(name, network);
 		}
@@ -155,11 +137,12 @@ export class Networks {
 	 * `backAt`.
 	 */
 	leave(host: string, at: number, backAt = Infinity): void {
-		for (const network of this.#networkNames) {
+		for (const network of this.names) {
 			this.leaveNetwork(host, at, network);
-			this.#time.at(at + 10, () => this.#changeLink(host, network, 1));
+			if (backAt > at + 10)
+				this.#time.at(at + 10, () => this.#changeLink(host, network, 'add', 'stop'));
 			this.#time.at(backAt, () => {
-				this.#changeLink(host, network, -1);
+				this.#changeLink(host, network, 'remove', 'stop');
 				this.#spreadStatus(network, host, alive, [0, 1]);
 			});
 		}
@@ -171,7 +154,7 @@ export class Networks {
 	}
 
 	/** Gives a host another address, and restarts its agent there. */
-	changeAddress(host: string, at: number, address: string, on = this.#networkNames): void {
+	changeAddress(host: string, at: number, address: string, on = this.names): void {
 		for (const network of on) {
 			this.#time.at(at, () => {
 				this.#cluster(network).addresses.set(host, address);
@@ -185,12 +168,7 @@ export class Networks {
 	 * Fixes the result of probes to an address from that time on, regardless of gossip. Null restores
 	 * the default: the address answers while a connected host has it.
 	 */
-	setProbeResult(
-		address: string,
-		at: number,
-		result: ProbeResult | null,
-		on = this.#networkNames,
-	): void {
+	setProbeResult(address: string, at: number, result: ProbeResult | null, on = this.names): void {
 		this.#time.at(at, () => {
 			for (const network of on) this.#fixedProbeResults.set(addressOn(network, address), result);
 			this.changeCount++;
@@ -263,27 +241,19 @@ export class Networks {
 		return leader.controller === name || !this.#isCut(name, network);
 	}
 
-	/** Returns since when a node's link to this network is down, or null if it works. */
-	linkDownSince(node: string, network: string): number | null {
-		return this.#cluster(network).linksDown.get(node) ?? null;
+	on(network: string): Links {
+		return this.#cluster(network).links;
 	}
 
-	/** Whether a node's agent is disconnected, because it hangs or its link is down. */
 	#isCut(node: string, network: string): boolean {
-		return (this.#cluster(network).cuts.get(node) ?? 0) > 0;
-	}
-
-	/** Whether a node's link works, although its agent may hang. */
-	#hasLink(node: string, network: string): boolean {
-		const { cuts, hung } = this.#cluster(network);
-		return (cuts.get(node) ?? 0) <= (hung.has(node) ? 1 : 0);
+		return this.on(network).isCut(node);
 	}
 
 	/** Returns the result of a controller's probe of an address. */
 	probe(name: string, target: string): ProbeResult {
 		const dot = target.lastIndexOf('.');
 		const [address, network] = [target.slice(0, dot), target.slice(dot + 1)];
-		const { addresses, agents } = this.#cluster(network);
+		const { addresses, agents, links } = this.#cluster(network);
 		// A machine reaches its own address without a cable.
 		if (address === (addresses.get(name) ?? name)) return 'answered';
 		const isIsolated =
@@ -292,7 +262,7 @@ export class Networks {
 		const fixed = this.#fixedProbeResults.get(target);
 		if (fixed) return fixed;
 		const isLinkedThere = (node: string) =>
-			(addresses.get(node) ?? node) === address && this.#hasLink(node, network);
+			(addresses.get(node) ?? node) === address && links.passesProbes(node);
 		const node =
 			addresses.has(address) && isLinkedThere(address)
 				? address
@@ -308,9 +278,9 @@ export class Networks {
 	reachChecks(network: string, hosts: readonly string[]): ReachChecks {
 		const { reachedNetworks, agents } = this.#cluster(network);
 		const passing = (host: string) => {
-			const reached = reachedNetworks.get(host) ?? this.#networkNames;
+			const reached = reachedNetworks.get(host) ?? this.names;
 			return agents.flatMap(({ controller }, i) =>
-				(controller === host ? this.#networkNames : reached).map((n) => reachCheckId(n, i + 1)),
+				(controller === host ? this.names : reached).map((n) => reachCheckId(n, i + 1)),
 			);
 		};
 		const checked = hosts.filter((host) => !this.hostsWithoutReachChecks.has(host));
@@ -319,11 +289,11 @@ export class Networks {
 
 	/** Updates the reach checks of each agent of a host, within their interval plus timeout. */
 	#updateReachChecks(host: string): void {
-		const isReached = (network: string) => this.#hasLink(host, network);
-		for (const network of this.#networkNames) {
+		const isReached = (network: string) => this.on(network).passesProbes(host);
+		for (const network of this.names) {
 			this.#time.after(this.randomOf(host).between(1, 13), () => {
 				if (this.#isCut(host, network) || this.hostsWithoutCatalogAccess.has(host)) return;
-				this.setReachChecks(host, network, this.#networkNames.filter(isReached));
+				this.setReachChecks(host, network, this.names.filter(isReached));
 			});
 		}
 	}
@@ -364,15 +334,13 @@ export class Networks {
 		if (leader === agent) this.#time.after(0.2, () => this.#syncCatalog(agent, host));
 	}
 
-	/** Adds (1) or removes (-1) one fault on a node's link. */
-	#changeLink(node: string, network: string, change: 1 | -1): void {
+	#changeLink(node: string, network: string, change: 'add' | 'remove', kind: FaultKind): void {
 		const time = this.#time;
 		const cluster = this.#cluster(network);
-		const { agents, cuts, linksDown, gossipStatus } = cluster;
-		cuts.set(node, (cuts.get(node) ?? 0) + change);
-		if (this.#hasLink(node, network)) linksDown.delete(node);
-		else if (!linksDown.has(node)) linksDown.set(node, time.seconds);
+		const { agents, links, gossipStatus } = cluster;
+		links[change](node, kind, time.seconds);
 		this.changeCount++;
+		this.onLinkChange(node);
 		const agent = agents.find(({ controller }) => controller === node);
 		if (cluster.addresses.has(node)) this.#updateReachChecks(node);
 		if (agent === undefined) return;

@@ -41,3 +41,13 @@ export class Random {
 		return items[Math.floor(this.between(0, items.length))];
 	}
 }
+
+/**
+ * Returns the random numbers of one part of a simulation. With a single stream, a change of one part
+ * would change every later race.
+ */
+export function randomFor(seed: number, part: string): Random {
+	let hash = Math.imul(seed, 0x9e3779b1);
+	for (const letter of part) hash = Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
+	return new Random(hash);
+}

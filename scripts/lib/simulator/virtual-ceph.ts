@@ -2,6 +2,7 @@
 
 import type { Ceph } from '../../../handlers/lib/io/ceph/ceph.ts';
 import { addressOn } from './agent.ts';
+import type { Journal } from './journal.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
@@ -9,38 +10,81 @@ import type { Timeline } from './timeline.ts';
 /** The assumed time of one request, and Ceph's default `mon_session_timeout`. */
 const [requestSeconds, sessionSeconds] = [2, 300];
 
-export class VirtualCeph {
-	readonly blocked = new Set<string>();
-	/** By host, the address at which Ceph sees it, if that is not its own. Null if it has no VM. */
-	readonly clientAddresses = new Map<string, string | null>();
-	readonly #time: Timeline;
-	readonly #networks: Networks;
-	readonly #hosts: readonly string[];
+interface Surroundings {
+	readonly time: Timeline;
+	readonly hosts: readonly string[];
+	readonly networks: Networks;
+	readonly journal: Journal;
+}
 
-	constructor(time: Timeline, networks: Networks, hosts: readonly string[]) {
-		this.#time = time;
-		this.#networks = networks;
-		this.#hosts = hosts;
+export class VirtualCeph {
+	/** The network on which the VMs reach their disks. */
+	readonly network: string;
+	readonly blocked = new Set<string>();
+	/** By host, the address at which Ceph sees it, if that is not its own. Null if it sees none. */
+	readonly clientAddresses = new Map<string, string | null>();
+	/** Its monitors answer no request. The VMs go on writing. */
+	isAway = false;
+	/** Whether the VMs' key may blocklist a dead writer, which they must to take over its disk. */
+	vmsMayBlocklist = true;
+	/** By host, when its last VM lost its connection. */
+	readonly #disconnectedAt = new Map<string, number>();
+	readonly #cloud: Surroundings;
+
+	constructor(network: string, cloud: Surroundings) {
+		this.network = network;
+		this.#cloud = cloud;
 	}
 
-	clientsOn(network: string): string[] {
-		const { seconds } = this.#time;
-		return this.#hosts.flatMap((host) => {
-			const downSince = this.#networks.linkDownSince(host, network) ?? seconds;
-			const address = this.clientAddresses.get(host);
-			if (address === null || seconds - downSince > sessionSeconds) return [];
-			return [address ?? addressOn(network, host)];
-		});
+	#addressOf(host: string): string {
+		return this.clientAddresses.get(host) ?? addressOn(this.network, host);
+	}
+
+	isBlocked(host: string): boolean {
+		return this.blocked.has(this.#addressOf(host));
+	}
+
+	isReachedBy(machine: string): boolean {
+		return this.#cloud.networks.on(this.network).isOnline(machine);
+	}
+
+	setConnected(host: string, isConnected: boolean): void {
+		if (isConnected) this.#disconnectedAt.delete(host);
+		else if (!this.#disconnectedAt.has(host))
+			this.#disconnectedAt.set(host, this.#cloud.time.seconds);
+	}
+
+	/** Returns the addresses that have a session. */
+	clientsOn(): string[] {
+		const { time, hosts } = this.#cloud;
+		const hasSession = (host: string) =>
+			this.clientAddresses.get(host) !== null &&
+			time.seconds - (this.#disconnectedAt.get(host) ?? Infinity) <= sessionSeconds;
+		return hosts.filter(hasSession).map((host) => this.#addressOf(host));
+	}
+
+	#setBlock(action: 'block' | 'unblock', address: string): void {
+		const { time, hosts, journal } = this.#cloud;
+		const host = hosts.find((name) => addressOn(this.network, name) === address);
+		if (this.blocked.has(address) === (action === 'block')) return;
+		if (host) journal.emit('action', action, host, time.seconds - requestSeconds);
+		this.blocked[action === 'block' ? 'add' : 'delete'](address);
+		if (host) journal.emit('change', host);
 	}
 
 	/** Returns the client of one process. */
-	open(process: Process, network: string): Ceph {
+	open(process: Process, controller: string): Ceph {
 		return async (action, address = '') => {
 			await process.sleep(requestSeconds);
-			if (action === 'block') this.blocked.add(address);
-			if (action === 'unblock') this.blocked.delete(address);
-			const addresses = action === 'clients' ? this.clientsOn(network) : [...this.blocked];
-			return { ok: true, addresses };
+			if (this.isAway || !this.isReachedBy(controller)) return { ok: false, error: 'no answer' };
+			if (action === 'block' || action === 'unblock') this.#setBlock(action, address);
+			if (action !== 'clients') return { ok: true, addresses: [...this.blocked] };
+			const [addresses, caps] = [
+				this.clientsOn(),
+				this.vmsMayBlocklist ? 'profile rbd' : 'allow r',
+			];
+			const sessions = addresses.map((client) => ({ address: client, user: 'nova', caps }));
+			return { ok: true, addresses, sessions };
 		};
 	}
 }

@@ -14,7 +14,6 @@ import type {
 	NotificationRow,
 	SegmentHost,
 } from '../../../handlers/lib/model/openstack.ts';
-import { assumedTimes } from './assumed-times.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface VirtualRow extends NotificationRow {
@@ -57,9 +56,6 @@ function errorAnswer(status: number, message: string): PostResult {
 	};
 }
 
-/** Masakari's default wait. Only then does it learn that Nova refuses a host. */
-const secondsUntilRefusal = 180;
-
 const generatedAt = (row: { readonly generated_time: string }) => Date.parse(row.generated_time);
 
 export const isUnfinished = ({ status }: NotificationRow): boolean =>
@@ -68,16 +64,10 @@ export const isUnfinished = ({ status }: NotificationRow): boolean =>
 export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
 	isUnreachable = false;
-	/** The fraction of recoveries that finish successfully. */
-	recoverySuccessRate = 0.9;
-	/** Its `wait_period_after_service_update`, by which each evacuation is longer. */
-	waitSeconds = 0;
-	/** Whether Nova refuses to evacuate a host, because it still gets its heartbeats. */
-	isStillInUse = (_host: string) => false;
 	/** What `postWithIrregularAnswer` picks from. */
 	irregularAnswers = irregularAnswers;
-	/** Processes an accepted notification. By default it moves no VM, and only changes the status. */
-	engine = (row: VirtualRow): void => this.#simulateRecovery(row);
+	/** Hands an accepted notification to the engine. */
+	onAccepted = (_row: VirtualRow) => {};
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
 	readonly #hosts: readonly string[];
@@ -154,7 +144,7 @@ export class VirtualMasakari {
 		};
 		this.rows.push(row);
 		this.changeCount++;
-		this.engine(row);
+		this.onAccepted(row);
 		const { uuid, status } = row;
 		return {
 			kind: 'answered',
@@ -170,21 +160,6 @@ export class VirtualMasakari {
 		const { status, isStored } = this.#time.pick(this.irregularAnswers) ?? stored(null);
 		if (isStored) this.post(body, sender);
 		return status === null ? null : errorAnswer(status, 'refused');
-	}
-
-	#simulateRecovery(row: VirtualRow): void {
-		const time = this.#time;
-		time.after(time.between(0, 2), () => {
-			row.status = 'running';
-			this.changeCount++;
-			if (row.event === 'STOPPED') this.setMaintenance(row.host, true);
-			const waitSeconds = this.isStillInUse(row.host) ? secondsUntilRefusal : this.waitSeconds;
-			time.after(waitSeconds + time.between(1, assumedTimes.recovery.seconds), () => {
-				const isLucky = time.chance(this.recoverySuccessRate);
-				row.status = isLucky && !this.isStillInUse(row.host) ? 'finished' : 'failed';
-				this.changeCount++;
-			});
-		});
 	}
 
 	isOnMaintenance(host: string): boolean {

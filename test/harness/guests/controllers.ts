@@ -42,7 +42,7 @@ export interface SentEvent {
 }
 
 /** The parts of `status --json` that the stories read. */
-interface Status {
+export interface Status {
 	readonly findings: readonly Finding[];
 	/** Null for a host that is protected. */
 	readonly protection: Readonly<Record<string, Finding | null>>;

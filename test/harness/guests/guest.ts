@@ -41,8 +41,8 @@ export interface Guest {
 	untilWrite(what: string, condition: (write: Write) => boolean): Promise<Write>;
 	/** Waits for the first record that is stored by a copy on another host. */
 	untilWritesElsewhere(host: string): Promise<Write>;
-	/** Reads its disk, or the one that it was renamed to. That takes no lock. */
-	readDisk(disk?: string): Promise<DiskReport>;
+	/** Reads its disk. That takes no lock. */
+	readDisk(): Promise<DiskReport>;
 	close(): void;
 }
 
@@ -102,14 +102,14 @@ export function followGuest(
 	}, 100);
 	const untilWrite: Guest['untilWrite'] = (what, condition) =>
 		eventually(() => writes.find(condition), { what, timeoutMs: 2 * defaultTimeoutMs });
-	const ownDisk = `vms/${id}_disk`;
+	const disk = `vms/${id}_disk`;
 	return {
 		id,
-		disk: ownDisk,
+		disk,
 		untilWrite,
 		untilWritesElsewhere: (host) =>
 			untilWrite(`a write off ${host}`, (write) => isStored(write) && write.host !== host),
-		readDisk: async (disk = ownDisk) => {
+		readDisk: async () => {
 			// Whatever the consoles show as acknowledged now must be on the disk afterwards.
 			const lines = [...writes];
 			const [pool = '', image = ''] = disk.split('/');

@@ -2,8 +2,7 @@
 
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import type { EventKind } from '../../../handlers/lib/report/trigger.ts';
-import type { SentEvent } from '../world/programs.ts';
-import type { World } from '../world/world.ts';
+import type { SentEvent, World } from '../world/world.ts';
 import { hasWrongBmc } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
@@ -13,16 +12,23 @@ const maxAgeSeconds = 100;
 /** Whether a statement about this host was true in the last seconds. */
 type Claim = (world: World, host: string, seconds: number) => boolean;
 
-const secondsSinceReport = ({ engine, now }: World, host: string) =>
-	now - (engine.lastReportOf(host)?.createdAt ?? now);
+const secondsSinceReport = (world: World, host: string) =>
+	world.now - (world.lastReportOf(host)?.createdAt ?? world.now);
 
-const claims: Partial<Record<EventKind | Code, Claim>> = {
+const kindClaims: Partial<Record<EventKind, Claim>> = {
 	'host-waits': ({ history }, host, seconds) =>
 		(['stopped', 'agent-unreachable', 'own-link-down', 'switch-down'] as const).some((name) =>
 			history(name, host).was(seconds + 300),
 		),
 	'host-back': ({ history }, host, seconds) => history('running', host).was(seconds),
 	'host-recovered': ({ history }, host) => history('evacuation-finished', host).was(),
+};
+
+const codeClaims: Partial<Record<Code, Claim>> = {
+	'recovery-failed': (world, host) =>
+		world.lastReportOf(host)?.status !== 'finished' ||
+		world.nova.evacuations.some(({ from, status }) => from === host && status === 'error') ||
+		[...world.downVms].some(([vm, down]) => down.host === host && vm.status !== 'REBUILD'),
 	'vms-run-twice': (world, host) =>
 		world.history('running', host).was(secondsSinceReport(world, host)),
 	'held-by-heartbeat': ({ history }, host, seconds) => history('heard', host).was(seconds),
@@ -36,7 +42,7 @@ const claims: Partial<Record<EventKind | Code, Claim>> = {
 export function judgeEvent(
 	world: World,
 	verdicts: Verdicts,
-	{ kind, code, hosts, text }: SentEvent,
+	{ kind, code, hosts, text, powered_off }: SentEvent,
 ): void {
 	const [host] = hosts;
 	// The event of a group is about its hosts as a whole.
@@ -45,9 +51,23 @@ export function judgeEvent(
 	const [previous, last] = history('quorum').periods.slice(-2);
 	const unsendableSeconds =
 		previous && last && now - last.from < maxAgeSeconds ? last.from - previous.to : 0;
-	for (const [name, isTrue] of Object.entries(claims)) {
-		if ((name !== kind && name !== code) || isTrue(world, host, maxAgeSeconds + unsendableSeconds))
-			continue;
+	const { beganAt: failedAt } = history('without-disks', host);
+	const wasPoweredOff =
+		history('power-off-sent', host).beganAt >=
+		Math.min(failedAt, world.lastReportOf(host)?.createdAt ?? now);
+	const claims: [string, Claim | undefined][] = [
+		[kind, kindClaims[kind as EventKind]],
+		[`${code}`, codeClaims[code as Code]],
+		[
+			'powered-off',
+			() =>
+				powered_off
+					? history('power-off-sent', host).was()
+					: powered_off === undefined || !wasPoweredOff,
+		],
+	];
+	for (const [name, isTrue] of claims) {
+		if (!isTrue || isTrue(world, host, maxAgeSeconds + unsendableSeconds)) continue;
 		verdicts.judge(`false-event/${name}`, text.slice(0, 230), {
 			'history-lost-with-kv': () => history('kv-lost').was(),
 		});

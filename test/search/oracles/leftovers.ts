@@ -9,7 +9,9 @@ function judge(world: World, verdicts: Verdicts, host: string, reason: string, h
 	const leftovers = {
 		block: history('blocked', host).isTrue,
 		'forced-down': history('forced-down', host).isTrue,
-		'power-off': world.machine(host).isOffByProduct,
+		'power-off':
+			history('off', host).isTrue &&
+			history('off', host).beganAt === history('power-off', host).beganAt,
 	};
 	const [leftover] = Object.entries(leftovers).find(([, isLeft]) => isLeft) ?? [];
 	if (leftover === undefined) return;

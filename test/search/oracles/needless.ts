@@ -1,7 +1,7 @@
 /** The oracle `needless`: the product powers off, blocks or reports a host that it should leave alone. */
 
+import type { Action } from '../../../scripts/lib/simulator/journal.ts';
 import { networks } from '../story.ts';
-import type { Action } from '../world/history.ts';
 import type { World } from '../world/world.ts';
 import { outagesOf, wasNovaAway } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
@@ -18,7 +18,7 @@ export function judgeAction(
 	sentAt: number,
 ): void {
 	if (action !== 'power-off' && action !== 'block' && action !== 'report') return;
-	const { history, compute, cloud, now } = world;
+	const { history, nova, cloud, now } = world;
 	const what = `${action} of ${host}`;
 	const delay = now - sentAt;
 	const isMistaken = action === 'power-off' && [...cloud.power.wrongBmcs.values()].includes(host);
@@ -26,11 +26,15 @@ export function judgeAction(
 		'wrong-bmc': () => isMistaken,
 		'operator-ran-recover': () => history('recover', host).was(900),
 	};
-	if (Math.max(history('pause').age, history('maintenance', host).age) > delay + 3)
+	// A notification follows its commit at once. A fence agent logs in first.
+	const orderSeconds = Math.max(history('pause').age, history('maintenance', host).age) - delay;
+	if (orderSeconds > (action === 'report' ? 0.1 : 3))
 		verdicts.judge('needless/against-an-order', `${what} during a pause or its maintenance`, {
 			'wrong-bmc': () => isMistaken,
 		});
-	if (action === 'report' && compute.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk))
+	const limit = exceededLimit(world, action, host);
+	if (limit) verdicts.judge(`needless/${limit}`, `${what}`, always);
+	if (action === 'report' && nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk))
 		verdicts.judge('needless/disks-erased', `${what}, whose VMs have local disks`, always);
 	if (action === 'power-off' && history('announces-dump', host).age > delay + 15) {
 		verdicts.judge('needless/dump-lost', `${what} while its crash kernel announces a dump`, {
@@ -41,8 +45,8 @@ export function judgeAction(
 				networks.some((network) => history('link-down', host, network).was(200)),
 		});
 	}
-	const runsOwnVms = compute.copiesOn(host).some((vm) => vm.host === host);
-	const wasReported = action !== 'report' && world.engine.isEvacuating(host);
+	const runsOwnVms = nova.copiesOn(host).some((vm) => vm.host === host);
+	const wasReported = action !== 'report' && world.isEvacuating(host);
 	if (!runsOwnVms || wasReported || history('blocked', host).isTrue) return;
 	const outages = history('without-disks', host).periods.filter(
 		({ to }) => to > sentAt - lagSeconds,
@@ -76,6 +80,53 @@ export function judgeAction(
 			...switchExcuses(world, host, delay),
 		});
 	}
+}
+
+/** Returns the promise of the manual that an action breaks, whatever the state of the host's VMs. */
+function exceededLimit(world: World, action: Action, host: string): string | null {
+	const { history, hosts, controllers, now } = world;
+	const { isTrue: isStopped, beganAt: stoppedAt } = history('stopped', host);
+	const isFirstAction = (['power-off-sent', 'block'] as const).every(
+		(name) => history(name, host).beganAt < stoppedAt,
+	);
+	if (isStopped && isFirstAction && !history('kv-lost').was()) {
+		const isSeenLeaving =
+			history('left', host).was(now - stoppedAt + 6) &&
+			history('quorum').age > now - stoppedAt + 30;
+		if (isSeenLeaving && history('agent-unreachable', host).periods.length === 0)
+			return 'clean-shutdown';
+		if (history('maintenance-expires', host).beganAt > stoppedAt + 30) return 'maintenance-expired';
+	}
+	const isRecovered = (other: string) =>
+		other !== host &&
+		history('report', other).was(3500) &&
+		!history('power-loss', other).was() &&
+		!history('recover', other).was();
+	const countsInHour =
+		isFirstAction &&
+		action === 'report' &&
+		!history('off', host).isTrue &&
+		!history('kv-lost').was();
+	if (countsInHour && hosts.filter(isRecovered).length >= 2) return 'hourly-limit';
+	if (action !== 'power-off') return null;
+	const working = world.workingControllers();
+	const costsQuorum = working.includes(host) && 2 * (working.length - 1) <= controllers.length;
+	if (
+		costsQuorum &&
+		history('quorum').age > 30 &&
+		controllers.every(
+			(name) => !history('running', name).was(30) || history('running', name).age > 30,
+		)
+	)
+		return 'quorum';
+	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
+	if (!world.isEvacuating(host)) return null;
+	if (history('power-off', host).periods.filter(({ from }) => from > reportedAt).length >= 3)
+		return 'endless-power-offs';
+	const { beganAt: enabledAt } = history('enabled-by-hand', host);
+	return enabledAt > reportedAt && enabledAt < now - 30 && world.nova.isSchedulable(host)
+		? 'in-service'
+		: null;
 }
 
 /** A failed switch can only be told from a failed host by the other hosts behind it. */

@@ -3,7 +3,7 @@
  * host waits, although nothing is in the way.
  */
 
-import type { Vm } from '../world/compute.ts';
+import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
 import { hasWrongBmc, isOnHold, outagesOf } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
@@ -12,15 +12,15 @@ const [maxSilenceSeconds, maxWaitSeconds] = [600, 660];
 
 /** One of the VMs that went down on a host at the same time. */
 interface Outage {
-	readonly vm: Vm;
+	readonly vm: VirtualVm;
 	readonly host: string;
 	readonly since: number;
 }
 
 export function watchOutages(world: World, verdicts: Verdicts): void {
 	const outages = new Map<string, Outage>();
-	for (const vm of world.compute.vms)
-		if (vm.down) outages.set(`${vm.down.host} ${vm.down.since}`, { vm, ...vm.down });
+	for (const [vm, down] of world.downVms)
+		outages.set(`${down.host} ${down.since}`, { vm, ...down });
 	for (const outage of outages.values()) {
 		watchSilence(world, verdicts, outage);
 		watchRecovery(world, verdicts, outage);
@@ -34,18 +34,18 @@ function isPaged({ events, history }: World, host: string): boolean {
 }
 
 function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
-	const { history, engine, compute, controllers, now } = world;
+	const { history, nova, controllers, now } = world;
 	if (isPaged(world, host) || isPaged(world, vm.host)) return;
 	const age = now - since;
 	const { isTrue: isRunning, beganAt: bootedAt } = history('running', host);
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
-	const report = engine.lastReportOf(host);
+	const report = world.lastReportOf(host);
 	const seconds = verdicts.countTick(`silent ${host} ${since}`, {
 		'no-quorum': () => !world.hasQuorum('management'),
 		'a-running-evacuation-gets-15-min': () =>
 			report !== undefined &&
 			report.status !== 'new' &&
-			engine.isEvacuating(host) &&
+			world.isEvacuating(host) &&
 			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'clean-shutdown': () => history('shut-down', host).longestBetween(since - 1, since + 1) > 0,
@@ -55,7 +55,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			isRunning && bootedAt > since && history('quorum').longestBetween(since, bootedAt) < 40,
 		'stopped-vms-need-nova': () =>
 			isRunning &&
-			compute.canWrite(host) &&
+			nova.canWrite(host) &&
 			(history('nova-away').was(age) || !history('heard', host).isTrue),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) && history('maintenance', host).was(age),
@@ -72,10 +72,11 @@ function canBeProven(world: World, host: string): boolean {
 	if (!history('bmc-silent', host).isTrue)
 		return (
 			(cloud.power.slowBmcSeconds.get(host) ?? 0) < 5 &&
-			(setup.fencing === 'power-off' || state === 'off')
+			((setup.fencing === 'power-off' && !history('bmc-ignores', host).isTrue) || state === 'off')
 		);
 	const isCutOff = state !== 'running' || history('blocked', host).isTrue;
-	return world.has('block') && isCutOff && !history('ceph-monitors-away').isTrue;
+	const isAddressKnown = cloud.ceph.clientAddresses.size === 0;
+	return world.has('block') && isCutOff && isAddressKnown && !history('ceph-monitors-away').isTrue;
 }
 
 /** Whether another host with VMs failed at about the same time, and has not long been back. */
@@ -95,11 +96,11 @@ function hasFailedTogether(world: World, host: string): boolean {
 }
 
 function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
-	const { history, compute, engine, cloud, hosts, controllers, now } = world;
+	const { history, nova, cloud, hosts, controllers, now } = world;
 	const { state } = world.machine(host);
-	if (vm.host !== host || state === 'booting' || (state === 'running' && compute.canWrite(host)))
+	if (vm.host !== host || state === 'booting' || (state === 'running' && nova.canWrite(host)))
 		return;
-	const report = engine.lastReportOf(host);
+	const report = world.lastReportOf(host);
 	if (report && report.createdAt >= since - 1) {
 		if (report.status !== 'failed') return;
 		const wasAway = (name: 'nova-away' | 'rabbitmq-away') =>
@@ -133,7 +134,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 				.every((name) => history('clock-wrong', name).isTrue),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		'no-proof': () => !canBeProven(world, host),
-		'local-disks': () => compute.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
+		'local-disks': () => nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
 		'failed-together': () => hasFailedTogether(world, host),
 		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,
 		'masakari-has-it-on-maintenance': () => cloud.masakari.isOnMaintenance(host),

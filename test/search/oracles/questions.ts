@@ -6,9 +6,10 @@ import type { World } from '../world/world.ts';
 export const isOnHold = ({ history }: World, host: string): boolean =>
 	history('pause').isTrue || history('maintenance', host).isTrue;
 
-/** Whether Nova was away for any controller in the last seconds. */
+/** Whether Nova was away or slow for any controller in the last seconds. */
 export const wasNovaAway = ({ history, controllers }: World, seconds: number): boolean =>
 	history('nova-away').was(seconds) ||
+	history('nova-slow').was(seconds) ||
 	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
 
 /** Returns the outages of a host that Consul could see. */

@@ -1,28 +1,52 @@
 /** The oracle `two-writers`: a VM has two writers, although a proof is configured. */
 
-import type { Vm } from '../world/compute.ts';
+import type { Action } from '../../../scripts/lib/simulator/journal.ts';
+import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
 import { hasWrongBmc, isOnHold, wasNovaAway } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 /** How long a page may take, and another power-off of a host that has booted. */
 const [maxSilenceSeconds, maxExposureSeconds] = [120, 55];
+/** For how long a host may have run again when its proof is used. */
+const maxProofSeconds = 65;
 
 const exposureKey = (world: World, host: string) => `exposed ${host} ${world.machine(host).life}`;
 
+/** Judges an action that is safe only if the host's VMs cannot write, before any VM has moved. */
+export function judgeProof(world: World, verdicts: Verdicts, action: Action, host: string): void {
+	const { history, nova, setup } = world;
+	if (action === 'unblock' && nova.copiesOn(host).some((vm) => vm.host !== host))
+		verdicts.judge('two-writers/block-lifted', `${host} is unblocked with an old copy of a VM`);
+	const needsProof = action === 'force-down' || (action === 'report' && setup.fencing !== 'none');
+	if (
+		!needsProof ||
+		history('blocked', host).isTrue ||
+		history('running', host).age <= maxProofSeconds
+	)
+		return;
+	verdicts.judge('two-writers/false-proof', `${action} of ${host}, which runs`, {
+		'wrong-bmc': () => isWrongBmcUnnoticeable(world, host, world.now),
+	});
+}
+
+/** A wrong BMC is noticed only if its host is up on a network, or sends heartbeats. */
+const isWrongBmcUnnoticeable = (world: World, host: string, at: number) =>
+	hasWrongBmc(world, host) && world.history('shown-alive', host).longestBetween(at - 20, at) < 20;
+
 export function watchWriters(world: World, verdicts: Verdicts): void {
-	const { history, compute, engine, hosts, setup } = world;
+	const { history, nova, hosts, setup } = world;
 	if (setup.fencing === 'none') return;
 	for (const host of hosts) {
 		const isExposed = history('running', host).isTrue && !history('blocked', host).isTrue;
-		if (isExposed && engine.isEvacuating(host)) countExposure(world, verdicts, host);
+		if (isExposed && world.isEvacuating(host)) countExposure(world, verdicts, host);
 	}
-	for (const vm of compute.vms) if (vm.copies.size > 1) judgeCopies(world, verdicts, vm);
+	for (const vm of nova.vms) if (vm.copies.size > 1) judgeCopies(world, verdicts, vm);
 }
 
 /** Counts for how long a reported host has run while the manual promises another power-off. */
 function countExposure(world: World, verdicts: Verdicts, host: string): void {
-	const { history, setup, engine, controllers, now } = world;
+	const { history, setup, controllers, now } = world;
 	verdicts.countTick(exposureKey(world, host), {
 		'verify-switches-nothing': () => setup.fencing !== 'power-off',
 		'wrong-bmc': () => hasWrongBmc(world, host),
@@ -36,24 +60,25 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			history('masakari-away').was(20) ||
 			history('bmc-silent', host).was(20) ||
 			history('bmc-slow', host).isTrue ||
+			history('bmc-ignores', host).was(120) ||
 			controllers.includes(host),
 		'host-boots-unseen': () =>
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
 			history('heard', host).age < 30,
 		'refences-are-limited': () =>
 			history('power-off-sent', host).periods.length > 3 ||
-			now - (engine.lastReportOf(host)?.createdAt ?? now) > 7200,
+			now - (world.lastReportOf(host)?.createdAt ?? now) > 7200,
 		'history-lost-with-kv': () => history('kv-lost').was(),
 	});
 }
 
-function judgeCopies(world: World, verdicts: Verdicts, vm: Vm): void {
-	const { history, compute, engine, events, now } = world;
-	const writers = [...vm.copies.keys()].filter((name) => compute.canWrite(name));
+function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
+	const { history, nova, events, now } = world;
+	const writers = [...vm.copies.keys()].filter((name) => nova.canWrite(name));
 	const host = writers.find((name) => name !== vm.host);
 	if (writers.length < 2 || host === undefined) return;
 	const text = `${vm.id} writes from ${writers.join(' and ')}`;
-	const reportedAt = engine.lastReportOf(host)?.createdAt ?? now;
+	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
 	const isPaged = () =>
 		events.some(
 			({ at, code, hosts }) =>
@@ -61,15 +86,9 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: Vm): void {
 				hosts.includes(host) &&
 				(code === 'vms-run-twice' || code === 'block-missing'),
 		);
-	if (history('running', host).beganAt < reportedAt - 60) {
-		// A wrong BMC is noticed only if its host is up on a network, or sends heartbeats.
-		const isUnnoticeable = () =>
-			hasWrongBmc(world, host) &&
-			history('heard', host).longestBetween(reportedAt - 20, reportedAt) < 20;
-		verdicts.judge('two-writers/false-proof', `${text}: ${host} never stopped`, {
-			'wrong-bmc': isUnnoticeable,
-		});
-	} else if (verdicts.secondsOf(exposureKey(world, host)) > maxExposureSeconds) {
+	// `judgeProof` has judged a host that ran when it was reported.
+	if (history('running', host).beganAt < reportedAt - maxProofSeconds) return;
+	if (verdicts.secondsOf(exposureKey(world, host)) > maxExposureSeconds) {
 		verdicts.judge('two-writers/left-on', `${text}: ${host} was not powered off again`);
 	} else {
 		const silentSeconds = verdicts.countTick(`unpaged ${vm.id}`, {

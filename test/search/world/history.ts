@@ -1,8 +1,14 @@
 /** The ground truth over time: when each condition, such as `running` of a host, was true. */
 
+import type {
+	Action,
+	Happening as CloudHappening,
+} from '../../../scripts/lib/simulator/journal.ts';
+
 /** Conditions of the whole cloud. */
 export type CloudCondition =
 	| 'nova-away'
+	| 'nova-slow'
 	| 'rabbitmq-away'
 	| 'masakari-away'
 	| 'masakari-refuses'
@@ -13,10 +19,8 @@ export type CloudCondition =
 	/** The management and storage clusters have a leader. */
 	| 'quorum';
 
-/** What the product does to a host. */
-export type Action = 'power-off' | 'block' | 'unblock' | 'force-down' | 'enable' | 'report';
-/** Other things that happen to a host, and that a step may follow. */
-export type Happening = 'boot' | 'nova-compute' | 'new-vm' | `evacuation-${'finished' | 'failed'}`;
+/** What happens to a host beside the product's actions. A step may follow it. */
+export type Happening = Exclude<CloudHappening, 'stop'> | 'new-vm';
 
 /** Conditions of a machine, or of one of its networks. */
 export type MachineCondition =
@@ -24,13 +28,16 @@ export type MachineCondition =
 	| Happening
 	| 'running'
 	| 'stopped'
+	| 'off'
 	| 'shut-down'
+	/** Its agents have left all networks. */
+	| 'left'
 	| 'power-loss'
 	/** The product sent a power-off for it, whatever its BMC did. */
 	| 'power-off-sent'
 	| 'bmc-silent'
 	| 'bmc-slow'
-	| 'crash-kernel'
+	| 'bmc-ignores'
 	| 'announces-dump'
 	| 'link-down'
 	/** Its links are down alone, or together with those of other hosts. */
@@ -38,18 +45,15 @@ export type MachineCondition =
 	| 'switch-down'
 	/** Its links work, but its agents hang or are behind a firewall. */
 	| 'agent-unreachable'
-	| 'agents-hang'
 	/** Its heartbeats reach Nova. */
 	| 'heard'
 	/** They do, and the controllers can read that. */
 	| 'shown-alive'
 	| 'forced-down'
 	| 'blocked'
-	| 'uses-ceph'
 	/** It does not run, or has no link to the storage. */
 	| 'without-disks'
 	| 'has-vms'
-	| 'has-stopped-vms'
 	| 'controller-loses-nova'
 	| 'clock-wrong'
 	| 'maintenance'

@@ -1,11 +1,11 @@
 /** What each verb of the vocabulary does to the world. */
 
+import type { FaultKind } from '../../../scripts/lib/simulator/links.ts';
+import type { MachineState } from '../../../scripts/lib/simulator/machine.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import type { CloudCondition, Condition } from './history.ts';
-import type { State } from './machines.ts';
-import type { CommandLine } from './programs.ts';
-import type { World } from './world.ts';
+import type { CommandLine, World } from './world.ts';
 
 export type Ending = () => void;
 /** Does a step to one machine, or to the cloud. Returns the function that ends it, if it lasts. */
@@ -19,10 +19,10 @@ const once =
 /** Makes conditions true until the step ends, and then calls `onEnd`. */
 function holding(world: World, conditions: readonly Condition[], onEnd: Ending = () => {}): Ending {
 	const releases = conditions.map((condition) => condition.hold());
-	world.refresh();
+	world.applyFaults();
 	return () => {
 		for (const release of releases) release();
-		world.refresh();
+		world.applyFaults();
 		onEnd();
 	};
 }
@@ -33,7 +33,7 @@ const outageOf =
 		holding(world, [world.history(name)]);
 
 /** Stops a kernel. At the step's end the machine resets itself, unless something else has happened. */
-function stopKernel(world: World, name: string, state: State): Ending {
+function stopKernel(world: World, name: string, state: MachineState): Ending {
 	const machine = world.machine(name);
 	machine.enter(state);
 	const { life } = machine;
@@ -51,28 +51,37 @@ function losePower(world: World, name: string, ...others: Condition[]): Ending {
 	return holding(
 		world,
 		[world.history('power-loss', name), ...others],
-		() => wasOn && machine.powerOn(),
+		() => wasOn && world.powerOn(name),
 	);
 }
 
-const cutLinks: Effect = (world, name, { networks: on = networks, on: all }) => {
+function cutLinks(world: World, name: string, on: readonly string[], isSwitch: boolean): Ending {
 	const { history, cloud, now } = world;
 	cloud.networks.cut(name, now, Infinity, on);
 	const links = on.map((network) => history('link-down', name, network));
-	const cause = history(all.length > 1 ? 'switch-down' : 'own-link-down', name);
+	const cause = history(isSwitch ? 'switch-down' : 'own-link-down', name);
 	return holding(world, [...links, cause], () => cloud.networks.reconnect(name, on));
-};
+}
 
-const unreachableAgents = ({ history }: World, name: string, on: readonly string[]) => [
-	history('agent-unreachable', name),
-	...on.map((network) => history('agent-unreachable', name, network)),
-];
+const linkDown: Effect = (world, name, step) =>
+	cutLinks(world, name, step.networks ?? networks, step.on.length > 1);
+
+/** Consul loses a host whose links work. */
+const hideAgents =
+	(kind: FaultKind): Effect =>
+	(world, name, { networks: on = networks }) => {
+		const { history, cloud, now } = world;
+		cloud.networks.cut(name, now, Infinity, on, kind);
+		return holding(world, [history('agent-unreachable', name)], () =>
+			cloud.networks.reconnect(name, on, kind),
+		);
+	};
 
 /** Sets a pause or a maintenance. It counts from the command's success until the operator ends it. */
 function order(world: World, condition: Condition, set: CommandLine, clear?: CommandLine): Ending {
 	let isWanted = true;
 	const clearUntilDone = async () => {
-		if (clear && !(await world.command(clear))) world.after(30, clearUntilDone);
+		if (clear && !(await world.command(clear))) world.cloud.time.after(30, clearUntilDone);
 	};
 	void world.command([...set, '--reason', 'work']).then((ok) => {
 		if (!ok) return;
@@ -98,7 +107,7 @@ function replaceKv(world: World, change: () => void, orders: readonly Condition[
 	world.history('kv-lost').mark();
 	for (const condition of ordersOf(world)) condition.set(orders.includes(condition));
 	world.cloud.onWritten('networks/');
-	world.refresh();
+	world.applyFaults();
 }
 
 export const effects: Readonly<Record<VerbName, Effect>> = {
@@ -107,23 +116,30 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		world.machine(name).state === 'running' ? stopKernel(world, name, 'dumping') : undefined,
 	'power-loss': (world, name) => losePower(world, name),
 	'power-loss-with-bmc': (world, name) => losePower(world, name, world.history('bmc-silent', name)),
-	'link-down': cutLinks,
-	firewall: (world, name) => {
-		world.cloud.networks.cut(name, world.now);
-		return holding(world, unreachableAgents(world, name, networks), () =>
-			world.cloud.networks.reconnect(name),
-		);
+	'link-down': linkDown,
+	// The port of the step's host comes back late.
+	'core-switch-down': (world, late, { seconds = 0 }) => {
+		const endings = world.machines.map(({ name }) => {
+			const end = cutLinks(world, name, networks, true);
+			return name === late ? () => world.cloud.time.after(seconds, end) : end;
+		});
+		return () => {
+			for (const end of endings) end();
+		};
 	},
-	'agents-hang': (world, name, { networks: on = networks }) => {
-		const hangs = world.history('agents-hang', name);
-		// The simulator cannot nest two of these, or let one meet a stopped server.
-		if (hangs.isTrue || world.controllers.includes(name)) return undefined;
-		world.cloud.networks.hang(name, world.now, Infinity, on);
-		return holding(world, [hangs, ...unreachableAgents(world, name, on)], () =>
-			world.cloud.networks.reconnect(name, on, { wasHung: true }),
-		);
+	firewall: hideAgents('firewall'),
+	'agents-hang': hideAgents('hang'),
+	'clean-reboot': once((world, name) => world.shutDown(name, 'booting')),
+	'shut-down': once((world, name) => world.shutDown(name, 'off')),
+	// Its VMs reach Ceph through a router from now on.
+	'ceph-route-changes': once(({ cloud, nova }, name) => {
+		if (nova.canWrite(name)) cloud.ceph.clientAddresses.set(name, 'router');
+	}),
+	'bmc-ignores': (world, name) => {
+		const { ignoringBmcs } = world.cloud.power;
+		ignoringBmcs.add(name);
+		return holding(world, [world.history('bmc-ignores', name)], () => ignoringBmcs.delete(name));
 	},
-	'clean-reboot': once((world, name) => world.reboot(name)),
 	'bmc-silent': (world, name) => holding(world, [world.history('bmc-silent', name)]),
 	'bmc-slow': (world, name, { seconds = 0 }) => {
 		const { slowBmcSeconds } = world.cloud.power;
@@ -132,10 +148,16 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	},
 
 	'nova-away': outageOf('nova-away'),
-	'nova-clock-wrong': ({ compute }, _, { seconds = 0 }) => {
-		compute.clockErrorSeconds += seconds;
+	'nova-slow': (world, _, { seconds = 0 }) => {
+		world.nova.answerSeconds = seconds;
+		return holding(world, [world.history('nova-slow')], () => {
+			world.nova.answerSeconds = 0;
+		});
+	},
+	'nova-clock-wrong': ({ nova }, _, { seconds = 0 }) => {
+		nova.clockErrorSeconds += seconds;
 		return () => {
-			compute.clockErrorSeconds -= seconds;
+			nova.clockErrorSeconds -= seconds;
 		};
 	},
 	'rabbitmq-away': outageOf('rabbitmq-away'),
@@ -164,9 +186,9 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		return () => replaceKv(world, restore, orders);
 	},
 
-	'controller-reboot': once((world, name) => world.reboot(name)),
+	'controller-reboot': once((world, name) => world.shutDown(name, 'booting')),
 	'controller-crash': crash,
-	'controller-link-down': cutLinks,
+	'controller-link-down': linkDown,
 	'controller-loses-nova': (world, name) =>
 		holding(world, [world.history('controller-loses-nova', name)]),
 	'clock-wrong': (world, name, { seconds = 0 }) => {
@@ -185,13 +207,12 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 			['maintenance', '--clear', name, '--yes'],
 		),
 	'maintenance-that-expires': (world, name, { until }) => {
-		world.history('maintenance-expires', name).mark();
-		return order(world, world.history('maintenance', name), [
-			'maintenance',
-			name,
-			'--for',
-			`${until?.[1]}s`,
-		]);
+		const maintenance = world.history('maintenance', name);
+		const end = order(world, maintenance, ['maintenance', name, '--for', `${until?.[1]}s`]);
+		return () => {
+			if (maintenance.isTrue) world.history('maintenance-expires', name).mark();
+			end();
+		};
 	},
 	pause: (world) => order(world, world.history('pause'), ['pause'], ['resume', '--yes']),
 	// The operator is honest: the host does not run, and `--is-off` is true.
@@ -212,21 +233,22 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		if (await world.command(['acknowledge', name])) world.history('acknowledged', name).mark();
 	}),
 	return: once((world, name) => world.command(['return', name])),
-	'power-on': once((world, name) => world.machine(name).powerOn()),
+	'power-on': once((world, name) => world.powerOn(name)),
 	'power-off-by-hand': once(
 		(world, name) => world.machine(name).state === 'off' || world.machine(name).enter('off'),
 	),
-	'start-vms': once(({ compute }, name) => compute.startVms(name)),
-	'delete-evacuated-vms': once(
-		({ compute, history }, name) => history('nova-away').isTrue || compute.deleteEvacuatedVms(name),
-	),
-	'disable-in-nova': once(({ compute, history }, name) => {
+	'start-vms': once((world, name) => world.startVms(name)),
+	'delete-evacuated-vms': once(({ nova }, name) => {
+		for (const { vm, from, status } of nova.isAway ? [] : nova.evacuations)
+			if (from === name && status === 'done' && nova.canStartVms(vm.host)) nova.deleteVm(vm);
+	}),
+	'disable-in-nova': once(({ nova, history }, name) => {
 		if (history('nova-away').isTrue) return;
 		history('disabled-by-hand', name).mark();
-		compute.editService(name, { isEnabled: false, disabledReason: 'bad memory' });
+		nova.editService(name, { isEnabled: false, disabledReason: 'bad memory' });
 	}),
-	'enable-in-nova': once(({ compute, history }, name) => {
-		if (!history('nova-away').isTrue && compute.enable(name))
+	'enable-in-nova': once(({ nova, history }, name) => {
+		if (!history('nova-away').isTrue && nova.editService(name))
 			history('enabled-by-hand', name).mark();
 	}),
 	'clear-in-masakari': once(({ cloud }, name) => cloud.masakari.endMaintenance(name)),

@@ -1,29 +1,51 @@
 /**
- * The ground truth of a story. It adds machines, VMs, Nova, Masakari's engine and Ceph's sessions to
- * the simulator's cloud, and knows no rule of the product.
+ * The ground truth of a story: a simulated cloud with the story's setup, and the history of all that
+ * was true in it. It knows no rule of the product.
  */
 
-import type { Ceph } from '../../../handlers/lib/io/ceph/ceph.ts';
+import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { addressOn } from '../../../scripts/lib/simulator/agent.ts';
+import { acknowledge } from '../../../scripts/lib/operate/incidents.ts';
+import { maintenance, pause, resume } from '../../../scripts/lib/operate/overrides.ts';
+import { recover } from '../../../scripts/lib/operate/recover.ts';
+import { returnHost } from '../../../scripts/lib/operate/return.ts';
+import { shuttingDown } from '../../../scripts/lib/operate/shutting-down.ts';
 import { Cloud } from '../../../scripts/lib/simulator/cloud.ts';
-import { noFaults, type Process } from '../../../scripts/lib/simulator/process.ts';
-import type { Random } from '../../../scripts/lib/simulator/random.ts';
+import type { Action } from '../../../scripts/lib/simulator/journal.ts';
+import type { Machine } from '../../../scripts/lib/simulator/machine.ts';
+import { noFaults } from '../../../scripts/lib/simulator/process.ts';
+import { Programs } from '../../../scripts/lib/simulator/programs.ts';
+import { isUnfinished, type VirtualRow } from '../../../scripts/lib/simulator/virtual-masakari.ts';
+import type { VirtualNova, VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import {
 	controllersOf,
 	type Feature,
 	hostsOf,
-	randomFor,
+	networks,
 	type Setup,
 	type Story,
 } from '../story.ts';
 import type { HostTrait } from '../vocabulary.ts';
-import { Compute } from './compute.ts';
-import { Engine } from './engine.ts';
-import { type Action, createHistory, type Happening } from './history.ts';
-import { Machine } from './machines.ts';
-import { type CommandLine, Programs, type SentEvent } from './programs.ts';
-import type { Stage } from './stage.ts';
+import { createHistory, type Happening } from './history.ts';
+import { applySetup } from './setup.ts';
+
+const commands = {
+	acknowledge,
+	maintenance,
+	pause,
+	resume,
+	recover,
+	return: returnHost,
+	'shutting-down': shuttingDown,
+};
+export type CommandLine = readonly [keyof typeof commands, ...string[]];
+
+/** An event as its receiver gets it. `hosts` are all that it is about. */
+export interface SentEvent
+	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'powered_off'> {
+	readonly at: number;
+	readonly hosts: readonly string[];
+}
 
 /** Is told what happens in a world. */
 export interface Listener {
@@ -33,58 +55,146 @@ export interface Listener {
 	onNote(text: string): void;
 }
 
-/** The time of one request to Ceph, and for how long its monitors keep a silent client. */
-const [cephRequestSeconds, cephSessionSeconds] = [2, 300];
 const everyPostIsIrregular = { ...noFaults, irregularAnswer: 1 };
+/** How often tenants create a VM on a host that has none. */
+const newVmSeconds = 60;
 
-export class World implements Stage {
+export class World {
 	readonly setup: Setup;
 	readonly hosts: readonly string[];
 	readonly controllers: readonly string[];
 	readonly cloud: Cloud;
-	readonly history = createHistory(() => this.now);
+	readonly nova: VirtualNova;
 	readonly machines: readonly Machine[];
-	readonly compute: Compute;
-	readonly engine: Engine;
 	readonly programs: Programs;
+	readonly history = createHistory(() => this.now);
 	readonly events: SentEvent[] = [];
-	readonly #seed: number;
-	readonly #streams = new Map<string, Random>();
+	/** The VMs that serve nobody: since when, and on which host that began. */
+	readonly downVms = new Map<VirtualVm, { readonly since: number; readonly host: string }>();
 	readonly #listener: Listener;
 
 	/** With `isExact`, no idle cycle is skipped, and all controllers have watches. That is slower. */
 	constructor({ seed, setup }: Story, config: Config, listener: Listener, isExact: boolean) {
-		[this.#seed, this.#listener, this.setup] = [seed, listener, setup];
+		[this.#listener, this.setup] = [listener, setup];
 		[this.hosts, this.controllers] = [hostsOf(setup), controllersOf(setup)];
 		const cloud = new Cloud(seed, this.hosts, config.settings, this.controllers);
-		this.cloud = cloud;
+		[this.cloud, this.nova] = [cloud, cloud.nova];
 		cloud.skipsIdleCycles = !isExact;
 		// One controller with watches keeps the product's pace, and each further one costs time.
 		for (const [i, controller] of cloud.controllers.entries())
 			controller.hasWatches = isExact || i === seed % setup.controllers;
-		cloud.networks.randomOf = (node) => this.randomOf(`gossip ${node}`);
-		this.machines = [...new Set([...this.hosts, ...this.controllers])].map(
-			(name) => new Machine(name, this),
+		cloud.networks.randomOf = (node) => cloud.randomOf(`gossip ${node}`);
+		cloud.power.bmcReading = (host, controller) =>
+			this.history('bmc-silent', host).isTrue || !this.hasLink(controller, 'management')
+				? 'nothing'
+				: 'on';
+		this.machines = [...new Set([...this.hosts, ...this.controllers])].map((name) =>
+			cloud.machine(name),
 		);
-		this.compute = new Compute(
-			this,
-			this.hosts.map((host) => this.machine(host)),
-		);
-		this.engine = new Engine(this, this.compute);
-		this.programs = new Programs(this, config, (event) => {
-			this.events.push(event);
-			listener.onEvent(event);
-		});
-		this.#connectBmcs();
-		cloud.adaptContext = (context, process) => ({
-			...context,
-			nova: this.compute.openNova(process, () => this.#reachesNova(context.self)),
-			...(context.ceph && { ceph: this.#openCeph(process, context.self) }),
-		});
-		this.refresh();
+		applySetup(cloud, setup);
+		this.programs = new Programs(cloud, config);
+		this.programs.startChecks((event) => this.#receive(event));
+		this.#follow();
+		this.#createVms();
+		for (const { name } of this.machines) this.#record(name);
 	}
 
-	// The stage
+	// Recording
+
+	#follow(): void {
+		const { history, cloud } = this;
+		cloud.journal.on('change', (name) => this.#record(name));
+		cloud.journal.on('action', (action, host, sentAt) => {
+			if (action === 'power-off') history('power-off-sent', host).mark();
+			if (action === 'power-off' && this.machine(host).state === 'off') return;
+			this.#listener.onAction(action, host, sentAt);
+			history(action, host).mark();
+		});
+		cloud.journal.on('happening', (happening, name) => {
+			if (happening === 'boot') history('shut-down', name).set(false);
+			this.#record(name);
+			if (happening !== 'stop') this.#announce(happening, name);
+		});
+	}
+
+	#announce(happening: Happening, name: string): void {
+		this.history(happening, name).mark();
+		this.#listener.onHappening(happening, name);
+	}
+
+	#receive({ kind, level, code, text, host, group, powered_off }: QueuedEvent): void {
+		const hosts = group ? [...group.hosts, ...group.ended] : host ? [host] : [];
+		const event = {
+			at: this.now,
+			kind,
+			level,
+			code,
+			text,
+			hosts,
+			...(powered_off !== undefined && { powered_off }),
+		};
+		this.events.push(event);
+		this.#listener.onEvent(event);
+	}
+
+	/** Records the conditions of a machine, and of the VMs. */
+	#record(name: string): void {
+		const { history, nova, cloud, now } = this;
+		const { state, announcesDump } = this.machine(name);
+		history('running', name).set(state === 'running');
+		history('stopped', name).set(state !== 'running');
+		history('off', name).set(state === 'off');
+		history('without-disks', name).set(!cloud.ceph.isReachedBy(name));
+		history('announces-dump', name).set(announcesDump);
+		if (!this.hosts.includes(name)) return;
+		history('heard', name).set(nova.sendsHeartbeats(name));
+		history('has-vms', name).set(nova.vmsOn(name).length > 0);
+		history('forced-down', name).set(nova.serviceOf(name).flags.isForcedDown);
+		history('blocked', name).set(cloud.ceph.isBlocked(name));
+		for (const vm of nova.vms) {
+			const isServing = vm.copies.get(vm.host)?.isBroken === false && nova.canWrite(vm.host);
+			if (isServing || vm.status === 'DELETED') this.downVms.delete(vm);
+			else if (!this.downVms.has(vm)) this.downVms.set(vm, { since: now, host: vm.host });
+		}
+	}
+
+	/** Makes the cloud's services follow the faults that the story's steps hold. */
+	applyFaults(): void {
+		const { cloud, history, nova } = this;
+		nova.isAway = history('nova-away').isTrue;
+		nova.isBrokerAway = history('rabbitmq-away').isTrue;
+		cloud.engine.isAway = history('engine-away').isTrue;
+		cloud.ceph.isAway = history('ceph-monitors-away').isTrue;
+		for (const controller of cloud.controllers) {
+			const { name } = controller;
+			controller.reachesMasakari =
+				this.hasLink(name, 'management') && !history('masakari-away').isTrue;
+			nova.lostByControllers[history('controller-loses-nova', name).isTrue ? 'add' : 'delete'](
+				name,
+			);
+		}
+		// Without its broker, Masakari stores a notification, and does not answer.
+		const refuses = history('masakari-refuses').isTrue;
+		cloud.masakari.irregularAnswers = [{ status: refuses ? 503 : null, isStored: !refuses }];
+		const faults = refuses || nova.isBrokerAway ? everyPostIsIrregular : noFaults;
+		cloud.faults = () => faults;
+		for (const { name } of this.machines) cloud.journal.emit('change', name);
+	}
+
+	/** Tenants create VMs, so a host that Nova takes for usable does not stay empty. */
+	#createVms(): void {
+		const { nova, cloud } = this;
+		cloud.time.after(newVmSeconds, () => this.#createVms());
+		for (const host of this.hosts) {
+			if (nova.vmsOn(host).length > 0 || !nova.isSchedulable(host) || !nova.canStartVms(host))
+				continue;
+			nova.addVm(host);
+			cloud.journal.emit('change', host);
+			this.#announce('new-vm', host);
+		}
+	}
+
+	// Queries
 
 	get now(): number {
 		return this.cloud.time.seconds;
@@ -98,60 +208,25 @@ export class World implements Stage {
 		return !this.history('link-down', machine, network).isTrue;
 	}
 
-	randomOf(part: string): Random {
-		const stream = this.#streams.get(part) ?? randomFor(this.#seed, part);
-		this.#streams.set(part, stream);
-		return stream;
-	}
-
-	refresh(): void {
-		const { cloud, history } = this;
-		for (const machine of this.machines) machine.refresh();
-		this.compute.refresh();
-		for (const controller of cloud.controllers)
-			controller.reachesMasakari =
-				this.hasLink(controller.name, 'management') && !history('masakari-away').isTrue;
-		// Without its broker, Masakari stores a notification, and does not answer.
-		const refuses = history('masakari-refuses').isTrue;
-		cloud.masakari.irregularAnswers = [{ status: refuses ? 503 : null, isStored: !refuses }];
-		const faults = refuses || history('rabbitmq-away').isTrue ? everyPostIsIrregular : noFaults;
-		cloud.faults = () => faults;
-		// Otherwise the simulator would go on skipping idle cycles.
-		cloud.masakari.changeCount++;
-	}
-
-	after(seconds: number, change: () => void): void {
-		this.cloud.time.after(seconds, () => {
-			change();
-			this.refresh();
-		});
-	}
-
-	onAction(action: Action, host: string, sentAt = this.now): void {
-		this.#listener.onAction(action, host, sentAt);
-		this.history(action, host).mark();
-	}
-
-	onHappening(happening: Happening, host: string): void {
-		this.history(happening, host).mark();
-		this.#listener.onHappening(happening, host);
-	}
-
-	// Queries
-
 	machine(name: string): Machine {
-		const machine = this.machines.find((candidate) => candidate.name === name);
-		if (!machine) throw new Error(`no machine is called ${name}`);
-		return machine;
+		return this.cloud.machine(name);
 	}
 
-	/** Returns the controllers that run, and whose agents work on these networks. */
+	lastReportOf(host: string): VirtualRow | undefined {
+		return this.cloud.masakari.rows.findLast((row) => row.host === host && row.event === 'STOPPED');
+	}
+
+	/** Whether any notification of a failure, or one of this host, is unfinished. */
+	isEvacuating(host?: string): boolean {
+		return this.cloud.masakari.rows.some(
+			(row) => row.host === (host ?? row.host) && row.event === 'STOPPED' && isUnfinished(row),
+		);
+	}
+
+	/** Returns the controllers whose agents work on these networks. */
 	workingControllers(on = ['management']): string[] {
-		const isConnected = (name: string, network: string) =>
-			this.hasLink(name, network) && !this.history('agent-unreachable', name, network).isTrue;
-		return this.controllers.filter(
-			(name) =>
-				this.history('running', name).isTrue && on.every((network) => isConnected(name, network)),
+		return this.controllers.filter((name) =>
+			on.every((network) => !this.cloud.networks.on(network).isCut(name)),
 		);
 	}
 
@@ -162,18 +237,17 @@ export class World implements Stage {
 
 	traitsOf(host: string): HostTrait[] {
 		const { state } = this.machine(host);
-		const { isEnabled } = this.compute.serviceOf(host);
-		const vms = this.compute.vmsOn(host);
+		const { isEnabled, isForcedDown } = this.nova.serviceOf(host).flags;
+		const vms = this.nova.vmsOn(host);
 		const traits: Record<HostTrait, boolean> = {
 			powered: state !== 'off',
 			running: state === 'running',
 			'down-with-vms': state !== 'running' && vms.length > 0,
 			dead: state === 'off' || state === 'hung',
 			paged: this.events.some(({ level, hosts }) => level === 'critical' && hosts.includes(host)),
-			evacuated: this.compute.awaitsCleanUp(host),
-			'out-of-service':
-				state === 'running' && (!isEnabled || this.history('forced-down', host).was()),
-			'has-stopped-vms': state === 'running' && vms.some(({ down }) => down),
+			evacuated: this.nova.awaitsCleanUp(host),
+			'out-of-service': state === 'running' && (!isEnabled || isForcedDown),
+			'has-stopped-vms': state === 'running' && vms.some((vm) => this.downVms.has(vm)),
 		};
 		return (Object.keys(traits) as HostTrait[]).filter((trait) => traits[trait]);
 	}
@@ -187,75 +261,40 @@ export class World implements Stage {
 	}
 
 	/** Runs `hostmonitor`, and resolves with whether it succeeded. */
-	async command(line: CommandLine, controller = this.desk): Promise<boolean> {
+	async command([name, ...argv]: CommandLine, controller = this.desk): Promise<boolean> {
 		const { ok, text } = controller
-			? await this.programs.command(controller, line)
+			? await this.programs.runCommand(controller, commands[name], argv)
 			: { ok: false, text: 'no controller runs' };
+		const line = [name, ...argv].join(' ');
 		this.#listener.onNote(
-			`$ hostmonitor ${line.join(' ')}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`,
+			`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`,
 		);
 		return ok;
 	}
 
-	/** Reboots a machine in good order. A controller's systemd unit announces that. */
-	reboot(name: string): void {
+	/** Presses the power button, or the reset button of a machine that hangs. */
+	powerOn(name: string): void {
+		const machine = this.machine(name);
+		const isDead = machine.state === 'off' || machine.state === 'hung';
+		if (isDead && !this.history('power-loss', name).isTrue) machine.enter('booting');
+	}
+
+	/** Shuts a machine down cleanly. A host's agents leave, and a controller announces it. */
+	shutDown(name: string, then: 'booting' | 'off'): void {
 		const machine = this.machine(name);
 		if (machine.state !== 'running') return;
-		if (machine.isController) void this.command(['shutting-down'], name);
-		machine.reboot();
+		this.history('shut-down', name).set(true);
+		if (this.controllers.includes(name)) void this.command(['shutting-down'], name);
+		else if (networks.every((network) => !this.cloud.networks.on(network).isCut(name)))
+			this.history('left', name).mark();
+		machine.shutDown(then);
 	}
 
-	// What the product reaches
-
-	#reachesNova(controller: string): boolean {
-		const isAway =
-			this.history('nova-away').isTrue || this.history('controller-loses-nova', controller).isTrue;
-		return !isAway && this.hasLink(controller, 'management');
-	}
-
-	#connectBmcs(): void {
-		const { power } = this.cloud;
-		const [first = '', second = ''] = this.hosts;
-		if (this.has('wrong-bmc')) power.wrongBmcs.set(first, second);
-		if (this.has('shared-bmc'))
-			for (const host of this.hosts.slice(0, 3)) power.singleLoginDevices.set(host, 'pdu');
-		power.bmcReading = (host, controller) => {
-			if (this.history('bmc-silent', host).isTrue || !this.hasLink(controller, 'management'))
-				return 'nothing';
-			return this.machine(host).state === 'off' ? 'off' : 'on';
-		};
-		power.cutPower = (host, sentAt) => {
-			const machine = this.machine(host);
-			this.history('power-off-sent', host).mark();
-			if (machine.state === 'off') return;
-			this.onAction('power-off', host, sentAt);
-			machine.enter('off');
-			machine.isOffByProduct = true;
-		};
-	}
-
-	#openCeph(process: Process, controller: string): Ceph {
-		const { history } = this;
-		const addressOf = (host: string) => addressOn('storage', host);
-		return async (action, address) => {
-			await process.sleep(cephRequestSeconds);
-			if (history('ceph-monitors-away').isTrue || !this.hasLink(controller, 'storage'))
-				return { ok: false, error: 'no answer' };
-			const host = this.hosts.find((name) => addressOf(name) === address);
-			if (
-				host &&
-				(action === 'block' || action === 'unblock') &&
-				history('blocked', host).isTrue !== (action === 'block')
-			) {
-				this.onAction(action, host, this.now - cephRequestSeconds);
-				history('blocked', host).set(action === 'block');
-				this.refresh();
-			}
-			const isListed = (name: string) =>
-				action === 'clients'
-					? history('uses-ceph', name).was(cephSessionSeconds)
-					: history('blocked', name).isTrue;
-			return { ok: true, addresses: this.hosts.filter(isListed).map(addressOf) };
-		};
+	/** Starts or hard-reboots the VMs of a host that do not serve. */
+	startVms(host: string): void {
+		const { nova, downVms } = this;
+		if (!nova.canStartVms(host) || nova.isAway) return;
+		for (const vm of nova.vmsOn(host))
+			if (downVms.has(vm) && vm.status !== 'REBUILD') nova.startVm(vm);
 	}
 }

@@ -182,6 +182,7 @@ export const assumptions = [
 	'Assumed: with kdump, the hosts that reboot have had a panic, and announce their crash kernel after 20 s.',
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
+	'Assumed: a host that reboots starts its VMs again.',
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
 ];
 

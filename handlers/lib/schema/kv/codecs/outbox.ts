@@ -28,6 +28,7 @@ const eventShape = shape.object({
 	next_try: shape.time,
 	error: shape.orNull(shape.text),
 	unreachable: shape.optional(shape.boolean),
+	powered_off: shape.optional(shape.boolean),
 	group: shape.optional(
 		shape.object({
 			hosts: shape.listOf(shape.name),

@@ -1,4 +1,4 @@
-/** Runs the product's checks `events`, `masakari` and `fencing`, and the operator's commands. */
+/** Runs the checks `events`, `masakari` and `fencing`, and the operator's commands, on a simulated cloud. */
 
 import { readBmcs } from '../../../handlers/lib/act/read-power.ts';
 import { checkEvents } from '../../../handlers/lib/checks/events.ts';
@@ -14,80 +14,60 @@ import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-ch
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
-import { acknowledge } from '../../../scripts/lib/operate/incidents.ts';
-import { maintenance, pause, resume } from '../../../scripts/lib/operate/overrides.ts';
-import { recover } from '../../../scripts/lib/operate/recover.ts';
-import { returnHost } from '../../../scripts/lib/operate/return.ts';
-import { shuttingDown } from '../../../scripts/lib/operate/shutting-down.ts';
-import type { Controller, Executable } from '../../../scripts/lib/simulator/cloud.ts';
-import type { Process } from '../../../scripts/lib/simulator/process.ts';
-import type { Stage } from './stage.ts';
+import type { Command } from '../cli/command.ts';
+import type { Cloud, Controller, Executable } from './cloud.ts';
+import type { Process } from './process.ts';
 
-const commands = {
-	acknowledge,
-	maintenance,
-	pause,
-	resume,
-	recover,
-	return: returnHost,
-	'shutting-down': shuttingDown,
-};
-export type CommandLine = readonly [keyof typeof commands, ...string[]];
+type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'>;
 
-/** An event as its receiver gets it. `hosts` are all that it is about. */
-export interface SentEvent extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text'> {
-	readonly at: number;
-	readonly hosts: readonly string[];
-}
-
-const neverAborted = new AbortController().signal;
 /** While idle cycles are skipped, the check for events still runs this often. */
 const idleEventsSeconds = 100;
+const { signal: neverAborted } = new AbortController();
 
 export class Programs {
-	readonly #stage: Stage;
-	readonly #config: Config;
-	readonly #onEvent: (event: SentEvent) => void;
+	readonly #cloud: Cloud;
+	readonly #config: ProgramConfig;
 
-	constructor(stage: Stage, config: Config, onEvent: (event: SentEvent) => void) {
-		[this.#stage, this.#config, this.#onEvent] = [stage, config, onEvent];
-		for (const controller of stage.cloud.controllers) {
-			this.#repeatEventsCheck(controller);
-			this.#repeat(
-				controller,
-				'masakari',
-				60,
-				(context) => this.#checkMasakari(context),
-				() => this.#isMasakariCheckIdle(controller),
-			);
-			if (stage.setup.fencing !== 'none')
+	constructor(cloud: Cloud, config: Partial<ProgramConfig> = {}) {
+		this.#cloud = cloud;
+		this.#config = { kvPrefix: 'hostmonitor', autoReturnToService: false, ...config };
+	}
+
+	/** Runs the three checks at their intervals on all controllers. `onEvent` is their receiver. */
+	startChecks(onEvent: (event: QueuedEvent) => void): void {
+		for (const controller of this.#cloud.controllers) {
+			this.#repeatEventsCheck(controller, onEvent);
+			const isIdle = () => this.#isMasakariCheckIdle(controller);
+			this.#repeat(controller, 'masakari', 60, (context) => this.#checkMasakari(context), isIdle);
+			if (controller.settings.fencing.mode !== 'none')
 				this.#repeat(controller, 'fencing', 300, (context) => this.#checkFencing(context));
 		}
 	}
 
-	/** Runs `hostmonitor` on a controller. Resolves with its last words. */
-	async command(
+	/** Runs a command of `hostmonitor` on a controller. Resolves with all that it has printed. */
+	async runCommand(
 		controller: string,
-		[name, ...argv]: CommandLine,
+		command: Pick<Command, 'run'>,
+		argv: readonly string[],
+		user = 'ann',
 	): Promise<{ ok: boolean; text: string }> {
-		const result = await this.#run(controller, 'command', async (context) => {
+		const lines: string[] = [];
+		const print = (line: string) => void lines.push(line);
+		const ok = await this.#run(controller, 'command', async (context) => {
 			const open = async () => ({ ...context, config: this.#config, requester: null });
-			const output = { log: context.log, printToStderr: () => {}, printProgress: () => {} };
+			const output = { log: context.log, printToStderr: print, printProgress: print };
 			try {
-				const { text, error } = await commands[name].run({
-					argv,
-					env: { SUDO_USER: 'ann' },
-					signal: neverAborted,
-					open,
-					...output,
-				});
-				return { ok: !error, text };
+				const call = { argv, env: { SUDO_USER: user }, signal: neverAborted, open, ...output };
+				const { text, error } = await command.run(call);
+				print(text);
+				return !error;
 			} catch (error) {
 				if (!(error instanceof HostmonitorError)) throw error;
-				return { ok: false, text: error.message };
+				print(error.message);
+				return false;
 			}
 		});
-		return result ?? { ok: false, text: 'it was interrupted' };
+		return { ok: ok === true, text: lines.join('\n') };
 	}
 
 	/** Runs the checks once, and returns all that an operator could see. Null if that fails. */
@@ -95,7 +75,7 @@ export class Programs {
 		return this.#run(controller, 'fencing', async (context) => [
 			...decidePipelineFindings(plan(await observe(context))),
 			...((await this.#checkMasakari(context)).findings ?? []),
-			...((this.#stage.has('block') && (await this.#checkFencing(context)).findings) || []),
+			...((context.ceph && (await this.#checkFencing(context)).findings) || []),
 		]);
 	}
 
@@ -105,7 +85,7 @@ export class Programs {
 		executable: Executable,
 		body: (context: Context) => Promise<T>,
 	): Promise<T | null> {
-		const { cloud } = this.#stage;
+		const cloud = this.#cloud;
 		return new Promise((resolve) => {
 			let result: T | null = null;
 			const process = cloud.spawn(cloud.controller(name), executable, async (context) => {
@@ -126,7 +106,7 @@ export class Programs {
 		body: (context: Context) => Promise<unknown>,
 		isIdle = () => false,
 	): void {
-		const { cloud } = this.#stage;
+		const cloud = this.#cloud;
 		let previous: Process | undefined;
 		const next = () => {
 			cloud.time.after(seconds, next);
@@ -134,16 +114,15 @@ export class Programs {
 			if (cloud.skipsIdleCycles && isIdle()) return;
 			previous = cloud.spawn(controller, check, async (context) => void (await body(context)));
 		};
-		cloud.time.after(this.#stage.randomOf(`${check} ${controller.name}`).between(0, seconds), next);
+		cloud.time.after(cloud.randomOf(`${check} ${controller.name}`).between(0, seconds), next);
 	}
 
-	#repeatEventsCheck(controller: Controller): void {
-		const stage = this.#stage;
-		const { kv, networks } = stage.cloud;
+	#repeatEventsCheck(controller: Controller, onEvent: (event: QueuedEvent) => void): void {
+		const { kv, networks, time } = this.#cloud;
 		let localEvents: readonly QueuedEvent[] = [];
 		let last = { at: 0, plan: controller.lastPlan };
 		const isIdle = () => {
-			if (last.plan !== controller.lastPlan || stage.now - last.at > idleEventsSeconds)
+			if (last.plan !== controller.lastPlan || time.seconds - last.at > idleEventsSeconds)
 				return false;
 			const entry = kv.read(outboxKey);
 			const events = [...localEvents, ...(entry ? parseEntry(entry, parseOutbox).events : [])];
@@ -151,7 +130,7 @@ export class Programs {
 			return !isPending && networks.reachesLeader(controller.name, controller.settings.hub);
 		};
 		const check = (context: Context) => {
-			last = { at: stage.now, plan: controller.lastPlan };
+			last = { at: time.seconds, plan: controller.lastPlan };
 			return checkEvents({
 				kvPrefix: this.#config.kvPrefix,
 				hostname: controller.name,
@@ -162,9 +141,8 @@ export class Programs {
 					localEvents = update(localEvents);
 					return localEvents;
 				},
-				deliver: async ({ kind, level, code, text, host, group }) => {
-					const hosts = group ? [...group.hosts, ...group.ended] : host ? [host] : [];
-					this.#onEvent({ at: stage.now, kind, level, code, text, hosts });
+				deliver: async (event) => {
+					onEvent(event);
 					return null;
 				},
 			});
@@ -178,28 +156,26 @@ export class Programs {
 
 	/** That check stores something only if its controller cannot notify, or a host has returned. */
 	#isMasakariCheckIdle({ name, reachesMasakari, clockOffsetMs }: Controller): boolean {
-		const { entries } = this.#stage.cloud.kv.readAll();
-		const hasWork = entries.some(
-			({ Key }) => Key === `notifiers/${name}` || Key.startsWith('history/'),
-		);
-		return reachesMasakari && Math.abs(clockOffsetMs) < 4000 && !hasWork;
+		const { kv, masakari } = this.#cloud;
+		const hasWork = kv
+			.readAll()
+			.entries.some(({ Key }) => Key === `notifiers/${name}` || Key.startsWith('history/'));
+		return reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000 && !hasWork;
 	}
 
 	#checkFencing(context: Context) {
-		const { power, hosts, skipsIdleCycles } = this.#stage.cloud;
+		const { power, hosts, skipsIdleCycles } = this.#cloud;
 		// A quick BMC of a host with power is not queried: its lock in KV would wake every controller.
 		const isPlain = (host: string) =>
 			skipsIdleCycles &&
-			power.bmcReading(power.wrongBmcs.get(host) ?? host, context.self) === 'on' &&
+			power.readingOf(host, context.self) === 'on' &&
 			!power.slowBmcSeconds.has(host);
 		return checkFencing(context, {
 			loadAgents: () => new Map(hosts.map((host) => [host, {}])),
 			checkBmcs: async (order) => {
 				const plain = [...order].filter(isPlain);
-				const { readings } = await readBmcs(
-					context,
-					[...order].filter((host) => !plain.includes(host)),
-				);
+				const others = [...order].filter((host) => !plain.includes(host));
+				const { readings } = await readBmcs(context, others);
 				for (const host of plain) readings.set(host, { kind: 'on' });
 				return { readings, obstacles: new Map(), warnings: [] };
 			},

@@ -1,0 +1,82 @@
+/** Simulates masakari-engine: it disables a reported host, waits, has Nova move its VMs, and retries once. */
+
+import type { Journal } from './journal.ts';
+import type { Random } from './random.ts';
+import type { Timeline } from './timeline.ts';
+import type { VirtualMasakari, VirtualRow } from './virtual-masakari.ts';
+import type { VirtualNova } from './virtual-nova.ts';
+
+/** Work that yields the seconds for which it waits. */
+type Work<Result> = Generator<number, Result>;
+
+interface Surroundings {
+	readonly time: Timeline;
+	readonly masakari: VirtualMasakari;
+	readonly nova: VirtualNova;
+	readonly journal: Journal;
+	randomOf(part: string): Random;
+}
+
+/** Nova's `rpc_response_timeout`, and the interval at which the engine retries a notification. */
+const [rpcTimeoutSeconds, retrySeconds] = [60, 120];
+
+export class MasakariEngine {
+	isAway = false;
+	/** Its `wait_period_after_service_update`. */
+	waitSeconds = 0;
+	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
+	waitsForVms = true;
+	readonly #cloud: Surroundings;
+
+	constructor(cloud: Surroundings) {
+		this.#cloud = cloud;
+	}
+
+	accept(row: VirtualRow): void {
+		const { time, masakari, nova, journal } = this.#cloud;
+		const isFailure = row.event === 'STOPPED';
+		if (isFailure) journal.emit('action', 'report', row.host, time.seconds);
+		const work = this.#process(row);
+		const proceed = (): void => {
+			if (this.isAway || (row.status === 'new' && nova.isBrokerAway)) {
+				time.after(10, proceed);
+				return;
+			}
+			const { done, value } = work.next();
+			masakari.changeCount++;
+			if (!done) {
+				time.after(value, proceed);
+				return;
+			}
+			row.status = value;
+			if (isFailure) journal.emit('happening', `evacuation-${value}`, row.host);
+		};
+		time.after(1, proceed);
+	}
+
+	*#process(row: VirtualRow): Work<'finished' | 'failed'> {
+		if (row.event !== 'STOPPED') return 'finished';
+		row.status = 'running';
+		this.#cloud.masakari.setMaintenance(row.host, true);
+		if (yield* this.#evacuate(row.host)) return 'finished';
+		row.status = 'error';
+		yield this.#cloud.randomOf(`engine ${row.host}`).between(1, retrySeconds);
+		row.status = 'running';
+		return (yield* this.#evacuate(row.host)) ? 'finished' : 'failed';
+	}
+
+	*#evacuate(host: string): Work<boolean> {
+		const { nova } = this.#cloud;
+		if (nova.isAway) return false;
+		// nova-api first calls a nova-compute that it takes for up, and waits for the timeout.
+		const isUnanswered = nova.isUp(host) && !nova.sendsHeartbeats(host);
+		nova.editService(host, { isEnabled: false, disabledReason: 'Masakari detected host failed.' });
+		yield (isUnanswered ? rpcTimeoutSeconds : 0) + this.waitSeconds;
+		const canMoveVms = !nova.isUp(host) && !nova.isBrokerAway;
+		if (nova.isAway || (nova.vmsOn(host).length > 0 && !canMoveVms)) return false;
+		const evacuations = nova.evacuate(host);
+		if (!this.waitsForVms) return true;
+		yield nova.moveSeconds;
+		return evacuations.every(({ status }) => status !== 'error');
+	}
+}

@@ -1,0 +1,327 @@
+/**
+ * Simulates Nova: its compute services with their heartbeats, its VMs with the copies of them that
+ * really run, and evacuations.
+ */
+
+import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import type { Nova, NovaResult } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import { assumedTimes } from './assumed-times.ts';
+import type { Journal } from './journal.ts';
+import type { Machine } from './machine.ts';
+import type { Networks } from './networks.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import type { Timeline } from './timeline.ts';
+import type { VirtualCeph } from './virtual-ceph.ts';
+
+export interface VirtualVm {
+	readonly id: string;
+	hasLocalDisk: boolean;
+	/** Where Nova has it, and in which status. */
+	host: string;
+	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'REBUILD' | 'DELETED';
+	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
+	readonly copies: Map<string, { isBroken: boolean }>;
+}
+
+interface Evacuation {
+	readonly vm: VirtualVm;
+	readonly from: string;
+	readonly to: string | null;
+	status: 'accepted' | 'done' | 'completed' | 'error';
+}
+
+type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
+
+interface Service {
+	/** Whether nova-compute runs. */
+	isStarted: boolean;
+	flags: ServiceFlags;
+	/** By Nova's clock. An edit moves it, too. */
+	updatedAt: number;
+	lastHeartbeatAt: number;
+}
+
+interface Surroundings {
+	readonly time: Timeline;
+	readonly hosts: readonly string[];
+	readonly networks: Networks;
+	readonly ceph: VirtualCeph;
+	readonly journal: Journal;
+	machine(name: string): Machine;
+	randomOf(part: string): Random;
+}
+
+const inService: ServiceFlags = { isEnabled: true, disabledReason: null, isForcedDown: false };
+
+export class VirtualNova {
+	readonly vms: VirtualVm[] = [];
+	evacuations: Evacuation[] = [];
+	/** Its options `report_interval` and `service_down_time`. */
+	reportSeconds: number = assumedTimes.novaReport.seconds;
+	downSeconds: number = assumedTimes.novaDown.seconds;
+	/** Its option `resume_guests_state_on_host_boot`. */
+	resumesVms = true;
+	/** The real scheduler may pick a host that has lost its storage, and the VM then fails. */
+	picksOnlyWorkingHosts = false;
+	/** How long its API takes for an answer, and the evacuation of a VM. */
+	answerSeconds = 0;
+	moveSeconds: number = assumedTimes.recovery.seconds;
+	clockErrorSeconds = 0;
+	/** Its API answers 503: to all, or to these controllers. */
+	isAway = false;
+	readonly lostByControllers = new Set<string>();
+	/** RabbitMQ is away, so Nova gets no heartbeat and moves no VM. */
+	isBrokerAway = false;
+	readonly #services = new Map<string, Service>();
+	/** The network of its API and its broker. */
+	readonly #network: string;
+	readonly #cloud: Surroundings;
+
+	constructor(network: string, cloud: Surroundings) {
+		this.#network = network;
+		this.#cloud = cloud;
+		for (const host of cloud.hosts) {
+			const service = { isStarted: true, flags: inService, updatedAt: 0, lastHeartbeatAt: 0 };
+			this.#services.set(host, service);
+			this.addVm(host);
+			const phase = cloud.randomOf(`nova ${host}`).random();
+			cloud.time.after(0, () => this.#reportEvery(host, phase * this.reportSeconds));
+		}
+	}
+
+	// Queries
+
+	serviceOf(host: string): Service {
+		const service = this.#services.get(host);
+		if (!service) throw new Error(`no host is called ${host}`);
+		return service;
+	}
+
+	vmsOn(host: string): VirtualVm[] {
+		return this.vms.filter((vm) => vm.host === host && vm.status !== 'DELETED');
+	}
+
+	copiesOn(host: string): VirtualVm[] {
+		return this.vms.filter(({ copies }) => copies.has(host));
+	}
+
+	canWrite(host: string): boolean {
+		return this.#cloud.ceph.isReachedBy(host) && !this.#cloud.ceph.isBlocked(host);
+	}
+
+	#reachesBroker(host: string): boolean {
+		return !this.isBrokerAway && this.#cloud.networks.on(this.#network).isOnline(host);
+	}
+
+	sendsHeartbeats(host: string): boolean {
+		return this.serviceOf(host).isStarted && this.#reachesBroker(host);
+	}
+
+	isUp(host: string): boolean {
+		const { flags, lastHeartbeatAt } = this.serviceOf(host);
+		return !flags.isForcedDown && this.#cloud.time.seconds - lastHeartbeatAt <= this.downSeconds;
+	}
+
+	isSchedulable(host: string): boolean {
+		return this.isUp(host) && this.serviceOf(host).flags.isEnabled && !this.isAway;
+	}
+
+	canStartVms(host: string): boolean {
+		return this.sendsHeartbeats(host) && this.canWrite(host);
+	}
+
+	/** Whether Nova waits for the host's nova-compute to restart, and to remove its old copies. */
+	awaitsCleanUp(host: string): boolean {
+		return this.evacuations.some(({ from, status }) => from === host && status === 'done');
+	}
+
+	// Changes
+
+	/** Derives what a change of this machine means for its VMs. */
+	refresh(host: string): void {
+		if (!this.#services.has(host)) return;
+		const { ceph } = this.#cloud;
+		const copies = this.vms.flatMap((vm) => vm.copies.get(host) ?? []);
+		for (const copy of copies) copy.isBroken ||= ceph.isBlocked(host) && ceph.isReachedBy(host);
+		ceph.setConnected(host, copies.length > 0 && this.canWrite(host));
+	}
+
+	addVm(host: string): void {
+		const copies = new Map([[host, { isBroken: false }]]);
+		const id = `vm${this.vms.length + 1}`;
+		this.vms.push({ id, hasLocalDisk: false, host, status: 'ACTIVE', copies });
+	}
+
+	startVm(vm: VirtualVm, { isBroken = false } = {}): void {
+		vm.copies.set(vm.host, { isBroken });
+		vm.status = 'ACTIVE';
+		this.#cloud.journal.emit('change', vm.host);
+	}
+
+	/** Nova deletes the copy that it knows of, and the records of the VM's evacuations. */
+	deleteVm(vm: VirtualVm): void {
+		vm.copies.delete(vm.host);
+		vm.status = 'DELETED';
+		this.evacuations = this.evacuations.filter((evacuation) => evacuation.vm !== vm);
+		this.#cloud.journal.emit('change', vm.host);
+	}
+
+	/** nova-compute disables its own service. The VMs go on running. */
+	loseLibvirt(host: string): void {
+		const disabledReason = 'AUTO: Connection to libvirt lost: 1';
+		this.editService(host, { isEnabled: false, disabledReason });
+	}
+
+	/** Returns false if Nova refuses. */
+	editService(host: string, change: Partial<ServiceFlags> = inService): boolean {
+		if (change.isForcedDown === false && this.awaitsCleanUp(host)) return false;
+		const service = this.serviceOf(host);
+		service.flags = { ...service.flags, ...change };
+		service.updatedAt = this.#cloud.time.seconds + this.clockErrorSeconds;
+		this.#cloud.journal.emit('change', host);
+		return true;
+	}
+
+	/** Begins to move the VMs of a host, and returns their evacuations. */
+	evacuate(from: string): readonly Evacuation[] {
+		const { time, hosts, ceph, journal } = this.#cloud;
+		const random = this.#cloud.randomOf(`scheduler ${from}`);
+		const targets = hosts
+			.filter((host) => host !== from && this.isSchedulable(host))
+			.filter((host) => !this.picksOnlyWorkingHosts || this.canStartVms(host));
+		const movable = this.vmsOn(from).filter(({ status }) => status !== 'REBUILD');
+		return movable.map((vm) => {
+			const [to, { status }] = [random.pick(targets) ?? null, vm];
+			const evacuation: Evacuation = { vm, from, to, status: 'accepted' };
+			this.evacuations.push(evacuation);
+			vm.status = 'REBUILD';
+			time.after(random.between(0.6, 1) * this.moveSeconds, () => {
+				if (to === null || !this.canStartVms(to))
+					[vm.status, evacuation.status] = ['ERROR', 'error'];
+				else [vm.host, vm.status, evacuation.status] = [to, status, 'done'];
+				// Masakari leaves a VM stopped that Nova had as stopped.
+				if (vm.status === 'ACTIVE') this.startVm(vm, { isBroken: !ceph.vmsMayBlocklist });
+				journal.emit('change', from);
+			});
+			return evacuation;
+		});
+	}
+
+	#reportEvery(host: string, firstSeconds: number): void {
+		const { time } = this.#cloud;
+		time.after(firstSeconds, () => {
+			const service = this.serviceOf(host);
+			if (this.sendsHeartbeats(host)) {
+				service.lastHeartbeatAt = time.seconds;
+				service.updatedAt = time.seconds + this.clockErrorSeconds;
+			}
+			this.#reportEvery(host, this.reportSeconds);
+		});
+	}
+
+	onKernelStop(host: string): void {
+		if (!this.#services.has(host)) return;
+		this.serviceOf(host).isStarted = false;
+		for (const { copies } of this.vms) copies.delete(host);
+	}
+
+	onBoot(host: string): void {
+		if (!this.#services.has(host)) return;
+		const seconds = this.#cloud.randomOf(`nova ${host}`).between(20, 35);
+		this.#cloud.machine(host).later(seconds, () => this.startCompute(host));
+	}
+
+	/** nova-compute removes the old copies, and resumes its VMs or soon marks them as stopped. */
+	startCompute(host: string): void {
+		const { journal } = this.#cloud;
+		const machine = this.#cloud.machine(host);
+		if (!this.#reachesBroker(host)) {
+			machine.later(10, () => this.startCompute(host));
+			return;
+		}
+		const stoppedVms = () =>
+			this.vmsOn(host).filter(({ status, copies }) => status === 'ACTIVE' && !copies.has(host));
+		const syncPowerStates = (): void => {
+			if (!this.sendsHeartbeats(host)) {
+				machine.later(60, syncPowerStates);
+				return;
+			}
+			for (const vm of stoppedVms()) vm.status = 'SHUTOFF';
+			journal.emit('change', host);
+		};
+		this.serviceOf(host).isStarted = true;
+		for (const evacuation of this.evacuations) {
+			if (evacuation.from !== host || evacuation.status !== 'done') continue;
+			evacuation.status = 'completed';
+			if (evacuation.vm.host !== host) evacuation.vm.copies.delete(host);
+		}
+		for (const vm of this.resumesVms ? stoppedVms() : []) {
+			if (this.canWrite(host)) this.startVm(vm);
+			else vm.status = 'ERROR';
+		}
+		machine.later(this.#cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
+		journal.emit('change', host);
+		journal.emit('happening', 'nova-compute', host);
+	}
+
+	// The API
+
+	#describeService(host: string): ComputeService {
+		const { flags, updatedAt } = this.serviceOf(host);
+		const updatedAtMs = this.#cloud.time.epochMs + Math.floor(updatedAt) * 1000;
+		return { id: host, host, isUp: this.isUp(host), ...flags, updatedAt: updatedAtMs };
+	}
+
+	/** Returns the client of one process, which waits for each answer for `timeoutSeconds`. */
+	open(process: Process, controller: string, timeoutSeconds: number): Nova {
+		const { time, networks, journal } = this.#cloud;
+		const isReached = () =>
+			!this.isAway &&
+			!this.lostByControllers.has(controller) &&
+			networks.on(this.#network).isOnline(controller);
+		const request = async <T>(answer: () => NovaResult<T>): Promise<NovaResult<T>> => {
+			const { answerSeconds } = this;
+			const result = await process
+				.effect(
+					(): NovaResult<T> =>
+						isReached() ? answer() : { ok: false, error: 'Nova: 503', status: 503 },
+				)
+				.catch(() => ({ ok: false, error: 'no answer' }) as const);
+			if (answerSeconds > 0) await process.sleep(Math.min(answerSeconds, timeoutSeconds));
+			return answerSeconds > timeoutSeconds
+				? { ok: false, error: 'no answer', isSlow: true }
+				: result;
+		};
+		const read = <T>(query: () => T) => request(() => ({ ok: true, value: query() }));
+		const update = (action: 'force-down' | 'enable', host: string, change: Partial<ServiceFlags>) =>
+			request((): NovaResult<null> => {
+				if (action === 'enable' && this.awaitsCleanUp(host))
+					return { ok: false, error: `Unable to force up host ${host}`, status: 400 };
+				journal.emit('action', action, host, time.seconds);
+				this.editService(host, change);
+				return { ok: true, value: null };
+			});
+		const describeVm = ({ id, status, hasLocalDisk }: VirtualVm) => {
+			return {
+				id,
+				name: id,
+				status,
+				fault: null,
+				...(!hasLocalDisk && { bootsFromVolume: true as const }),
+			};
+		};
+		return {
+			readService: (host) =>
+				read(() => (this.#services.has(host) ? this.#describeService(host) : null)),
+			readVms: (host) => read(() => this.vmsOn(host).map(describeVm)),
+			readEvacuations: (host) =>
+				read(() => {
+					const own = this.evacuations.filter(({ from }) => from === host);
+					return own.map(({ vm, status, to }) => ({ vm: vm.id, status, to })).reverse();
+				}),
+			forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
+			returnToService: ({ host }) => update('enable', host, inService),
+		};
+	}
+}
