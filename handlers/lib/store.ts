@@ -170,8 +170,10 @@ export async function putView(
 	{ stored }: Pick<World, 'stored'>,
 	view: View,
 ): Promise<boolean> {
-	const before = stored.views[context.self]?.value;
-	if (!(await writeView(context, stored, view))) return false;
+	const [entry, text] = [stored.views[context.self], viewText(view)];
+	const before = entry?.value;
+	if (entry?.session !== undefined && viewText(entry.value) === text) return true;
+	if (!(await writeView(context, stored, text))) return false;
 	// KV keeps less of a hold than a plan has. That must not be logged as a change in every cycle.
 	for (const change of changesBetweenViews(before, viewCodec.decode(viewCodec.encode(view)))) {
 		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
@@ -179,15 +181,12 @@ export async function putView(
 	return true;
 }
 
-async function writeView({ kv, self }: Context, stored: Stored, view: View): Promise<boolean> {
+async function writeView({ kv, self }: Context, stored: Stored, text: string): Promise<boolean> {
 	const key = viewKey(self);
 	// A malformed view is reported elsewhere, and never overwritten (I8).
 	if (stored.unreadable.some((value) => value.key === key)) return true;
 	const before = stored.views[self];
-	const text = viewText(view);
-	if (before?.session !== undefined) {
-		return viewText(before.value) === text || (await kv.putCas(key, text, before.index));
-	}
+	if (before?.session !== undefined) return kv.putCas(key, text, before.index);
 	const session = await kv.createSession({
 		name: `hostmonitor view of ${self}`,
 		ttlSeconds: timers.viewTtl,

@@ -1,16 +1,18 @@
 /**
- * One batch of the search. A story that shows a new sequence of moments is kept, and most later
- * stories are mutations of kept ones. A batch depends only on its seed, so any core can play it.
+ * The guided part of the search. A story that shows a new sequence of moments is kept, and most later
+ * stories are mutations of kept ones.
  */
 
 import { randomFor } from '../../scripts/lib/simulator/random.ts';
 import { Generator, maxSteps } from './generator.ts';
-import { type Played, play } from './play.ts';
 import type { Moment } from './script.ts';
 import type { Story } from './story.ts';
+import type { Outcome } from './workers.ts';
 
 /** The share of stories that start from nothing, and the longest that is mutated, in seconds. */
 const [newStoryShare, maxParentSeconds] = [0.15, 3600];
+/** A story is drawn without knowing the outcomes of this many before it, which are played meanwhile. */
+const storiesInFlight = 32;
 /** A sequence has this many moments of one host. */
 const sequenceLength = 3;
 
@@ -30,29 +32,41 @@ function sequencesOf({ setup, steps }: Story, moments: readonly Moment[]): strin
 	});
 }
 
+interface Parent extends Outcome {
+	children: number;
+}
+
+/** The stories depend only on the seed, and not on the number of cores. */
 export async function* explore(
 	seed: number,
-	batch: number,
 	count: number,
-): AsyncGenerator<{ story: Story; played: Played }> {
-	const random = randomFor(seed, `batch ${batch}`);
+	play: (story: Story) => Promise<Outcome>,
+): AsyncGenerator<Outcome> {
+	const random = randomFor(seed, 'search');
 	const generator = new Generator(random);
-	const kept: { readonly story: Story; readonly moments: readonly Moment[] }[] = [];
+	const kept: Parent[] = [];
 	const seen = new Set<string>();
-	for (let i = 0; i < count; i++) {
-		// The stories that were kept last are the deepest.
-		const parent = random.chance(newStoryShare)
-			? undefined
-			: kept[Math.floor(random.random() ** 0.5 * kept.length)];
-		const story = parent ? generator.mutate(parent.story, parent.moments) : generator.open();
-		const played = await play(story);
-		yield { story, played };
-		const { violations, moments, seconds } = played;
+	const draw = (): Story => {
+		// Of two stories, the one that was mutated less is taken.
+		const [a, b] = random.chance(newStoryShare) ? [] : [random.pick(kept), random.pick(kept)];
+		if (!a || !b) return generator.open();
+		const parent = a.children <= b.children ? a : b;
+		parent.children++;
+		return generator.mutate(parent.story, parent.played.moments);
+	};
+	const playing = Array.from({ length: Math.min(count, storiesInFlight) }, () => play(draw()));
+	for (let drawn = playing.length, next = playing.shift(); next; next = playing.shift()) {
+		const outcome = await next;
+		const { story, played } = outcome;
 		const before = seen.size;
-		for (const sequence of sequencesOf(story, moments)) seen.add(sequence);
+		for (const sequence of sequencesOf(story, played.moments)) seen.add(sequence);
 		// A violation would hide the next one, and a story of hours would make its mutations slow.
 		const canGrow =
-			violations.length === 0 && seconds < maxParentSeconds && story.steps.length < maxSteps - 1;
-		if (canGrow && seen.size > before) kept.push({ story, moments });
+			played.violations.length === 0 &&
+			played.seconds < maxParentSeconds &&
+			story.steps.length < maxSteps - 1;
+		if (canGrow && seen.size > before) kept.push({ ...outcome, children: 0 });
+		if (drawn++ < count) playing.push(play(draw()));
+		yield outcome;
 	}
 }

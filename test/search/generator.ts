@@ -138,12 +138,12 @@ export class Generator {
 		const kind = this.#random.random();
 		if (kind < 0.35) return this.#spread(1, 15);
 		if (kind < 0.6) return -this.#spread(1, 100);
-		return kind < 0.99 ? this.#spread(15, 400) : this.#integer(3600, 9000);
+		return kind < 0.985 ? this.#spread(15, 400) : this.#integer(3600, 10_800);
 	}
 
 	#drawStep(setup: Setup, id: string, verb: VerbName, host: string, at: When): Step {
 		const random = this.#random;
-		const { on, rack = 0, lasts, repeats, networks, seconds } = vocabulary[verb];
+		const { on, rack = 0, lasts, networks, seconds } = vocabulary[verb];
 		const some = (names: readonly string[], count: number) =>
 			Array.from({ length: count }, () => this.#pick(names));
 		const neighbours = random.chance(rack)
@@ -158,7 +158,11 @@ export class Generator {
 			cloud: [],
 		};
 		const duration = lasts && !random.chance(lasts[2]) ? this.#spread(lasts[0], lasts[1]) : null;
-		const isRepeated = repeats && (duration ?? (lasts ? Infinity : 0)) < 120 && random.chance(0.35);
+		// Whatever is over soon may come again.
+		const isRepeated =
+			(duration ?? (lasts ? Infinity : 0)) < 120 &&
+			verb !== 'maintenance-that-expires' &&
+			random.chance(0.25);
 		return {
 			id,
 			do: verb,
@@ -168,7 +172,7 @@ export class Generator {
 			...(seconds && { seconds: this.#pick(seconds) }),
 			...(duration !== null && { until: [id, duration] }),
 			...(isRepeated && {
-				repeats: [this.#integer(2, 8), (duration ?? 0) + this.#spread(20, 400)],
+				repeats: [this.#spread(2, 12), (duration ?? 0) + this.#spread(20, 400)],
 			}),
 		};
 	}

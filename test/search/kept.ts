@@ -5,6 +5,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Case } from './causes.ts';
 import type { Harm } from './oracles/verdicts.ts';
 import type { Story } from './story.ts';
 
@@ -19,5 +20,7 @@ export const readStory = (file: string): StoryFile => JSON.parse(readFileSync(fi
 
 export const keptFiles = (): string[] => readdirSync(folder).map((name) => join(folder, name));
 
-export const knownHarms = (): Set<Harm> =>
-	new Set(keptFiles().flatMap((file) => readStory(file).known ?? []));
+export const knownCases = (): Case[] =>
+	keptFiles()
+		.map(readStory)
+		.flatMap(({ known = [], ...story }) => known.map((harm) => ({ story, harm })));

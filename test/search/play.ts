@@ -39,7 +39,7 @@ interface PlayOptions {
 /** A phase ends this long after its last step, or once no harm has grown for `calmSeconds`. */
 const [settleSeconds, calmSeconds] = [780, 150];
 /** The product's checks run less often once nothing has happened for this long. */
-const quietSeconds = 75;
+const [quietSecondsWithTimer, quietSecondsWithoutTimer] = [75, 35];
 /** Dead hosts stay dead in the tail. */
 const lastingVerbs: readonly VerbName[] = ['crash', 'panic', 'power-loss', 'power-loss-with-bmc'];
 
@@ -119,6 +119,8 @@ class Play {
 		const [world, verdicts] = [this.#world, this.#verdicts];
 		const { cloud, history } = world;
 		while (!this.#isStopped && goesOn()) {
+			const isTimerSet = cloud.controllers.some(({ lastPlan }) => lastPlan?.next !== null);
+			const quietSeconds = isTimerSet ? quietSecondsWithTimer : quietSecondsWithoutTimer;
 			cloud.isThrottled = cloud.skipsIdleCycles && world.now - this.#lastNoteAt > quietSeconds;
 			if (world.now % 300 === 0) clearCaches();
 			await cloud.time.runUntil(world.now + tickSeconds);
@@ -165,7 +167,8 @@ class Play {
 			desk && !this.#isStopped && (await this.#runUntilDone(world.programs.readFindings(desk)));
 		if (!findings) return [];
 		judgeFindings(world, this.#verdicts, findings);
-		for (const { level, code, text } of findings)
+		// Only one controller has watches here.
+		for (const { level, code, text } of findings.filter((one) => one.code !== 'watch-dead'))
 			this.#note(`finding, level ${level} [${code}] ${text}`);
 		return findings;
 	}

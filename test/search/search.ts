@@ -11,64 +11,19 @@
  * story from a file if its harms are not exactly its `known` ones.
  */
 
-import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import { isMainThread, parentPort, Worker } from 'node:worker_threads';
+import { isMainThread } from 'node:worker_threads';
+import { type Case, explains } from './causes.ts';
 import { explore } from './explore.ts';
-import { keptFiles, knownHarms, readStory } from './kept.ts';
+import { keptFiles, knownCases, readStory } from './kept.ts';
 import { type Excuse, excuses } from './oracles/excuses.ts';
-import type { Harm, Violation } from './oracles/verdicts.ts';
+import type { Violation } from './oracles/verdicts.ts';
 import { play } from './play.ts';
-import { shrink } from './shrink.ts';
-import { type Story, storyLines } from './story.ts';
+import { storyLines } from './story.ts';
+import { Workers } from './workers.ts';
 
-/** Larger batches grow deeper stories. Smaller ones keep all cores busy to the end. */
-const batchSize = 200;
 const outputFolder = '.cache/search';
-
-interface Outcome {
-	readonly story: Story;
-	readonly violations: readonly Violation[];
-	readonly excused: readonly Excuse[];
-}
-
-type Job =
-	| {
-			readonly kind: 'explore';
-			readonly seed: number;
-			readonly batch: number;
-			readonly count: number;
-	  }
-	| { readonly kind: 'shrink'; readonly story: Story; readonly harm: Harm };
-
-async function work(job: Job): Promise<Outcome[]> {
-	const plays =
-		job.kind === 'explore'
-			? explore(job.seed, job.batch, job.count)
-			: [await shrink(job.story, job.harm)];
-	const outcomes: Outcome[] = [];
-	for await (const { story, played } of plays)
-		outcomes.push({ story, violations: played.violations, excused: [...played.excused] });
-	return outcomes;
-}
-
-/** Returns the outcomes of each job, in the order of the jobs. */
-async function onAllCores(jobs: readonly Job[]): Promise<Outcome[][]> {
-	const results: Outcome[][] = [];
-	const waiting = jobs.entries();
-	const serve = async () => {
-		const worker = new Worker(new URL(import.meta.url));
-		for (const [i, job] of waiting) {
-			worker.postMessage(job);
-			[results[i]] = await once(worker, 'message');
-		}
-		await worker.terminate();
-	};
-	await Promise.all(jobs.slice(0, availableParallelism()).map(serve));
-	return results;
-}
 
 const print = (lines: readonly string[]) =>
 	console.log(lines.map((line) => `    ${line}`).join('\n'));
@@ -88,45 +43,46 @@ function printCounts<Name extends string>(
 	);
 }
 
+/** Shrinks and prints the cases that no earlier one explains, the shortest first. */
+async function printCauses(seed: number, cases: readonly Case[], workers: Workers): Promise<void> {
+	mkdirSync(outputFolder, { recursive: true });
+	const printAllOf = async (harm: Case['harm']) => {
+		const causes: Case[] = [];
+		const own = cases.filter((one) => one.harm === harm);
+		for (const one of own.sort((a, b) => a.story.steps.length - b.story.steps.length)) {
+			if (causes.some((cause) => explains(cause, one))) continue;
+			const { story, played } = await workers.run(one.story, harm);
+			const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}-${causes.push({ story, harm })}.json`;
+			writeFileSync(file, `${JSON.stringify(story)}\n`);
+			console.log(`${harm}: npm run search -- ${file}`);
+			print([...storyLines(story), ...played.violations.map(violationLine)]);
+		}
+	};
+	await Promise.all([...new Set(cases.map(({ harm }) => harm))].map(printAllOf));
+}
+
 /** Returns whether each story has passed. */
 async function search(seed: number, count: number, shrinksKnown: boolean): Promise<boolean[]> {
-	const [known, startMs] = [knownHarms(), performance.now()];
-	const batches = Array.from({ length: Math.ceil(count / batchSize) }, (_, batch): Job => {
-		return { kind: 'explore', seed, batch, count: Math.min(batchSize, count - batch * batchSize) };
-	});
-	const outcomes = (await onAllCores(batches)).flat();
-	const perSecond = (1000 * count) / (performance.now() - startMs);
-	const found = outcomes.flatMap(({ story, violations }) =>
-		violations.map(({ harm }) => ({ story, harm })),
-	);
-	// The story with the fewest steps comes last, and so stays in the map.
-	const byHarm = new Map(
-		found
-			.toSorted((a, b) => b.story.steps.length - a.story.steps.length)
-			.map((one) => [one.harm, one]),
-	);
-	const toShrink = [...byHarm.values()].filter(({ harm }) => shrinksKnown || !known.has(harm));
-	const shrunk = await onAllCores(toShrink.map((one) => ({ kind: 'shrink', ...one })));
-	mkdirSync(outputFolder, { recursive: true });
-	for (const [i, { story, violations }] of shrunk.flat().entries()) {
-		const harm = toShrink[i]?.harm ?? '';
-		const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}.json`;
-		writeFileSync(file, `${JSON.stringify(story)}\n`);
-		console.log(`${harm}: npm run search -- ${file}`);
-		print([...storyLines(story), ...violations.map(violationLine)]);
+	const [known, workers, startMs] = [knownCases(), new Workers(), performance.now()];
+	const isKnown = (one: Case) => known.some((cause) => explains(cause, one));
+	const [results, excused, found]: [boolean[], Excuse[], Case[]] = [[], [], []];
+	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
+		const cases = played.violations.map(({ harm }) => ({ story, harm }));
+		results.push(cases.every(isKnown));
+		excused.push(...played.excused);
+		found.push(...cases);
 	}
-	printCounts(
-		'Stories by excuse:',
-		outcomes.flatMap(({ excused }) => excused),
-		(name) => excuses[name],
-	);
+	const perSecond = (1000 * count) / (performance.now() - startMs);
+	await printCauses(seed, shrinksKnown ? found : found.filter((one) => !isKnown(one)), workers);
+	await workers.close();
+	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
 	printCounts(
 		'Stories by harm:',
 		found.map(({ harm }) => harm),
-		(harm) => (known.has(harm) ? 'known' : ''),
+		(harm) => `${found.filter((one) => one.harm === harm && isKnown(one)).length} known`,
 	);
 	console.log(`${perSecond.toFixed(1)} stories a second`);
-	return outcomes.map(({ violations }) => violations.every(({ harm }) => known.has(harm)));
+	return results;
 }
 
 async function replay(files: readonly string[], isExact: boolean): Promise<boolean[]> {
@@ -170,4 +126,3 @@ async function main(): Promise<void> {
 }
 
 if (isMainThread) await main();
-else parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await work(job)));

@@ -78,7 +78,7 @@ function changeOf(before: Story, after: Story): string {
 	return `${removal} ${old.filter((part) => !next.includes(part))} ${next.filter((part) => !old.includes(part))}`;
 }
 
-export async function shrink(story: Story, harm: Harm): Promise<{ story: Story; played: Played }> {
+export async function shrink(story: Story, harm: Harm): Promise<Story> {
 	const tried = new Set<string>();
 	const firstSimpler = async (current: Story, { moments }: Played) => {
 		for (const candidate of simplerStories(current, moments)) {
@@ -98,5 +98,5 @@ export async function shrink(story: Story, harm: Harm): Promise<{ story: Story; 
 		next = await firstSimpler(next.story, next.played)
 	)
 		best = next;
-	return best;
+	return best.story;
 }

@@ -16,6 +16,8 @@ import type { PostAnswer } from './recovery/notification.ts';
  * Consul limits a value to 512 KiB. The margin is for the rest of the view, such as a later yield.
  */
 const maxBytes = 480 * 1024;
+/** So many states fit even if every gate holds each host, so they need not be measured. */
+const fewStates = 10;
 
 /**
  * Returns as many states as fit into one KV value, the most important first. If some do not fit,
@@ -25,6 +27,7 @@ export function statesThatFit(
 	states: ReadonlyMap<string, HostState>,
 	{ stored }: Pick<World, 'stored'>,
 ): View['hosts'] {
+	if (states.size <= fewStates) return states;
 	const rank = (host: string, state: HostState) => {
 		if (stored.recover[host] || stored.incidents[host]) return 0;
 		return isLastKnownFailed(state) ? 1 : 2;

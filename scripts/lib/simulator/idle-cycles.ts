@@ -4,6 +4,7 @@
  */
 
 import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
+import { returnedAt } from '../../../handlers/lib/decide/host/state.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
@@ -33,9 +34,6 @@ export function idleSeconds(current: Plan): number {
 	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
 	// Heartbeats end without any change in the simulated networks.
 	if (world.heartbeats?.size) return 0;
-	// The VMs of a host that is back are polled, too.
-	const vmWatches = Object.values(world.stored.annotations['vm-watch']);
-	if (vmWatches.some(({ value }) => value.checked_at && !isVmWatchOver(value))) return 0;
 	const findingLevels = (candidate: Plan) =>
 		decidePipelineFindings(candidate)
 			.map(({ level }) => level)
@@ -44,7 +42,29 @@ export function idleSeconds(current: Plan): number {
 		future.steps.length === 0 &&
 		viewText(future.view) === viewText(view) &&
 		findingLevels(future) === findingLevels(current);
-	// Only a cycle starts the listener for crash kernels again.
-	const spans = kdumpCandidatesByAddress(world).size > 0 ? [40] : [280, 40];
+	// Only a cycle starts the listener for crash kernels again, and polls the VMs of a host that is back.
+	const watchesVms = Object.values(world.stored.annotations['vm-watch']).some(
+		({ value }) => value.checked_at && !isVmWatchOver(value),
+	);
+	const spans = watchesVms || kdumpCandidatesByAddress(world).size > 0 ? [40] : [280, 40];
 	return spans.find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
+}
+
+/**
+ * Returns a text that changes whenever this plan may cause another event. A host that has just
+ * returned may cause one at any time.
+ */
+export function eventCausesOf(current: Plan): string {
+	const { view, world } = current;
+	const { incidents, history, views, notifiers } = world.stored;
+	const hasJustReturned = [...view.hosts.values()].some(
+		(state) =>
+			(world.uptime - (returnedAt(state) ?? -Infinity)) * 1000 < 2 * world.settings.confirmMs,
+	);
+	return [
+		decidePipelineFindings(current).map(({ code, level, host }) => `${code} ${level} ${host}`),
+		[incidents, history, notifiers].flatMap(Object.values).map(({ index }) => index),
+		Object.values(views).map(({ value }) => Object.values(value.networkErrors)),
+		hasJustReturned && world.uptime,
+	].join();
 }

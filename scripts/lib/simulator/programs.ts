@@ -16,6 +16,7 @@ import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import type { Command } from '../cli/command.ts';
 import type { Cloud, Controller, Executable } from './cloud.ts';
+import { eventCausesOf } from './idle-cycles.ts';
 import type { Process } from './process.ts';
 
 type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'>;
@@ -37,8 +38,7 @@ export class Programs {
 	startChecks(onEvent: (event: QueuedEvent) => void): void {
 		for (const controller of this.#cloud.controllers) {
 			this.#repeatEventsCheck(controller, onEvent);
-			const isIdle = () => this.#isMasakariCheckIdle(controller);
-			this.#repeat(controller, 'masakari', 60, (context) => this.#checkMasakari(context), isIdle);
+			this.#repeatMasakariCheck(controller);
 			if (controller.settings.fencing.mode !== 'none')
 				this.#repeat(controller, 'fencing', 300, (context) => this.#checkFencing(context));
 		}
@@ -120,17 +120,23 @@ export class Programs {
 	#repeatEventsCheck(controller: Controller, onEvent: (event: QueuedEvent) => void): void {
 		const { kv, networks, time } = this.#cloud;
 		let localEvents: readonly QueuedEvent[] = [];
-		let last = { at: 0, plan: controller.lastPlan };
+		let last = { at: 0, plan: controller.lastPlan, causes: '' };
+		const hasNewCauses = () => {
+			const { lastPlan } = controller;
+			if (lastPlan === null || lastPlan === last.plan) return false;
+			const before = last.causes;
+			last = { at: last.at, plan: lastPlan, causes: eventCausesOf(lastPlan) };
+			return last.causes !== before;
+		};
 		const isIdle = () => {
-			if (last.plan !== controller.lastPlan || time.seconds - last.at > idleEventsSeconds)
-				return false;
+			if (hasNewCauses() || time.seconds - last.at > idleEventsSeconds) return false;
 			const entry = kv.read(outboxKey);
 			const events = [...localEvents, ...(entry ? parseEntry(entry, parseOutbox).events : [])];
 			const isPending = events.some(({ state }) => state === 'young' || state === 'due');
 			return !isPending && networks.reachesLeader(controller.name, controller.settings.hub);
 		};
 		const check = (context: Context) => {
-			last = { at: time.seconds, plan: controller.lastPlan };
+			last.at = time.seconds;
 			return checkEvents({
 				kvPrefix: this.#config.kvPrefix,
 				hostname: controller.name,
@@ -155,12 +161,20 @@ export class Programs {
 	}
 
 	/** That check stores something only if its controller cannot notify, or a host has returned. */
-	#isMasakariCheckIdle({ name, reachesMasakari, clockOffsetMs }: Controller): boolean {
+	#repeatMasakariCheck(controller: Controller): void {
 		const { kv, masakari } = this.#cloud;
-		const hasWork = kv
-			.readAll()
-			.entries.some(({ Key }) => Key === `notifiers/${name}` || Key.startsWith('history/'));
-		return reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000 && !hasWork;
+		let lastChanges = '';
+		const isIdle = () => {
+			const { name, reachesMasakari, clockOffsetMs } = controller;
+			const [before, historyIndex] = [lastChanges, kv.highestIndexIn('history/')];
+			lastChanges = `${historyIndex} ${masakari.changeCount}`;
+			if (historyIndex > 0 && (this.#config.autoReturnToService || lastChanges !== before))
+				return false;
+			const canNotify =
+				reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000;
+			return canNotify === (kv.read(`notifiers/${name}`) === null);
+		};
+		this.#repeat(controller, 'masakari', 60, (context) => this.#checkMasakari(context), isIdle);
 	}
 
 	#checkFencing(context: Context) {

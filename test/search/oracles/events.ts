@@ -3,7 +3,7 @@
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import type { EventKind } from '../../../handlers/lib/report/trigger.ts';
 import type { SentEvent, World } from '../world/world.ts';
-import { hasWrongBmc } from './questions.ts';
+import { hasWrongBmc, outagesOf } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 /** How old the facts of an event may be, beside the time in which nothing could be sent. */
@@ -14,6 +14,12 @@ type Claim = (world: World, host: string, seconds: number) => boolean;
 
 const secondsSinceReport = (world: World, host: string) =>
 	world.now - (world.lastReportOf(host)?.createdAt ?? world.now);
+
+/** Whether the product has cut the host's power since its last report, before an event could be queued. */
+function wasSwitchedOff(world: World, host: string, unsendableSeconds: number): boolean {
+	const age = world.now - world.history('power-off', host).beganAt;
+	return age < secondsSinceReport(world, host) + 30 && age > 30 + unsendableSeconds;
+}
 
 const kindClaims: Partial<Record<EventKind, Claim>> = {
 	'host-waits': ({ history }, host, seconds) =>
@@ -31,7 +37,11 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 		[...world.downVms].some(([vm, down]) => down.host === host && vm.status !== 'REBUILD'),
 	'vms-run-twice': (world, host) =>
 		world.history('running', host).was(secondsSinceReport(world, host)),
-	'held-by-heartbeat': ({ history }, host, seconds) => history('heard', host).was(seconds),
+	'held-by-heartbeat': (world, host, seconds) =>
+		outagesOf(world, host).some(
+			({ from, to }) =>
+				to > world.now - seconds && world.history('heard', host).longestBetween(from, to) > 0,
+		),
 	'held-by-power': hasWrongBmc,
 	'recovery-stalled': (world, host) => secondsSinceReport(world, host) > 240,
 	'host-blocked': ({ history }, host, seconds) =>
@@ -51,19 +61,13 @@ export function judgeEvent(
 	const [previous, last] = history('quorum').periods.slice(-2);
 	const unsendableSeconds =
 		previous && last && now - last.from < maxAgeSeconds ? last.from - previous.to : 0;
-	const { beganAt: failedAt } = history('without-disks', host);
-	const wasPoweredOff =
-		history('power-off-sent', host).beganAt >=
-		Math.min(failedAt, world.lastReportOf(host)?.createdAt ?? now);
 	const claims: [string, Claim | undefined][] = [
 		[kind, kindClaims[kind as EventKind]],
 		[`${code}`, codeClaims[code as Code]],
+		['power-off-claimed', () => !powered_off || history('power-off-sent', host).was()],
 		[
-			'powered-off',
-			() =>
-				powered_off
-					? history('power-off-sent', host).was()
-					: powered_off === undefined || !wasPoweredOff,
+			'power-off-denied',
+			() => powered_off !== false || !wasSwitchedOff(world, host, unsendableSeconds),
 		],
 	];
 	for (const [name, isTrue] of claims) {

@@ -31,6 +31,8 @@ export const excuses = {
 	'all-clocks-wrong': controllerFails,
 	'server-needed-for-quorum': `${failures}#converged-controllers`,
 	'heartbeats-not-readable': oneHost,
+	'nova-still-hears-it': oneHost,
+	'forgotten-by-consul': controllerFails,
 	'outage-not-observed': backByItself,
 	'stopped-vms-need-nova': backByItself,
 	'reboot-of-a-server-in-maintenance': backByItself,

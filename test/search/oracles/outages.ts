@@ -133,6 +133,10 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 				.workingControllers(['management', 'storage'])
 				.every((name) => history('clock-wrong', name).isTrue),
 		'wrong-bmc': () => hasWrongBmc(world, host),
+		'forgotten-by-consul': () =>
+			2 * controllers.filter((name) => history('boot', name).was(age)).length > controllers.length,
+		'nova-still-hears-it': () =>
+			history('agent-unreachable', host).isTrue && history('heard', host).isTrue,
 		'no-proof': () => !canBeProven(world, host),
 		'local-disks': () => nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
 		'failed-together': () => hasFailedTogether(world, host),

@@ -64,20 +64,6 @@ function decodeStatus({ fell, began, first, fell_at, seen_at, back }: StoredStat
 	return { kind: 'failed', ...failure, ...wallTimes, previousReturn: back };
 }
 
-function encodeStatus(status: Status) {
-	const failed = status.kind === 'failed' ? status : null;
-	const failure = status.kind === 'cooldown' ? status.failure : failed;
-	const isAlive = status.kind === 'alive' || status.kind === 'cooldown';
-	return {
-		fell: failure?.since ?? null,
-		began: failure?.starts?.latest ?? null,
-		first: failure?.starts?.first ?? null,
-		fell_at: failed?.failedAtMs ?? null,
-		seen_at: failed?.lastSeenAtMs ?? null,
-		back: isAlive ? status.since : (failed?.previousReturn ?? null),
-	};
-}
-
 /** Compat 0.2.0: these are stored as the indexes 0 and 1, which no check of a host has. */
 const outageMarks = ['regained', 'undated'] as const;
 const decodeOutage = (index: number): NetworkOutage => outageMarks[index] ?? index;
@@ -105,9 +91,17 @@ function decodeState(stored: StoredState): HostState {
 }
 
 function encodeState(state: HostState): StoredState {
-	const { power } = state;
+	const { status, power } = state;
+	const failed = status.kind === 'failed' ? status : null;
+	const failure = status.kind === 'cooldown' ? status.failure : failed;
+	const isAlive = status.kind === 'alive' || status.kind === 'cooldown';
 	return restoringUnknown(state, {
-		...encodeStatus(state.status),
+		fell: failure?.since ?? null,
+		began: failure?.starts?.latest ?? null,
+		first: failure?.starts?.first ?? null,
+		fell_at: failed?.failedAtMs ?? null,
+		seen_at: failed?.lastSeenAtMs ?? null,
+		back: isAlive ? status.since : (failed?.previousReturn ?? null),
 		unsure: state.undecidedSince,
 		planned: state.isPlanned,
 		answered: state.answersProbe,
