@@ -44,12 +44,9 @@ interface Change {
 /** The longest time that gossip takes to reach a controller. */
 export const maxGossipLagSeconds = 2;
 /** The maximum age of a reach check's result: its interval plus its timeout. */
-export const maxReachCheckAgeSeconds = 13;
-/**
- * How long an isolated controller takes to lose a host, and the interval of each controller's
- * cycles.
- */
-const [maxIsolationLossSeconds, cycleSeconds] = [40, 10];
+const maxReachCheckAgeSeconds = 13;
+/** How long an isolated controller takes to lose a host. */
+const maxIsolationLossSeconds = 40;
 
 export class GroundTruth {
 	readonly #cloud: Cloud;
@@ -157,12 +154,6 @@ export class GroundTruth {
 			);
 		};
 		for (const moment of moments) time.at(moment, sync);
-	}
-
-	/** Whether the host is in `consul maint` on any network, or was in the previous cycle. */
-	wasInConsulMaint(host: string, at: number): boolean {
-		const spans = this.#maintenances.filter((span) => span.host === host);
-		return spans.some(({ from, until }) => from <= at && at < until + cycleSeconds);
 	}
 
 	/**

@@ -82,8 +82,6 @@ interface LastAttempt {
 /** The parts of a simulation that the checker reads. */
 interface CheckerInput extends Pick<Cloud, 'time' | 'kv' | 'masakari' | 'hosts'> {
 	readonly truth: GroundTruth;
-	/** How many hosts may fail at once, and how many may be reported within an hour. */
-	readonly storm: { readonly atOnce: number; readonly perHour: number };
 	/** How long an unreachable host must be dead before it is reported. */
 	readonly graceSeconds: number;
 	readonly countCoverage: CountCoverage;
@@ -98,8 +96,6 @@ const partlyReachableSeconds = 60;
 const maxObservationAgeSeconds = 10;
 /** A second POST needs a look-up at least this long after the first was written. */
 const maxTransitSeconds = 15;
-/** The storm window of two minutes, less the 30 s by which a controller's detections can differ. */
-const stormWindowSeconds = 90;
 /**
  * A host counts as leaving only if it fails within five minutes after an agent left. This is
  * shorter, because controllers detect the failure late.
@@ -388,12 +384,9 @@ export class InvariantChecker {
 		}
 	}
 
-	/**
-	 * I1, I6: most controllers that can observe the host see it dead, and its failure is not part of
-	 * a storm.
-	 */
+	/** I1: most controllers that can observe the host see it dead. */
 	#checkAgreed(host: string, actor: Actor): void {
-		const { storm, truth } = this.#simulation;
+		const { truth } = this.#simulation;
 		const own = actor.kvContent.published.get(actor.controller)?.hosts;
 		const failedAt = own?.get(host)?.since ?? 0;
 		const votes = this.#otherViews(actor).map(({ hosts, configuration }): Liveness => {
@@ -413,31 +406,6 @@ export class InvariantChecker {
 		this.#expect(
 			hasMajority,
 			`I1: ${actor.controller} posted ${host}, and others see ${votes.join()}`,
-		);
-		const correlated = [...(own ?? [])].filter(([other, { liveness, since }]) => {
-			const isInWindow = liveness === 'dead' && Math.abs(since - failedAt) < stormWindowSeconds;
-			// A fault that left another host one network cannot have made this one unreachable on all.
-			const mayShareFault =
-				!seemsUnreachable(actor.observation, host) || seemsUnreachable(actor.observation, other);
-			return other !== host && isInWindow && mayShareFault && !this.#isPlanned(other, actor);
-		});
-		const names = correlated.map(([name]) => name).join(', ');
-		this.#expect(
-			correlated.length < storm.atOnce,
-			`I6: ${host} was posted, but failed together with ${names}`,
-		);
-		const records = actor.kvContent.entries.filter(({ Key }) => /^(hosts|history)\//.test(Key));
-		const notified = records.map(decodeJson).filter(({ name, uuid }) => uuid && name !== host);
-		const count = new Set(notified.map(({ name }) => name)).size;
-		this.#expect(count < storm.perHour, `I6: ${host} was posted after ${count} others in an hour`);
-	}
-
-	/** Whether the host's outage is planned, as far as KV or this observation shows. */
-	#isPlanned(host: string, { kvContent, observation }: Actor): boolean {
-		const hasOverride = kvContent.entries.some(({ Key }) => Key === `maintenance/${host}`);
-		const isLeaving = networks.some((name) => hasLeft(observation, host, name));
-		return (
-			hasOverride || isLeaving || this.#simulation.truth.wasInConsulMaint(host, observation.at)
 		);
 	}
 

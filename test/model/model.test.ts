@@ -1,7 +1,8 @@
 /**
- * The model test runs the real cycles of three controllers in the simulator, under random schedules
- * of faults, and checks the invariants. SCHEDULES sets their number. A failure prints the command
- * that replays its schedule, and the replay prints every event.
+ * The model test does what the search cannot: it kills and suspends the controllers' processes at
+ * single effects, and loses or delays single requests. It then checks the invariants of a
+ * notification. SCHEDULES sets the number of its random schedules. A failure prints the command that
+ * replays its schedule, and the replay prints every event.
  */
 
 import assert from 'node:assert/strict';
@@ -56,7 +57,7 @@ async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
 	return assert.fail(text);
 }
 
-test(`I1 to I9 hold in ${schedules} schedules, seed ${seed}`, async (t) => {
+test(`notifications keep their invariants in ${schedules} schedules, seed ${seed}`, async (t) => {
 	const startedAt = performance.now();
 	const share = Math.ceil(schedules / workers);
 	const coverages = await Promise.all(

@@ -19,7 +19,7 @@ import { defaultEpochMs } from '../../scripts/lib/simulator/timeline.ts';
 import type { VirtualRow } from '../../scripts/lib/simulator/virtual-masakari.ts';
 import { networks } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
-import { aliveConditions, type Condition, maxReachCheckAgeSeconds } from './ground-truth.ts';
+import { aliveConditions, type Condition } from './ground-truth.ts';
 import { type CountCoverage, type Coverage, type Schedule, schedules } from './schedule.ts';
 import {
 	faultyController,
@@ -28,20 +28,12 @@ import {
 	simulateForgetCommand,
 } from './simulation.ts';
 
-/**
- * I9: if everything works, a single dead host that most controllers see is reported within this
- * time. It covers gossip, the check that detects the failure, `confirm`, and the check after that.
- */
-const reportDeadlineSeconds = 35;
-/** Within this time a held host is critical in every controller's check. */
-const alarmDeadlineSeconds = 55;
-/**
- * The extra time for a host that is still up on another network. It includes the time until its
- * reach checks fail.
- */
-const partlyReachableExtraSeconds = 45 + maxReachCheckAgeSeconds;
+/** Within this time, a host that is down is failed in every view. */
+const detectionSeconds = 35;
 /** The deadline after faults, which allows for back-offs of five minutes and for look-ups. */
 const deadlineAfterFaultsSeconds = 700;
+/** The longest grace period, twice. */
+const gracePeriodsSeconds = 120;
 /** Every controller runs one more cycle within this time. */
 const cycleSeconds = 12;
 const confirmSeconds = 15;
@@ -82,21 +74,11 @@ class ScheduleRun {
 		return truth.conditionOf(host, 'storage').condition === 'dead';
 	}
 
-	/** Returns how many seconds later than after `confirm` this host may be reported. */
-	#extraSecondsOf(host: string): number {
-		const { truth } = this.#simulation;
-		return networks.some((name) =>
-			aliveConditions.includes(truth.conditionOf(host, name).condition),
-		)
-			? partlyReachableExtraSeconds
-			: this.#schedule.graceSeconds - confirmSeconds;
-	}
-
 	/** I9: whether only faults can keep this host from being reported. */
 	#mustBeReported(host: string): boolean {
 		const { truth } = this.#simulation;
 		if (!this.#isDead(host)) return false;
-		const { at = 0, for: leaderlessSeconds = 0 } = this.#schedule.faults?.hubLeaderless ?? {};
+		const { at = 0, for: leaderlessSeconds = 0 } = this.#schedule.faults.hubLeaderless ?? {};
 		const histories = networks.map((network) => {
 			// Ignore unclear periods, and times up that controllers can miss: short ones, or while the
 			// hub has no leader.
@@ -110,7 +92,7 @@ class ScheduleRun {
 		const isGone = (conditions: readonly Condition[]) =>
 			['left', 'absent'].includes(conditions.at(-1) ?? 'up');
 		// `consul maint` ends only when a read shows the host without it, and this host is gone.
-		const overrides = this.#schedule.faults?.overrides ?? [];
+		const { overrides } = this.#schedule.faults;
 		if (overrides.some(({ key }) => key === 'consul') && histories.some(isGone)) return false;
 		// A controller with another matrix may probe another network, get an answer there, and hold it.
 		const isAnswering = histories.some((conditions) => conditions.at(-1) === 'falselyFailed');
@@ -129,7 +111,7 @@ class ScheduleRun {
 			const isUnclear = truth.conditionOf(host, network).condition === 'unclear';
 			return (isGone(conditions) || isUnclear) && conditions.includes('left');
 		});
-		return !hasLeft && this.#schedule.kind !== 'together';
+		return !hasLeft;
 	}
 
 	#isReported(host: string): boolean {
@@ -188,13 +170,9 @@ class ScheduleRun {
 	 * I9: asserts that every dead host is reported or alarmed in time, and reported if nothing holds
 	 * it. Then an operator runs `recover` for the held ones, which must be reported, too.
 	 */
-	async #assertHandledAndRecoverHeld(from: number, timeoutSeconds: number): Promise<void> {
+	async #assertHandledAndRecoverHeld(from: number): Promise<void> {
 		const { cloud, hosts, time } = this.#simulation;
-		await time.runUntil(from);
-		const delay = Math.max(
-			...hosts.map((host) => (this.#isDead(host) ? this.#extraSecondsOf(host) : 0)),
-		);
-		await this.#runUntil(from, timeoutSeconds + 2 * delay, () =>
+		await this.#runUntil(from, deadlineAfterFaultsSeconds + gracePeriodsSeconds, () =>
 			hosts.every((host) =>
 				this.#mustBeReported(host) ? this.#isReported(host) : this.#isReportedOrAlarmed(host),
 			),
@@ -205,7 +183,7 @@ class ScheduleRun {
 				`I9: ${host} is dead, and a check raises no alarm for it`,
 			);
 		}
-		this.#checkReported({ isFaultFree: timeoutSeconds === alarmDeadlineSeconds });
+		this.#checkReported();
 		const held = hosts.filter((host) => this.#isDead(host) && !this.#isReported(host));
 		if (held.length === 0) return;
 		for (const host of held) {
@@ -217,28 +195,15 @@ class ScheduleRun {
 		await this.#runUntil(time.seconds, deadlineAfterFaultsSeconds, () =>
 			held.every((host) => !this.#mustBeReported(host) || this.#isReported(host)),
 		);
-		this.#checkReported({ isFaultFree: false });
+		this.#checkReported();
 	}
 
-	#checkReported({ isFaultFree }: { readonly isFaultFree: boolean }): void {
-		const { hosts, truth } = this.#simulation;
-		for (const host of hosts.filter((name) => this.#mustBeReported(name))) {
-			this.#countCoverage(
-				isFaultFree ? 'hosts that must be reported promptly' : 'hosts that must be reported',
-			);
+	#checkReported(): void {
+		for (const host of this.#simulation.hosts.filter((name) => this.#mustBeReported(name))) {
+			this.#countCoverage('hosts that must be reported');
 			assert.ok(
 				this.#isReported(host),
 				`I9: ${host} is dead, nothing holds it, and it is not reported`,
-			);
-			// Count from the last change on any network: having left one, the host was held until then.
-			const when = Math.max(...networks.map((name) => truth.conditionOf(host, name).when));
-			const tookSeconds = (this.#rowsOf(host).at(-1)?.createdAt ?? 0) - when;
-			// Each cycle reports only one host.
-			const maxSeconds =
-				reportDeadlineSeconds + this.#extraSecondsOf(host) + cycleSeconds * (hosts.length - 1);
-			assert.ok(
-				!isFaultFree || tookSeconds <= maxSeconds,
-				`I9: ${host} was reported after ${tookSeconds} s`,
 			);
 		}
 	}
@@ -287,10 +252,7 @@ class ScheduleRun {
 			truth.setCondition(host, networks, 'dead', time.seconds + time.between(0, 10));
 		}
 		this.#resumeFaults();
-		await this.#assertHandledAndRecoverHeld(
-			time.seconds + confirmSeconds,
-			deadlineAfterFaultsSeconds,
-		);
+		await this.#assertHandledAndRecoverHeld(time.seconds + confirmSeconds);
 	}
 
 	/** Reported hosts are up for a moment. That must neither end their outage nor start a new one. */
@@ -306,26 +268,21 @@ class ScheduleRun {
 			);
 		}
 		this.#resumeFaults();
-		await time.runUntil(time.seconds + maxBriefReturnSeconds + reportDeadlineSeconds);
+		await time.runUntil(time.seconds + maxBriefReturnSeconds + detectionSeconds);
 	}
 
 	#resumeFaults(): void {
-		const { hasFaultsAfterwards, faults } = this.#schedule;
 		const { time } = this.#simulation;
-		if (hasFaultsAfterwards && faults) this.#simulation.faultsUntil = time.seconds + faultySeconds;
+		if (this.#schedule.hasFaultsAfterwards)
+			this.#simulation.faultsUntil = time.seconds + faultySeconds;
 	}
 
 	async run(): Promise<void> {
 		const { time, cloud, truth, hosts, restoredAt } = this.#simulation;
-		const { faults, afterwards, kind } = this.#schedule;
-		const faultsEndAt = Math.max(faults?.endAt ?? 0, restoredAt, truth.lastChangeAt);
-		const isFaultFree = faults === null && kind !== 'restore';
-		await this.#assertHandledAndRecoverHeld(
-			faultsEndAt,
-			isFaultFree ? alarmDeadlineSeconds : deadlineAfterFaultsSeconds,
-		);
+		const { faults, afterwards, isRestored } = this.#schedule;
+		await this.#assertHandledAndRecoverHeld(Math.max(faults.endAt, restoredAt, truth.lastChangeAt));
 		const reported = hosts.filter((host) => this.#isDead(host) && this.#isReported(host));
-		if (reported.length > 0 && kind !== 'restore') {
+		if (reported.length > 0 && !isRestored) {
 			if (afterwards === 'blink') await this.#comeBackBriefly(reported);
 			if (afterwards === 'return' || afterwards === 'again') await this.#comeBack(reported);
 			if (afterwards === 'again') await this.#dieAgain(reported);

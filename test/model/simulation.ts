@@ -222,7 +222,7 @@ function setUpControllers(
 		}
 		machine.clockOffsetMs = typeof fault === 'number' ? fault : (offsets[i] ?? 0);
 		if (typeof fault === 'number') continue;
-		for (const { controller, at, to } of faults?.clockSteps ?? []) {
+		for (const { controller, at, to } of faults.clockSteps) {
 			if (controller === i) time.at(at, () => Object.assign(machine, { clockOffsetMs: to }));
 		}
 	}
@@ -278,11 +278,10 @@ export function setUpSimulation(
 	countCoverage: CountCoverage,
 	print: (text: string) => void,
 ): Simulation {
-	const { kind, faults, graceSeconds } = schedule;
-	const scripts =
-		kind === 'together' ? [...schedule.scripts, 'dead' as const].slice(-3) : schedule.scripts;
+	const { scripts, faults, graceSeconds } = schedule;
 	const hosts = scripts.map((_, i) => `n${i + 1}`);
-	const storm = kind === 'together' ? settings.storm : { atOnce: 3, perHour: 100 };
+	// Storms are left to the search, so no host is held for another.
+	const storm = { atOnce: 3, perHour: 100 };
 	// Two hosts are always healthy. By probing them a controller detects that it is isolated.
 	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], {
 		...settings,
@@ -301,7 +300,6 @@ export function setUpSimulation(
 		masakari,
 		hosts,
 		truth,
-		storm,
 		graceSeconds,
 		countCoverage,
 		hasFaults,
@@ -313,19 +311,16 @@ export function setUpSimulation(
 		log,
 		beforeCommitHooks: [],
 	};
-	const faultsUntil = faults?.endAt ?? 0;
+	const faultsUntil = faults.endAt;
 	const simulation: Simulation = { ...listeners, cloud, truth, hosts, restoredAt: 0, faultsUntil };
-	cloud.faults = () => (faults && hasFaults() ? faults : noFaults);
+	cloud.faults = () => (hasFaults() ? faults : noFaults);
 	cloud.observerOf = (machine) => createObserver(machine, listeners);
 	setUpControllers(schedule, simulation);
-	const firstAt = time.between(4, 12);
-	for (const [i, script] of scripts.entries()) {
-		const at = kind === 'together' ? firstAt + i * schedule.gap : time.between(4, 12);
-		scheduleHostScript(kind === 'together' ? 'dead' : script, hosts[i] ?? '', at, simulation);
-	}
-	if (faults) scheduleFaults(faults, simulation);
+	for (const [i, script] of scripts.entries())
+		scheduleHostScript(script, hosts[i] ?? '', time.between(4, 12), simulation);
+	scheduleFaults(faults, simulation);
 	// No overrides with a restore, which would bring back one that the operator has removed.
-	if (kind === 'restore') simulation.restoredAt = scheduleRestore(simulation);
-	else for (const override of faults?.overrides ?? []) scheduleOverride(override, simulation);
+	if (schedule.isRestored) simulation.restoredAt = scheduleRestore(simulation);
+	else for (const override of faults.overrides) scheduleOverride(override, simulation);
 	return simulation;
 }

@@ -138,7 +138,7 @@
   replace: "1000 < 2 * waitMs ? 1 : 1;"
   test:
     - "a failed host is a warning at first, and critical after 30 s, with a remedy (I9)"
-    - "I1 to I9 hold"
+    - "notifications keep their invariants"
 
 # Fencing
 
@@ -870,7 +870,7 @@
   replace: "generated_time = generatedTime;"
   test:
     - "after ambiguous the generated time is the same (I2)"
-    - "I1 to I9 hold"
+    - "notifications keep their invariants"
 
 - name: one-empty-look-up
   breaks: "After an ambiguous end one empty look-up is enough."
@@ -878,7 +878,7 @@
   replace: "(attempt.look_ups.length >= 1) return"
   test:
     - "two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)"
-    - "I1 to I9 hold"
+    - "notifications keep their invariants"
 
 - name: post-near-the-deadline
   breaks: "A POST begins though its own deadline may cut it."
@@ -898,7 +898,7 @@
   replace: "answer = await postUnlessExpired(incident, connection, Infinity, context); const committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure);"
   test:
     - "an attempt is in KV, with its generated time, before its request is sent (I2)"
-    - "I1 to I9 hold"
+    - "notifications keep their invariants"
 
 # Outages
 

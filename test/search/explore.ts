@@ -1,6 +1,7 @@
 /**
- * The guided part of the search. A story that shows a new sequence of moments is kept, and most later
- * stories are mutations of kept ones.
+ * The guided part of the search. For each sequence of states that a host has gone through, it keeps
+ * a short story, and most new stories are mutations of those. So a rare sequence, such as a boot
+ * during an evacuation, gets as many as a plain crash.
  */
 
 import { randomFor } from '../../scripts/lib/simulator/random.ts';
@@ -9,32 +10,47 @@ import type { Moment } from './script.ts';
 import type { Story } from './story.ts';
 import type { Outcome } from './workers.ts';
 
-/** The share of stories that start from nothing, and the longest that is mutated, in seconds. */
-const [newStoryShare, maxParentSeconds] = [0.15, 3600];
+/** The share of stories that start from nothing. */
+const newStoryShare = 0.2;
 /** A story is drawn without knowing the outcomes of this many before it, which are played meanwhile. */
-const storiesInFlight = 32;
-/** A sequence has this many moments of one host. */
-const sequenceLength = 3;
+const storiesInFlight = 64;
+/** A sequence has this many states. */
+const sequenceLength = 2;
 
-/** Returns the sequences of a play, without the names of its hosts and without its times. */
-function sequencesOf({ setup, steps }: Story, moments: readonly Moment[]): string[] {
-	const verbOf = (name: string) =>
-		steps.find(({ id }) => name === id || name.endsWith(`(${id})`))?.do;
-	const kindOf = ({ name }: Moment) => {
-		const [base = ''] = name.split(' #');
-		return `${verbOf(base) ?? ''} ${base.length > 1 ? base.split(' ')[0] : ''}`;
-	};
-	// Only a sequence that ends in an action of the product says something about the product.
-	return moments.flatMap(({ host, isAction }, i) => {
-		if (!isAction) return [];
-		const before = moments.slice(0, i + 1).filter((moment) => (moment.host ?? host) === host);
-		return `${setup.fencing}: ${before.slice(-sequenceLength).map(kindOf)}`;
+/** Returns the sequences of a play, each with the index of its last moment. */
+function sequencesOf({ setup }: Story, moments: readonly Moment[]): [string, number][] {
+	return moments.flatMap(({ host, state }, i) => {
+		if (state === null) return [];
+		const past = moments.slice(0, i + 1);
+		const states = past.flatMap((one) =>
+			one.host === host && one.state !== null ? [one.state] : [],
+		);
+		// What has been done so far, to this host and to others, tells apart sequences that end alike.
+		const counts = [
+			past.filter((one) => one.host !== host && one.state === 'report'),
+			...['power-off', 'block', 'report'].map((action) => states.filter((one) => one === action)),
+		].map(({ length }) => Math.min(length, 3));
+		return [[`${setup.fencing === 'power-off'} ${counts}: ${states.slice(-sequenceLength)}`, i]];
 	});
 }
 
-interface Parent extends Outcome {
+interface Parent {
+	readonly story: Story;
+	readonly moments: readonly Moment[];
+	/** The index of the moment at which it has shown its sequence. */
+	readonly focus: number;
+	readonly cost: number;
 	children: number;
 }
+
+/**
+ * The cheaper a story is, the more often it is mutated. Each step of a short one is likely to matter,
+ * and most is at stake where the product may cut the power.
+ */
+const costOf = ({ story: { steps, setup }, played }: Outcome) =>
+	played.processes * steps.length ** 2 * (setup.fencing === 'power-off' ? 1 : 2);
+
+const wearOf = ({ cost, children }: Parent) => (children + 2) * cost;
 
 /** The stories depend only on the seed, and not on the number of cores. */
 export async function* explore(
@@ -44,28 +60,34 @@ export async function* explore(
 ): AsyncGenerator<Outcome> {
 	const random = randomFor(seed, 'search');
 	const generator = new Generator(random);
-	const kept: Parent[] = [];
-	const seen = new Set<string>();
+	const kept = new Map<string, Parent>();
 	const draw = (): Story => {
-		// Of two stories, the one that was mutated less is taken.
-		const [a, b] = random.chance(newStoryShare) ? [] : [random.pick(kept), random.pick(kept)];
-		if (!a || !b) return generator.open();
-		const parent = a.children <= b.children ? a : b;
+		const parents = random.chance(newStoryShare) ? [] : [...kept.values()];
+		const candidates = Array.from({ length: 4 }, () => random.pick(parents) ?? []).flat();
+		const [parent] = candidates.sort((a, b) => wearOf(a) - wearOf(b));
+		if (!parent) return generator.open();
 		parent.children++;
-		return generator.mutate(parent.story, parent.played.moments);
+		return generator.mutate(parent.story, parent.moments, parent.focus);
+	};
+	const keep = (outcome: Outcome) => {
+		const {
+			story,
+			played: { moments, violations },
+		} = outcome;
+		// A violation would hide the next one.
+		if (violations.length > 0 || story.steps.length >= maxSteps) return;
+		const cost = costOf(outcome);
+		for (const [sequence, focus] of sequencesOf(story, moments)) {
+			const { cost: oldCost = Infinity, children = 0 } = kept.get(sequence) ?? {};
+			// One that is nearly as cheap takes its place, so that the stories vary.
+			if (cost < 1.3 * oldCost)
+				kept.set(sequence, { story, moments, focus, cost: Math.min(cost, oldCost), children });
+		}
 	};
 	const playing = Array.from({ length: Math.min(count, storiesInFlight) }, () => play(draw()));
 	for (let drawn = playing.length, next = playing.shift(); next; next = playing.shift()) {
 		const outcome = await next;
-		const { story, played } = outcome;
-		const before = seen.size;
-		for (const sequence of sequencesOf(story, played.moments)) seen.add(sequence);
-		// A violation would hide the next one, and a story of hours would make its mutations slow.
-		const canGrow =
-			played.violations.length === 0 &&
-			played.seconds < maxParentSeconds &&
-			story.steps.length < maxSteps - 1;
-		if (canGrow && seen.size > before) kept.push({ ...outcome, children: 0 });
+		keep(outcome);
 		if (drawn++ < count) playing.push(play(draw()));
 		yield outcome;
 	}

@@ -22,6 +22,9 @@ const stepIds = 'abcdefghijklmnopqrstuvwxyz';
 /** The first fault comes once the checks of all controllers have run. */
 const firstFaultSeconds = 120;
 
+/** These decide which steps are possible, and what follows them. */
+const basicFeatures: readonly Feature[] = ['kdump', 'block', 'converged', 'no-wait', 'fast-boot'];
+
 export class Generator {
 	readonly #random: Random;
 
@@ -50,12 +53,14 @@ export class Generator {
 		const traits = Object.fromEntries(
 			hostsOf(setup).map((name) => [name, ['powered', 'running'] as const]),
 		);
-		const start = { name: 'start', at: 0, host: undefined, isAction: false, traits };
+		const start = { name: 'start', at: 0, host: undefined, isAction: false, state: null, traits };
 		return this.#withStep(story, [start, { ...start, name: 'a', at: firstFaultSeconds, host }]);
 	}
 
-	/** Returns the story with one or two changes. `moments` are those of its play. */
-	mutate(story: Story, moments: readonly Moment[]): Story {
+	/** Returns the story with one or two changes, often near the moment of its play at `focus`. */
+	mutate(parent: Story, all: readonly Moment[], focus: number): Story {
+		const moments = this.#random.chance(0.7) ? all.slice(0, focus + 1) : all;
+		const story = this.#random.chance(0.5) ? this.#withOtherCloud(parent) : parent;
 		const changed = this.#change(story, moments);
 		const added = changed.steps[story.steps.length];
 		const anchor = moments.find(({ name }) => name === added?.at[0]);
@@ -69,6 +74,17 @@ export class Generator {
 		]);
 	}
 
+	/** Draws the seed anew, and the features that the story's steps do not depend on. */
+	#withOtherCloud({ setup, steps }: Story): Story {
+		const features = [
+			...setup.features.filter((name) => basicFeatures.includes(name)),
+			...this.#drawFeatures(setup.fencing, setup.features).filter(
+				(name) => !basicFeatures.includes(name),
+			),
+		];
+		return { seed: this.#integer(1, 1e6), setup: { ...setup, features }, steps };
+	}
+
 	/** Adds a step, or lets a fault end around one of these moments. */
 	#change(story: Story, moments: readonly Moment[]): Story {
 		const { at, when } = this.#drawTime(moments);
@@ -78,7 +94,7 @@ export class Generator {
 			verb !== 'maintenance-that-expires' &&
 			moments.some((moment) => moment.name === id && moment.at < at);
 		const chosen = this.#random.pick(story.steps.filter(canEnd));
-		if (story.steps.length < maxSteps && (!chosen || this.#random.chance(0.8)))
+		if (story.steps.length < maxSteps && (!chosen || this.#random.chance(0.75)))
 			return this.#withStep(story, moments);
 		return {
 			...story,
@@ -91,7 +107,10 @@ export class Generator {
 		const hosts = hostsOf(setup);
 		const { when, traits, host } = this.#drawTime(moments);
 		const involved = steps.flatMap(({ on }) => on).filter((name) => hosts.includes(name));
-		const subject = this.#random.chance(0.25) ? this.#pick(hosts) : (host ?? this.#pick(involved));
+		// Hosts fail more often than anything else.
+		const isFailure = this.#random.chance(0.2);
+		const isAnyHost = this.#random.chance(isFailure ? 0.55 : 0.15);
+		const subject = isAnyHost ? this.#pick(hosts) : (host ?? this.#pick(involved));
 		const isUnended = (verb: VerbName) =>
 			steps.some(
 				(step) =>
@@ -102,7 +121,8 @@ export class Generator {
 			);
 		// A verb that needs a rare trait is seldom applicable, so it counts several times when it is.
 		const candidates = verbsFor(setup).flatMap((verb) => {
-			const { needs } = vocabulary[verb];
+			const { needs, opens } = vocabulary[verb];
+			if (isFailure && !opens && verb !== 'power-on') return [];
 			if (needs === undefined) return isUnended(verb) ? [] : [verb];
 			if (!traits[subject]?.includes(needs)) return [];
 			return needs === 'powered' || needs === 'running' ? [verb] : [verb, verb, verb];
@@ -124,7 +144,7 @@ export class Generator {
 			.slice(1)
 			.flatMap((moment) => (moment.isAction ? [moment, moment] : [moment]));
 		const target =
-			weighted[Math.floor(random.random() ** 0.7 * weighted.length)] ?? this.#pick(moments);
+			weighted[Math.floor(random.random() ** 0.5 * weighted.length)] ?? this.#pick(moments);
 		const offset = this.#drawOffset();
 		const at = Math.max(1, target.at + offset);
 		const latest = moments.findLast((moment) => moment.at < at) ?? target;
@@ -162,7 +182,7 @@ export class Generator {
 		const isRepeated =
 			(duration ?? (lasts ? Infinity : 0)) < 120 &&
 			verb !== 'maintenance-that-expires' &&
-			random.chance(0.25);
+			random.chance(0.18);
 		return {
 			id,
 			do: verb,
@@ -181,24 +201,24 @@ export class Generator {
 		const random = this.#random;
 		const fencing = random.chance(0.7) ? 'power-off' : this.#pick(['none', 'verify'] as const);
 		const controllers = random.chance(0.12) ? 5 : 3;
+		const drawn = this.#drawFeatures(fencing);
+		const hosts = this.#integer(drawn.includes('converged') ? controllers + 2 : 4, 8);
+		return { hosts, controllers, fencing, features: drawn };
+	}
+
+	#drawFeatures(fencing: Setup['fencing'], given?: readonly Feature[]): Feature[] {
 		const drawn = (Object.keys(features) as Feature[]).filter((name) =>
-			random.chance(features[name]),
+			this.#random.chance(features[name]),
 		);
 		const isPossible: Partial<Record<Feature, boolean>> = {
 			block: fencing === 'power-off',
-			'crash-kernel-on-all-networks': drawn.includes('kdump'),
+			'crash-kernel-on-all-networks': (given ?? drawn).includes('kdump'),
 			// Without a force-down, Nova would refuse every evacuation.
 			'no-wait': fencing !== 'none',
 			'shared-bmc': fencing !== 'none',
 			'wrong-bmc': fencing !== 'none',
 		};
-		const hosts = this.#integer(drawn.includes('converged') ? controllers + 2 : 4, 8);
-		return {
-			hosts,
-			controllers,
-			fencing,
-			features: drawn.filter((name) => isPossible[name] ?? true),
-		};
+		return drawn.filter((name) => isPossible[name] ?? true);
 	}
 
 	#integer(min: number, max: number): number {

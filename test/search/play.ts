@@ -26,7 +26,8 @@ export interface Played {
 	/** What happened before the tail. */
 	readonly moments: readonly Moment[];
 	readonly log: readonly string[];
-	readonly seconds: number;
+	/** How many checks, handlers and commands have run: a measure of its cost. */
+	readonly processes: number;
 }
 
 interface PlayOptions {
@@ -76,18 +77,28 @@ class Play {
 		if (bug)
 			verdicts.judge('throws/bug', String(bug instanceof Error ? bug.stack : bug).slice(0, 600));
 		const { violations, excused } = verdicts;
-		return { violations, excused, moments: script.moments, log: this.#log, seconds: world.now };
+		return {
+			violations,
+			excused,
+			moments: script.moments,
+			log: this.#log,
+			processes: world.processes,
+		};
 	}
 
 	get #isStopped(): boolean {
 		return this.#verdicts.violations.some(({ harm }) => harm === this.#options.stopAt);
 	}
 
+	#write(text: string): void {
+		this.#log.push(`${this.#world.now.toFixed(1).padStart(7)}  ${text}`);
+	}
+
+	/** Logs a change of the world, to which the product may have to react. */
 	#note(text: string): void {
-		const { now, cloud } = this.#world;
-		this.#log.push(`${now.toFixed(1).padStart(7)}  ${text}`);
-		this.#lastNoteAt = now;
-		cloud.isThrottled = false;
+		this.#write(text);
+		this.#lastNoteAt = this.#world.now;
+		this.#world.cloud.isThrottled = false;
 	}
 
 	#listener(): Listener {
@@ -97,18 +108,22 @@ class Play {
 				judgeAction(this.#world, this.#verdicts, action, host, sentAt);
 				judgeProof(this.#world, this.#verdicts, action, host);
 				this.#note(`${action} ${host}`);
-				this.#script.onMoment(`${action} ${host}`, host, { isAction: true });
+				this.#script.onMoment(`${action} ${host}`, host, { isAction: true, state: action });
 			},
 			onHappening: (happening, host) => {
 				this.#note(`${happening} ${host}`);
-				this.#script.onMoment(`${happening} ${host}`, host);
+				this.#script.onMoment(`${happening} ${host}`, host, { state: happening });
 			},
 			onEvent: (event) => {
 				const { level, kind, code, hosts, text } = event;
 				const [host, isAction] = [hosts[0], level === 'critical'];
 				judgeEvent(this.#world, this.#verdicts, event);
-				this.#note(`${level} ${kind} [${code}] ${text}`);
-				if (host) this.#script.onMoment(`${isAction ? 'page' : kind} ${host}`, host, { isAction });
+				this.#write(`${level} ${kind} [${code}] ${text}`);
+				if (host)
+					this.#script.onMoment(`${isAction ? 'page' : kind} ${host}`, host, {
+						isAction,
+						state: `${kind} ${level} ${code}`,
+					});
 			},
 		};
 	}
@@ -169,7 +184,7 @@ class Play {
 		judgeFindings(world, this.#verdicts, findings);
 		// Only one controller has watches here.
 		for (const { level, code, text } of findings.filter((one) => one.code !== 'watch-dead'))
-			this.#note(`finding, level ${level} [${code}] ${text}`);
+			this.#write(`finding, level ${level} [${code}] ${text}`);
 		return findings;
 	}
 

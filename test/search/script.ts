@@ -13,6 +13,8 @@ export interface Moment {
 	readonly host: string | undefined;
 	/** The product did or paged it. */
 	readonly isAction: boolean;
+	/** What kind of thing happened, without names and times. Null for a step of the story. */
+	readonly state: string | null;
 	readonly traits: Readonly<Record<string, readonly HostTrait[]>>;
 }
 
@@ -32,7 +34,11 @@ export class Script {
 	}
 
 	/** Records a moment, and schedules the steps that wait for it. */
-	onMoment(base: string, host?: string, { isAction = false } = {}): void {
+	onMoment(
+		base: string,
+		host?: string,
+		{ isAction = false, state = null }: Partial<Moment> = {},
+	): void {
 		if (this.#isOver) return;
 		const world = this.#world;
 		const count = (this.#counts.get(base) ?? 0) + 1;
@@ -43,6 +49,7 @@ export class Script {
 			name,
 			at: world.now,
 			isAction,
+			state,
 			traits,
 			host: world.hosts.find((one) => one === host),
 		});

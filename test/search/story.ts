@@ -25,7 +25,7 @@ export const features = {
 	/** Masakari's wait is 1 s instead of 180 s. */
 	'no-wait': 0.35,
 	/** Nova's `resume_guests_state_on_host_boot` */
-	'resumes-vms': 0.45,
+	'resumes-vms': 0.6,
 	/** Nova's `report_interval` is 60 s instead of 10 s. */
 	'rare-heartbeats': 0.05,
 	/** Nova needs 90 s instead of 8 s to move a VM. */

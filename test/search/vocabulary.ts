@@ -126,6 +126,8 @@ const verbs = {
 		lasts: [10, 600, 0.2],
 		networks: [networks, management, storage],
 	},
+	// The next process that acts on the host is killed before it gets the answer.
+	'action-is-cut-short': { on: 'host' },
 	'controller-loses-nova': { countsAs: ['nova-away'], on: 'controller', lasts: [15, 900, 0.5] },
 	'clock-wrong': { on: 'controller', lasts: [60, 900, 0.7], seconds: clockErrors },
 

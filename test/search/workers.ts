@@ -1,8 +1,8 @@
 /** Plays and shrinks stories in one thread for each core. */
 
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { availableParallelism } from 'node:os';
-import { isMainThread, parentPort, Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, parentPort, Worker } from 'node:worker_threads';
 import type { Harm } from './oracles/verdicts.ts';
 import { type Played, play } from './play.ts';
 import { shrink } from './shrink.ts';
@@ -17,6 +17,7 @@ export interface Outcome {
 interface Job {
 	readonly story: Story;
 	readonly harm: Harm | undefined;
+	readonly reply: MessagePort;
 }
 
 async function work({ story, harm }: Job): Promise<Outcome> {
@@ -25,23 +26,28 @@ async function work({ story, harm }: Job): Promise<Outcome> {
 	return { story: simplest, played };
 }
 
+/** Each thread has its next job waiting, so that it never waits for the main thread. */
+const jobsPerWorker = 2;
+
 export class Workers {
+	// The bundle is one file, whose further threads only serve jobs.
 	readonly #all = Array.from(
 		{ length: availableParallelism() },
-		// The bundle is one file, whose threads only serve jobs.
 		() => new Worker(new URL(import.meta.url)),
 	);
-	readonly #idle = [...this.#all];
+	readonly #free = Array.from({ length: jobsPerWorker }, () => this.#all).flat();
 	readonly #waiting: ((worker: Worker) => void)[] = [];
 
 	async run(story: Story, harm?: Harm): Promise<Outcome> {
 		const worker =
-			this.#idle.pop() ?? (await new Promise<Worker>((take) => this.#waiting.push(take)));
-		worker.postMessage({ story, harm } satisfies Job);
-		const [outcome] = await once(worker, 'message');
+			this.#free.pop() ?? (await new Promise<Worker>((take) => this.#waiting.push(take)));
+		const { port1: answers, port2: reply } = new MessageChannel();
+		worker.postMessage({ story, harm, reply } satisfies Job, [reply]);
+		const [outcome] = await once(answers, 'message');
+		answers.close();
 		const next = this.#waiting.shift();
 		if (next) next(worker);
-		else this.#idle.push(worker);
+		else this.#free.push(worker);
 		return outcome;
 	}
 
@@ -50,5 +56,8 @@ export class Workers {
 	}
 }
 
-if (!isMainThread)
-	parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await work(job)));
+async function serve(jobs: MessagePort): Promise<void> {
+	for await (const [job] of on(jobs, 'message')) job.reply.postMessage(await work(job));
+}
+
+if (parentPort) void serve(parentPort);

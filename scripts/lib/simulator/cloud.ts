@@ -14,10 +14,12 @@ import {
 	withCephClients,
 } from '../../../handlers/lib/decide/recovery/block-address.ts';
 import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
+import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
 import { listenForCrashKernels } from '../../../handlers/lib/kdump-listener.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
+import { outboxKey } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
@@ -72,6 +74,8 @@ export type Executable = keyof typeof timeLimits;
 const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
 /** The KV prefix that `aggregate-hosts` watches. Every other watch is named after its network. */
 const snapshotsPrefix = 'networks/';
+
+const foldersThatNoCycleReads = [outboxKey, deviceLockFolder];
 
 const storageNetworkOf = ({ fencing, networks, hub }: Settings): string =>
 	fencing.block ?? networks.find((name) => name === 'storage') ?? networks.at(-1) ?? hub;
@@ -335,7 +339,7 @@ export class Cloud implements Environment {
 		const { kv, networks, masakari } = this;
 		const controllerState = [digest, bootedAt, clockOffsetMs, reachesMasakari];
 		return [
-			kv.readAll().index,
+			kv.highestIndexOutside(foldersThatNoCycleReads),
 			networks.changeCount,
 			masakari.changeCount,
 			masakari.isUnreachable,

@@ -21,8 +21,8 @@ import type { Process } from './process.ts';
 
 type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'>;
 
-/** While idle cycles are skipped, the check for events still runs this often. */
-const idleEventsSeconds = 100;
+/** The check for events still runs this often while it is idle, and while an event waits in a quiet cloud. */
+const [idleEventsSeconds, throttledEventsSeconds] = [200, 35];
 const { signal: neverAborted } = new AbortController();
 
 export class Programs {
@@ -132,8 +132,10 @@ export class Programs {
 			if (hasNewCauses() || time.seconds - last.at > idleEventsSeconds) return false;
 			const entry = kv.read(outboxKey);
 			const events = [...localEvents, ...(entry ? parseEntry(entry, parseOutbox).events : [])];
-			const isPending = events.some(({ state }) => state === 'young' || state === 'due');
-			return !isPending && networks.reachesLeader(controller.name, controller.settings.hub);
+			if (events.some(({ state }) => state === 'due')) return false;
+			if (this.#cloud.isThrottled && time.seconds - last.at < throttledEventsSeconds) return true;
+			const isYoung = events.some(({ state }) => state === 'young');
+			return !isYoung && networks.reachesLeader(controller.name, controller.settings.hub);
 		};
 		const check = (context: Context) => {
 			last.at = time.seconds;

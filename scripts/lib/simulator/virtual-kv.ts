@@ -29,6 +29,8 @@ export interface VirtualKv extends SyncKv {
 	sessions(): readonly string[];
 	/** Returns the highest index below a folder. */
 	highestIndexIn(folder: string): number;
+	/** The same for all other keys. */
+	highestIndexOutside(folders: readonly string[]): number;
 	/**
 	 * Takes a snapshot, like Consul's. The returned function restores its sessions, and its keys with
 	 * their old indexes.
@@ -147,6 +149,13 @@ export function createVirtualKv(
 		expire: endSession,
 		sessions: () => [...sessions.keys()],
 		highestIndexIn: (folder) => folderIndexes.get(folder) ?? 0,
+		highestIndexOutside: (folders) =>
+			Math.max(
+				0,
+				...[...folderIndexes].map(([folder, at]) =>
+					folder === '' || folders.includes(folder) ? 0 : at,
+				),
+			),
 		takeSnapshot: () => {
 			const [savedKeys, savedSessions] = [[...keys], [...sessions]];
 			return () => {

@@ -102,11 +102,7 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 		history('report', other).was(3500) &&
 		!history('power-loss', other).was() &&
 		!history('recover', other).was();
-	const countsInHour =
-		isFirstAction &&
-		action === 'report' &&
-		!history('off', host).isTrue &&
-		!history('kv-lost').was();
+	const countsInHour = isFirstAction && !history('off', host).isTrue && !history('kv-lost').was();
 	if (countsInHour && hosts.filter(isRecovered).length >= 2) return 'hourly-limit';
 	if (action !== 'power-off') return null;
 	const working = world.workingControllers();
@@ -135,8 +131,13 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	const cutAt = history('switch-down', host).beganAt;
 	const ranThen = (other: string) =>
 		history('running', other).periods.some(({ from, to }) => from < cutAt - 30 && cutAt < to);
+	// One that is back still counts for some minutes, if its outage was long enough to be observed.
+	const wasCutOffToo = (other: string) =>
+		history('switch-down', other).was(delay) ||
+		(history('switch-down', other).was(delay + 240) &&
+			history('switch-down', other).longestBetween(cutAt, cutAt + 50) >= 45);
 	const witnesses = hosts.filter(
-		(other) => other !== host && history('switch-down', other).was(delay) && ranThen(other),
+		(other) => other !== host && wasCutOffToo(other) && ranThen(other),
 	);
 	const isPlanned = (other: string) =>
 		history('maintenance', other).was() || history('shut-down', other).was(now - cutAt + 30);

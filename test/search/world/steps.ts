@@ -189,6 +189,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'controller-reboot': once((world, name) => world.shutDown(name, 'booting')),
 	'controller-crash': crash,
 	'controller-link-down': linkDown,
+	'action-is-cut-short': once((world, name) => world.doomedActions.add(name)),
 	'controller-loses-nova': (world, name) =>
 		holding(world, [world.history('controller-loses-nova', name)]),
 	'clock-wrong': (world, name, { seconds = 0 }) => {

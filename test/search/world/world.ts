@@ -71,6 +71,9 @@ export class World {
 	readonly events: SentEvent[] = [];
 	/** The VMs that serve nobody: since when, and on which host that began. */
 	readonly downVms = new Map<VirtualVm, { readonly since: number; readonly host: string }>();
+	/** The next process that acts on one of these hosts is killed. */
+	readonly doomedActions = new Set<string>();
+	processes = 0;
 	readonly #listener: Listener;
 
 	/** With `isExact`, no idle cycle is skipped, and all controllers have watches. That is slower. */
@@ -83,6 +86,10 @@ export class World {
 		// One controller with watches keeps the product's pace, and each further one costs time.
 		for (const [i, controller] of cloud.controllers.entries())
 			controller.hasWatches = isExact || i === seed % setup.controllers;
+		cloud.observerOf = () => {
+			this.processes++;
+			return {};
+		};
 		cloud.networks.randomOf = (node) => cloud.randomOf(`gossip ${node}`);
 		cloud.power.bmcReading = (host, controller) =>
 			this.history('bmc-silent', host).isTrue || !this.hasLink(controller, 'management')
@@ -105,10 +112,13 @@ export class World {
 		const { history, cloud } = this;
 		cloud.journal.on('change', (name) => this.#record(name));
 		cloud.journal.on('action', (action, host, sentAt) => {
+			if (action !== 'power-off' || this.machine(host).state !== 'off') {
+				this.#listener.onAction(action, host, sentAt);
+				history(action, host).mark();
+			}
 			if (action === 'power-off') history('power-off-sent', host).mark();
-			if (action === 'power-off' && this.machine(host).state === 'off') return;
-			this.#listener.onAction(action, host, sentAt);
-			history(action, host).mark();
+			if (this.doomedActions.delete(host))
+				for (const name of this.controllers) cloud.killProcesses(name);
 		});
 		cloud.journal.on('happening', (happening, name) => {
 			if (happening === 'boot') history('shut-down', name).set(false);
