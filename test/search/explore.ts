@@ -7,7 +7,7 @@
 import { randomFor } from '../../scripts/lib/simulator/random.ts';
 import { Generator, maxSteps } from './generator.ts';
 import type { Moment } from './script.ts';
-import type { Story } from './story.ts';
+import { controllersOf, type Story } from './story.ts';
 import type { Outcome } from './workers.ts';
 
 /** The share of stories that start from nothing. */
@@ -19,7 +19,7 @@ const sequenceLength = 2;
 
 /** Returns the sequences of a play, each with the index of its last moment. */
 function sequencesOf({ setup }: Story, moments: readonly Moment[]): [string, number][] {
-	return moments.flatMap(({ host, state }, i) => {
+	return moments.flatMap(({ host = '', state, traits }, i) => {
 		if (state === null) return [];
 		const past = moments.slice(0, i + 1);
 		const states = past.flatMap((one) =>
@@ -30,7 +30,12 @@ function sequencesOf({ setup }: Story, moments: readonly Moment[]): [string, num
 			past.filter((one) => one.host !== host && one.state === 'report'),
 			...['power-off', 'block', 'report'].map((action) => states.filter((one) => one === action)),
 		].map(({ length }) => Math.min(length, 3));
-		return [[`${setup.fencing === 'power-off'} ${counts}: ${states.slice(-sequenceLength)}`, i]];
+		const kindOfHost = [
+			setup.fencing === 'power-off',
+			controllersOf(setup).includes(host),
+			traits[host]?.includes('running'),
+		];
+		return [[`${kindOfHost} ${counts}: ${states.slice(-sequenceLength)}`, i]];
 	});
 }
 

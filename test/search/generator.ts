@@ -36,7 +36,7 @@ export class Generator {
 	open(): Story {
 		const random = this.#random;
 		const setup = this.#drawSetup();
-		const host = this.#pick(hostsOf(setup));
+		const host = this.#pickHost(setup);
 		const openers = verbsFor(setup).filter((verb) => vocabulary[verb].opens);
 		const opener =
 			openers.includes('panic') && random.chance(0.5)
@@ -110,7 +110,7 @@ export class Generator {
 		// Hosts fail more often than anything else.
 		const isFailure = this.#random.chance(0.2);
 		const isAnyHost = this.#random.chance(isFailure ? 0.55 : 0.15);
-		const subject = isAnyHost ? this.#pick(hosts) : (host ?? this.#pick(involved));
+		const subject = isAnyHost ? this.#pickHost(setup) : (host ?? this.#pick(involved));
 		const isUnended = (verb: VerbName) =>
 			steps.some(
 				(step) =>
@@ -150,14 +150,14 @@ export class Generator {
 		const latest = moments.findLast((moment) => moment.at < at) ?? target;
 		// A time before a moment is stored as a time after an earlier one.
 		const anchor = offset > 0 ? target : latest;
-		const when: When = [anchor.name, Math.round(at - anchor.at)];
+		const when: When = [anchor.name, Math.round(10 * (at - anchor.at)) / 10];
 		return { at, when, traits: latest.traits, host: target.host };
 	}
 
 	#drawOffset(): number {
 		const kind = this.#random.random();
 		if (kind < 0.35) return this.#spread(1, 15);
-		if (kind < 0.6) return -this.#spread(1, 100);
+		if (kind < 0.6) return -this.#spread(2, 1000) / 10;
 		return kind < 0.985 ? this.#spread(15, 400) : this.#integer(3600, 10_800);
 	}
 
@@ -178,11 +178,15 @@ export class Generator {
 			cloud: [],
 		};
 		const duration = lasts && !random.chance(lasts[2]) ? this.#spread(lasts[0], lasts[1]) : null;
-		// Whatever is over soon may come again.
+		// Whatever is over soon may come again, and anything may go on to the next machine.
+		const rolls = on !== 'cloud' && random.chance(0.07);
+		const isBrief = (duration ?? (lasts ? Infinity : 0)) < 120;
 		const isRepeated =
-			(duration ?? (lasts ? Infinity : 0)) < 120 &&
-			verb !== 'maintenance-that-expires' &&
-			random.chance(0.18);
+			verb !== 'maintenance-that-expires' && (rolls || (isBrief && random.chance(0.25)));
+		const repeats = [
+			this.#spread(2, rolls ? 4 : 12),
+			(duration ?? 0) + this.#spread(20, 400),
+		] as const;
 		return {
 			id,
 			do: verb,
@@ -191,9 +195,7 @@ export class Generator {
 			...(networks && { networks: this.#pick(networks) }),
 			...(seconds && { seconds: this.#pick(seconds) }),
 			...(duration !== null && { until: [id, duration] }),
-			...(isRepeated && {
-				repeats: [this.#spread(2, 12), (duration ?? 0) + this.#spread(20, 400)],
-			}),
+			...(isRepeated && { repeats, ...(rolls && { rolls }) }),
 		};
 	}
 
@@ -219,6 +221,12 @@ export class Generator {
 			'wrong-bmc': fencing !== 'none',
 		};
 		return drawn.filter((name) => isPossible[name] ?? true);
+	}
+
+	/** The first hosts are preferred, because the features of a cloud make them special. */
+	#pickHost(setup: Setup): string {
+		const hosts = hostsOf(setup);
+		return this.#pick(this.#random.chance(0.5) ? hosts.slice(0, 3) : hosts);
 	}
 
 	#integer(min: number, max: number): number {

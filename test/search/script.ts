@@ -1,7 +1,7 @@
 /** Carries out the steps of a story when their moments come, and records those moments. */
 
 import type { Step } from './story.ts';
-import type { HostTrait } from './vocabulary.ts';
+import { type HostTrait, vocabulary } from './vocabulary.ts';
 import { type Ending, effects } from './world/steps.ts';
 import type { World } from './world/world.ts';
 
@@ -73,8 +73,14 @@ export class Script {
 		this.#world.cloud.time.after(seconds, action);
 	}
 
+	#machinesOf(step: Step, shift: number): string[] {
+		const all = vocabulary[step.do].on === 'host' ? this.#world.hosts : this.#world.controllers;
+		return step.on.map((name) => all[(all.indexOf(name) + shift) % all.length] ?? name);
+	}
+
 	#begin(step: Step, times: number): void {
-		const { id, on, until, repeats } = step;
+		const { id, until, repeats } = step;
+		const on = this.#machinesOf(step, step.rolls && repeats ? repeats[0] - times : 0);
 		this.#note(`(${id}) ${step.do} ${on.join(' ')}`);
 		const endings = (on.length > 0 ? on : ['']).flatMap(
 			(name) => effects[step.do](this.#world, name, step) ?? [],

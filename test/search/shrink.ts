@@ -4,7 +4,7 @@ import type { Harm } from './oracles/verdicts.ts';
 import { type Played, play } from './play.ts';
 import type { Moment } from './script.ts';
 import { controllersOf, hostsOf, type Step, type Story, type When } from './story.ts';
-import { verbsFor } from './vocabulary.ts';
+import { verbsFor, vocabulary } from './vocabulary.ts';
 
 const minHosts = 5;
 
@@ -33,11 +33,13 @@ function withoutStep(
 }
 
 function* simplerSteps(step: Step): Generator<Step> {
-	const { repeats, ...single } = step;
+	const { repeats, rolls: _, ...single } = step;
 	const { until, ...unended } = single;
 	const { on, at } = step;
 	if (repeats) yield single;
 	else if (until && step.do !== 'maintenance-that-expires') yield unended;
+	if (repeats && repeats[0] > 2)
+		yield { ...step, repeats: [Math.ceil(repeats[0] / 2), repeats[1]] };
 	if (on.length > 1)
 		for (const fewer of [on.slice(0, 1), on.slice(0, -1), on.slice(1)])
 			yield { ...step, on: fewer };
@@ -62,10 +64,11 @@ function* simplerStories(story: Story, moments: readonly Moment[]): Generator<St
 }
 
 function isPlayable({ setup, steps }: Story): boolean {
-	const [verbs, machines] = [verbsFor(setup), [...hostsOf(setup), ...controllersOf(setup)]];
-	return steps.every(
-		(step) => verbs.includes(step.do) && step.on.every((name) => machines.includes(name)),
-	);
+	const verbs = verbsFor(setup);
+	return steps.every((step) => {
+		const machines = vocabulary[step.do].on === 'host' ? hostsOf(setup) : controllersOf(setup);
+		return verbs.includes(step.do) && step.on.every((name) => machines.includes(name));
+	});
 }
 
 /** Describes a change, so that it is not tried again on the simpler story. That saves most plays. */

@@ -60,6 +60,8 @@ export interface Step {
 	readonly seconds?: number;
 	/** The fault comes this many times, at this interval. */
 	readonly repeats?: readonly [times: number, seconds: number];
+	/** Each time it hits the next machine. */
+	readonly rolls?: true;
 }
 
 export interface Story {
@@ -80,13 +82,15 @@ export const controllersOf = (setup: Setup): string[] =>
 const whenText = ([moment, seconds]: When) =>
 	`${seconds} s after ${moment.length === 1 ? `(${moment})` : moment}`;
 
-function stepText({ id, do: verb, on, at, until, networks: some, seconds, repeats }: Step): string {
+function stepText(step: Step): string {
+	const { id, do: verb, on, at, until, networks: some, seconds, repeats, rolls } = step;
 	const parts = [
 		`(${id}) ${whenText(at)}: ${[verb, ...on].join(' ')}`,
 		some && `on ${some.length === networks.length ? 'all networks' : some}`,
 		seconds && `by ${seconds} s`,
 		until && (until[0] === id ? `for ${until[1]} s` : `until ${whenText(until)}`),
 		repeats && `${repeats[0]} times, every ${repeats[1]} s`,
+		rolls && 'each time on the next machine',
 	];
 	return parts.filter(Boolean).join(', ');
 }

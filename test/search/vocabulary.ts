@@ -10,6 +10,7 @@ export type HostTrait =
 	| 'dead'
 	| 'paged'
 	| 'evacuated'
+	| 'disabled'
 	| 'out-of-service'
 	| 'has-stopped-vms';
 
@@ -143,7 +144,7 @@ const verbs = {
 	'start-vms': { on: 'host', needs: 'has-stopped-vms' },
 	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },
 	'disable-in-nova': { on: 'host' },
-	'enable-in-nova': { on: 'host', needs: 'out-of-service' },
+	'enable-in-nova': { on: 'host', needs: 'disabled' },
 	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
 } satisfies Record<string, Verb>;
 

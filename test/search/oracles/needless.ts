@@ -82,6 +82,15 @@ export function judgeAction(
 	}
 }
 
+const hasFailedBesideAnother = (world: World, host: string) =>
+	world.hosts.some(
+		(other) =>
+			other !== host &&
+			outagesOf(world, other).some((theirs) =>
+				outagesOf(world, host).some(({ from }) => Math.abs(from - theirs.from) < 140),
+			),
+	);
+
 /** Returns the promise of the manual that an action breaks, whatever the state of the host's VMs. */
 function exceededLimit(world: World, action: Action, host: string): string | null {
 	const { history, hosts, controllers, now } = world;
@@ -97,13 +106,17 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 			return 'clean-shutdown';
 		if (history('maintenance-expires', host).beganAt > stoppedAt + 30) return 'maintenance-expired';
 	}
+	// A rack without power does not count, nor in mode `verify` any host that is off.
+	const counts = (one: string) =>
+		!history('recover', one).was() &&
+		!(
+			history('off', one).was() &&
+			(world.setup.fencing === 'verify' || hasFailedBesideAnother(world, one))
+		);
 	const isRecovered = (other: string) =>
-		other !== host &&
-		history('report', other).was(3500) &&
-		!history('power-loss', other).was() &&
-		!history('recover', other).was();
-	const countsInHour = isFirstAction && !history('off', host).isTrue && !history('kv-lost').was();
-	if (countsInHour && hosts.filter(isRecovered).length >= 2) return 'hourly-limit';
+		other !== host && history('report', other).was(3500) && counts(other);
+	const isLimited = isFirstAction && counts(host) && !history('kv-lost').was();
+	if (isLimited && hosts.filter(isRecovered).length >= 2) return 'hourly-limit';
 	if (action !== 'power-off') return null;
 	const working = world.workingControllers();
 	const costsQuorum = working.includes(host) && 2 * (working.length - 1) <= controllers.length;
@@ -120,7 +133,8 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 	if (history('power-off', host).periods.filter(({ from }) => from > reportedAt).length >= 3)
 		return 'endless-power-offs';
 	const { beganAt: enabledAt } = history('enabled-by-hand', host);
-	return enabledAt > reportedAt && enabledAt < now - 30 && world.nova.isSchedulable(host)
+	const { isEnabled, isForcedDown } = world.nova.serviceOf(host).flags;
+	return enabledAt > reportedAt && enabledAt < now - 20 && isEnabled && !isForcedDown
 		? 'in-service'
 		: null;
 }

@@ -41,7 +41,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
 	const report = world.lastReportOf(host);
 	const seconds = verdicts.countTick(`silent ${host} ${since}`, {
-		'no-quorum': () => !world.hasQuorum('management'),
+		'no-quorum': () => !world.hasQuorum('management') || (isRunning && !world.hasQuorum('storage')),
 		'a-running-evacuation-gets-15-min': () =>
 			report !== undefined &&
 			report.status !== 'new' &&

@@ -8,8 +8,8 @@ import type { Verdicts } from './verdicts.ts';
 
 /** How long a page may take, and another power-off of a host that has booted. */
 const [maxSilenceSeconds, maxExposureSeconds] = [120, 55];
-/** For how long a host may have run again when its proof is used. */
-const maxProofSeconds = 65;
+/** How old a proof may be when it is used: a minute, and the answer of a slow BMC. */
+const maxProofSeconds = 80;
 
 const exposureKey = (world: World, host: string) => `exposed ${host} ${world.machine(host).life}`;
 
@@ -19,13 +19,11 @@ export function judgeProof(world: World, verdicts: Verdicts, action: Action, hos
 	if (action === 'unblock' && nova.copiesOn(host).some((vm) => vm.host !== host))
 		verdicts.judge('two-writers/block-lifted', `${host} is unblocked with an old copy of a VM`);
 	const needsProof = action === 'force-down' || (action === 'report' && setup.fencing !== 'none');
-	if (
-		!needsProof ||
-		history('blocked', host).isTrue ||
-		history('running', host).age <= maxProofSeconds
-	)
-		return;
-	verdicts.judge('two-writers/false-proof', `${action} of ${host}, which runs`, {
+	const wasTrue = (name: 'off' | 'blocked' | 'announces-dump') =>
+		history(name, host).was(maxProofSeconds);
+	if (!needsProof || wasTrue('off') || wasTrue('blocked') || wasTrue('announces-dump')) return;
+	verdicts.judge('two-writers/false-proof', `${action} of ${host}, which has power and no block`, {
+		'operator-ran-recover': () => history('recover', host).was(900),
 		'wrong-bmc': () => isWrongBmcUnnoticeable(world, host, world.now),
 	});
 }

@@ -183,7 +183,17 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'kv-restored': (world) => {
 		const restore = world.cloud.kv.takeSnapshot();
 		const orders = ordersOf(world).filter(({ isTrue }) => isTrue);
-		return () => replaceKv(world, restore, orders);
+		const savedAt = world.now;
+		const expiredOrders = () =>
+			world.hosts
+				.filter((host) => world.history('maintenance-expires', host).beganAt >= savedAt)
+				.map((host) => world.history('maintenance', host));
+		return () =>
+			replaceKv(
+				world,
+				restore,
+				orders.filter((one) => !expiredOrders().includes(one)),
+			);
 	},
 
 	'controller-reboot': once((world, name) => world.shutDown(name, 'booting')),

@@ -256,6 +256,7 @@ export class World {
 			dead: state === 'off' || state === 'hung',
 			paged: this.events.some(({ level, hosts }) => level === 'critical' && hosts.includes(host)),
 			evacuated: this.nova.awaitsCleanUp(host),
+			disabled: !isEnabled || isForcedDown,
 			'out-of-service': state === 'running' && (!isEnabled || isForcedDown),
 			'has-stopped-vms': state === 'running' && vms.some((vm) => this.downVms.has(vm)),
 		};
