@@ -1,6 +1,6 @@
 /**
- * Tells violations apart by their likely cause, so that each is shrunk and printed once. A shrunk story
- * has only what its harm needs, so it explains any story that has all of that, and the same harm.
+ * Tells violations apart by their likely cause. A shrunk story has only what its harm needs, so it
+ * explains any other that needs all of that for the same harm.
  */
 
 import type { Harm } from './oracles/verdicts.ts';
@@ -15,11 +15,18 @@ export interface Case {
 /** These only change when things happen. */
 const timingFeatures = ['fast-boot', 'no-wait', 'slow-evacuations'];
 
+const featuresOf = ({ setup }: Story) =>
+	setup.features.filter((feature) => !timingFeatures.includes(feature));
+
 /** Verbs that differ little count as one. */
-const ingredientsOf = ({ setup, steps }: Story): string[] => [
-	...setup.features.filter((feature) => !timingFeatures.includes(feature)),
-	...steps.flatMap((step) => vocabulary[step.do].countsAs ?? [step.do]),
+const ingredientsOf = (story: Story): string[] => [
+	...featuresOf(story),
+	...story.steps.flatMap((step) => vocabulary[step.do].countsAs ?? [step.do]),
 ];
+
+/** Shrunk stories of one kind differ only in their times and hosts. */
+export const kindOf = ({ harm, story }: Case): string =>
+	`${harm} ${featuresOf(story)} ${story.steps.map((step) => step.do).sort()}`;
 
 export function explains(shrunk: Case, other: Case): boolean {
 	const present = ingredientsOf(other.story);

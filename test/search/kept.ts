@@ -11,6 +11,8 @@ import type { Story } from './story.ts';
 
 export interface StoryFile extends Story {
 	readonly known?: readonly Harm[];
+	/** The mutant under which it has failed. */
+	readonly kills?: string;
 }
 
 /** Relative to the repository's root, where the search runs. */

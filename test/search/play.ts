@@ -204,6 +204,7 @@ class Play {
 		this.#isRepairing = true;
 		this.#note('-- the operator repairs the hosts');
 		this.#script.endFaults(() => false);
+		world.doomedActions.clear();
 		for (const { name } of world.machines) {
 			if (needsReboot(name)) world.shutDown(name, 'booting');
 			else world.powerOn(name);

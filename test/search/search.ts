@@ -2,26 +2,26 @@
  * Searches for stories in which the product harms somebody, on all cores.
  *
  *     npm run search -- [--seed N] [--stories N]   plays new stories, and shrinks those that fail
- *         --known                                  also shrinks a story of each known harm
+ *         --known                                  also prints those whose harm is known
  *     npm run search -- FILE…                      replays stories. With one file it prints the log
  *     npm run search -- --kept                     replays those of test/search/stories/
  *         --exact                                  skips no idle cycle, to confirm a finding
  *
- * It ends with `N passed, N failed`. A new story fails if it shows a harm that is not known, and a
- * story from a file if its harms are not exactly its `known` ones.
+ * It ends with `N passed, N failed`. A new story fails if it shows a harm that no kept story explains,
+ * and a story from a file if its harms are not exactly its `known` ones.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { type Case, explains } from './causes.ts';
+import { type Case, explains, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
 import { keptFiles, knownCases, readStory } from './kept.ts';
 import { type Excuse, excuses } from './oracles/excuses.ts';
 import type { Violation } from './oracles/verdicts.ts';
 import { play } from './play.ts';
 import { storyLines } from './story.ts';
-import { Workers } from './workers.ts';
+import { type Outcome, Workers } from './workers.ts';
 
 const outputFolder = '.cache/search';
 
@@ -43,43 +43,45 @@ function printCounts<Name extends string>(
 	);
 }
 
-/** Shrinks and prints the cases that no earlier one explains, the shortest first. */
-async function printCauses(seed: number, cases: readonly Case[], workers: Workers): Promise<void> {
+/** A shrunk story, and the index of the story that it came from. */
+type Found = Case & Outcome & { readonly index: number };
+
+/** Prints one story of each kind, and stores it for a replay. */
+function printKinds(seed: number, found: readonly Found[]): void {
 	mkdirSync(outputFolder, { recursive: true });
-	const printAllOf = async (harm: Case['harm']) => {
-		const causes: Case[] = [];
-		const own = cases.filter((one) => one.harm === harm);
-		for (const one of own.sort((a, b) => a.story.steps.length - b.story.steps.length)) {
-			if (causes.some((cause) => explains(cause, one))) continue;
-			const { story, played } = await workers.run(one.story, harm);
-			const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}-${causes.push({ story, harm })}.json`;
-			writeFileSync(file, `${JSON.stringify(story)}\n`);
-			console.log(`${harm}: npm run search -- ${file}`);
-			print([...storyLines(story), ...played.violations.map(violationLine)]);
-		}
-	};
-	await Promise.all([...new Set(cases.map(({ harm }) => harm))].map(printAllOf));
+	const kinds = new Map(found.map((one) => [kindOf(one), one]));
+	for (const [, { harm, story, played, index }] of [...kinds].sort()) {
+		const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}-${index}.json`;
+		writeFileSync(file, `${JSON.stringify(story)}\n`);
+		console.log(`${harm}: npm run search -- ${file}`);
+		print([...storyLines(story), ...played.violations.map(violationLine)]);
+	}
 }
 
 /** Returns whether each story has passed. */
-async function search(seed: number, count: number, shrinksKnown: boolean): Promise<boolean[]> {
+async function search(seed: number, count: number, printsKnown: boolean): Promise<boolean[]> {
 	const [known, workers, startMs] = [knownCases(), new Workers(), performance.now()];
 	const isKnown = (one: Case) => known.some((cause) => explains(cause, one));
-	const [results, excused, found]: [boolean[], Excuse[], Case[]] = [[], [], []];
+	const [excused, failed]: [Excuse[], (Case & { index: number })[]] = [[], []];
+	const results: boolean[] = [];
 	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
-		const cases = played.violations.map(({ harm }) => ({ story, harm }));
-		results.push(cases.every(isKnown));
 		excused.push(...played.excused);
-		found.push(...cases);
+		failed.push(...played.violations.map(({ harm }) => ({ story, harm, index: results.length })));
+		results.push(true);
 	}
 	const perSecond = (1000 * count) / (performance.now() - startMs);
-	await printCauses(seed, shrinksKnown ? found : found.filter((one) => !isKnown(one)), workers);
+	const found = await Promise.all(
+		failed.map(async (one) => ({ ...one, ...(await workers.run(one.story, one.harm)) })),
+	);
 	await workers.close();
+	const unknown = found.filter((one) => !isKnown(one));
+	for (const { index } of unknown) results[index] = false;
+	printKinds(seed, printsKnown ? found : unknown);
 	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
 	printCounts(
 		'Stories by harm:',
 		found.map(({ harm }) => harm),
-		(harm) => `${found.filter((one) => one.harm === harm && isKnown(one)).length} known`,
+		(harm) => `${unknown.filter((one) => one.harm === harm).length} not known`,
 	);
 	console.log(`${perSecond.toFixed(1)} stories a second`);
 	return results;

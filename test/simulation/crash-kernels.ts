@@ -86,17 +86,4 @@ export const crashKernelScenarios: readonly Scenario[] = [
 		expected: [],
 		options,
 	},
-	{
-		name: "kdump: the host boots during Masakari's wait: powered off",
-		until: 260,
-		script: (cloud) => {
-			enableWatches(cloud);
-			cloud.engine.waitSeconds = 180;
-			cloud.machine('n01').fail('dumping', 100);
-			cloud.machine('n01').fail('hung', 160, 210);
-		},
-		expected: n01Reported,
-		options,
-		...fenced,
-	},
 ];

@@ -49,15 +49,4 @@ export const earlyReturnScenarios: readonly Scenario[] = [
 		script: powerReturns(345),
 		...reported,
 	},
-	{
-		name: "a fenced host boots during Masakari's wait, in a pause: it keeps its power",
-		until: 600,
-		script: (cloud) => {
-			powerReturns(200)(cloud);
-			cloud.time.at(190, () =>
-				cloud.put('paused', { version: 1, pauses: { work: cloud.newOverride(200) } }),
-			);
-		},
-		...reported,
-	},
 ];

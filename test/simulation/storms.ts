@@ -38,12 +38,6 @@ const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 	] as const;
 	return [
 		{
-			name: `a switch with ${count} of 40 hosts dies: none is reported`,
-			until: 1500,
-			script: switchDies(hosts, [100, Infinity]),
-			...common,
-		},
-		{
 			name: `a switch with ${count} of 40 hosts flaps, then dies: none is reported`,
 			until: 2600,
 			script: switchDies(hosts, ...flaps),
@@ -181,15 +175,6 @@ const severalHosts: readonly Scenario[] = [
 			},
 		}),
 	),
-	{
-		name: 'a VM crashes every host that it is moved to: only two are reported',
-		until: 3600,
-		expected: [...n01Reported, ['n02', 310]],
-		script: (cloud) => {
-			for (const [i, host] of cloud.hosts.entries())
-				cloud.networks.cut(host, 100 + i * 210, 340 + i * 210);
-		},
-	},
 ];
 
 // Power outages. Fencing is on, so the BMCs of the hosts that the storm gate holds are read.

@@ -356,6 +356,22 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...product, 'test/mutations/', 'test/unit/', 'test/model/', 'test/fixtures/'],
 		cores: 'spare',
 	},
+	'search-mutants': {
+		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
+		tier: 'ci',
+		setup: [],
+		command: nodeTest('test/search/mutants.test.ts'),
+		covers: [...simulator, 'test/search/', 'test/mutations/'],
+		cores: 'spare',
+	},
+	search: {
+		proves: 'New random stories show no harm but the known ones',
+		tier: 'nightly',
+		setup: [],
+		command: `${tsx} test/search/run.ts --seed \${SEED:-1} --stories \${STORIES:-5000}`,
+		covers: [...simulator, 'scripts/lib/', 'test/search/'],
+		cores: 2,
+	},
 	'simulation-long': {
 		proves: 'The scenarios pass with 20 seeds each',
 		tier: 'nightly',

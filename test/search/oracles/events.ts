@@ -31,10 +31,17 @@ const kindClaims: Partial<Record<EventKind, Claim>> = {
 };
 
 const codeClaims: Partial<Record<Code, Claim>> = {
-	'recovery-failed': (world, host) =>
-		world.lastReportOf(host)?.status !== 'finished' ||
-		world.nova.evacuations.some(({ from, status }) => from === host && status === 'error') ||
-		[...world.downVms].some(([vm, down]) => down.host === host && vm.status !== 'REBUILD'),
+	'recovery-failed': (world, host) => {
+		const moves = world.nova.evacuations.filter(({ from }) => from === host);
+		return (
+			world.lastReportOf(host)?.status !== 'finished' ||
+			moves.some(({ status }) => status === 'error') ||
+			[...world.downVms].some(
+				([vm, down]) =>
+					vm.status !== 'REBUILD' && (down.host === host || moves.some((move) => move.vm === vm)),
+			)
+		);
+	},
 	'vms-run-twice': (world, host) =>
 		world.history('running', host).was(secondsSinceReport(world, host)),
 	'held-by-heartbeat': (world, host, seconds) =>
@@ -64,7 +71,11 @@ export function judgeEvent(
 	const claims: [string, Claim | undefined][] = [
 		[kind, kindClaims[kind as EventKind]],
 		[`${code}`, codeClaims[code as Code]],
-		['power-off-claimed', () => !powered_off || history('power-off-sent', host).was()],
+		[
+			'power-off-claimed',
+			() =>
+				!powered_off || history('power-off-sent', host).was() || history('bmc-ignores', host).was(),
+		],
 		[
 			'power-off-denied',
 			() => powered_off !== false || !wasSwitchedOff(world, host, unsendableSeconds),
@@ -74,6 +85,7 @@ export function judgeEvent(
 		if (!isTrue || isTrue(world, host, maxAgeSeconds + unsendableSeconds)) continue;
 		verdicts.judge(`false-event/${name}`, text.slice(0, 230), {
 			'history-lost-with-kv': () => history('kv-lost').was(),
+			'wrong-bmc': () => name.startsWith('power-off') && hasWrongBmc(world, host),
 		});
 	}
 }

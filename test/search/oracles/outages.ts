@@ -134,9 +134,12 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 				.every((name) => history('clock-wrong', name).isTrue),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		'forgotten-by-consul': () =>
-			2 * controllers.filter((name) => history('boot', name).was(age)).length > controllers.length,
+			2 * controllers.filter((name) => history('boot', name).was(age)).length >=
+			world.workingControllers().length,
 		'nova-still-hears-it': () =>
-			history('agent-unreachable', host).isTrue && history('heard', host).isTrue,
+			history('agent-unreachable', host).isTrue &&
+			history('heard', host).isTrue &&
+			!history('blocked', host).isTrue,
 		'no-proof': () => !canBeProven(world, host),
 		'local-disks': () => nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
 		'failed-together': () => hasFailedTogether(world, host),
