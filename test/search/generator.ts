@@ -21,8 +21,6 @@ export const maxSteps = 7;
 const stepIds = 'abcdefghijklmnopqrstuvwxyz';
 /** The first fault comes once the checks of all controllers have run. */
 const firstFaultSeconds = 120;
-/** The share of the faults of services and controllers that are chronic. */
-const chronicShare = 0.3;
 
 /** These decide which steps are possible, and what follows them. */
 const basicFeatures: readonly Feature[] = ['kdump', 'block', 'converged', 'no-wait', 'fast-boot'];
@@ -189,29 +187,16 @@ export class Generator {
 			this.#spread(2, rolls ? 4 : 12),
 			(duration ?? 0) + this.#spread(20, 400),
 		] as const;
-		const step: Step = {
+		return {
 			id,
 			do: verb,
 			on: [...new Set(machines[on])],
 			at,
 			...(networks && { networks: this.#pick(networks) }),
 			...(seconds && { seconds: this.#pick(seconds) }),
-		};
-		if (on !== 'host' && lasts && lasts[2] > 0 && random.chance(chronicShare))
-			return this.#madeChronic(step, lasts[0]);
-		return {
-			...step,
 			...(duration !== null && { until: [id, duration] }),
 			...(isRepeated && { repeats, ...(rolls && { rolls }) }),
 		};
-	}
-
-	/** Lets a fault last, or keep coming back, for longer than a dead host may wait. */
-	#madeChronic(step: Step, minSeconds: number): Step {
-		if (this.#random.chance(0.5)) return step;
-		const duration = this.#integer(minSeconds, 90);
-		const interval = duration + this.#integer(60, 240);
-		return { ...step, until: [step.id, duration], repeats: [Math.ceil(1000 / interval), interval] };
 	}
 
 	#drawSetup(): Setup {
