@@ -1,11 +1,12 @@
 /**
  * The guided part of the search. For each sequence of states that a host has gone through, it keeps
  * a short story, and most new stories are mutations of those. So a rare sequence, such as a boot
- * during an evacuation, gets as many as a plain crash.
+ * during an evacuation, gets as many as a plain crash. A story that comes near a harm is played
+ * again with a worse fault.
  */
 
 import { randomFor } from '../../scripts/lib/simulator/random.ts';
-import { Generator, maxSteps } from './generator.ts';
+import { Generator, maxSteps, worsened } from './generator.ts';
 import type { Moment } from './script.ts';
 import { controllersOf, type Story } from './story.ts';
 import type { Outcome } from './workers.ts';
@@ -16,6 +17,8 @@ const newStoryShare = 0.2;
 const storiesInFlight = 64;
 /** A sequence has this many states. */
 const sequenceLength = 2;
+/** A harm that grows for this long is a near miss. A plain crash is reported sooner. */
+const nearMissSeconds = 130;
 
 /** Returns the sequences of a play, each with the index of its last moment. */
 function sequencesOf({ setup }: Story, moments: readonly Moment[]): [string, number][] {
@@ -89,11 +92,19 @@ export async function* explore(
 				kept.set(sequence, { story, moments, focus, cost: Math.min(cost, oldCost), children });
 		}
 	};
-	const playing = Array.from({ length: Math.min(count, storiesInFlight) }, () => play(draw()));
-	for (let drawn = playing.length, next = playing.shift(); next; next = playing.shift()) {
-		const outcome = await next;
-		keep(outcome);
-		if (drawn++ < count) playing.push(play(draw()));
+	const playing: { outcome: Promise<Outcome>; isDrawn: boolean }[] = [];
+	let started = 0;
+	const start = (story: Story, isDrawn: boolean) =>
+		started++ < count && playing.push({ outcome: play(story), isDrawn });
+	for (let i = 0; i < storiesInFlight; i++) start(draw(), true);
+	for (let next = playing.shift(); next; next = playing.shift()) {
+		const outcome = await next.outcome;
+		const { violations, longestHarmSeconds, moments } = outcome.played;
 		yield outcome;
+		if (!next.isDrawn) continue;
+		keep(outcome);
+		start(draw(), true);
+		if (violations.length === 0 && longestHarmSeconds >= nearMissSeconds)
+			for (const story of worsened(outcome.story, moments)) start(story, false);
 	}
 }

@@ -25,6 +25,19 @@ const firstFaultSeconds = 120;
 /** These decide which steps are possible, and what follows them. */
 const basicFeatures: readonly Feature[] = ['kdump', 'block', 'converged', 'no-wait', 'fast-boot'];
 
+/** Returns the story with a fault of a service made worse: it lasts, or it recurs. */
+export function worsened(story: Story, moments: readonly Moment[]): Story[] {
+	const timeOf = (name: string) => moments.find((moment) => moment.name === name)?.at;
+	return story.steps.flatMap((step, i) => {
+		const { until, repeats, ...lasting } = step;
+		const [from, to] = [timeOf(step.id), timeOf(`end of (${step.id})`)];
+		if (vocabulary[step.do].on === 'host' || !until || repeats || !from || !to) return [];
+		const seconds = Math.round(to - from);
+		const recurring: Step = { ...step, until: [step.id, seconds], repeats: [6, seconds + 150] };
+		return [lasting, recurring].map((worse) => ({ ...story, steps: story.steps.with(i, worse) }));
+	});
+}
+
 export class Generator {
 	readonly #random: Random;
 

@@ -23,6 +23,8 @@ import { type Listener, World } from './world/world.ts';
 export interface Played {
 	readonly violations: readonly Violation[];
 	readonly excused: ReadonlySet<Excuse>;
+	/** For how long a lasting harm has grown without an excuse, even if it stayed within its limit. */
+	readonly longestHarmSeconds: number;
 	/** What happened before the tail. */
 	readonly moments: readonly Moment[];
 	readonly log: readonly string[];
@@ -76,10 +78,11 @@ class Play {
 		const [bug] = world.cloud.bugs;
 		if (bug)
 			verdicts.judge('throws/bug', String(bug instanceof Error ? bug.stack : bug).slice(0, 600));
-		const { violations, excused } = verdicts;
+		const { violations, excused, longestHarmSeconds } = verdicts;
 		return {
 			violations,
 			excused,
+			longestHarmSeconds,
 			moments: script.moments,
 			log: this.#log,
 			processes: world.processes,

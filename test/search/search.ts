@@ -46,10 +46,10 @@ function printCounts<Name extends string>(
 /** A shrunk story, and the index of the story that it came from. */
 type Found = Case & Outcome & { readonly index: number };
 
-/** Prints one story of each kind, and stores it for a replay. */
+/** Prints the first story of each kind, and stores it for a replay. */
 function printKinds(seed: number, found: readonly Found[]): void {
 	mkdirSync(outputFolder, { recursive: true });
-	const kinds = new Map(found.map((one) => [kindOf(one), one]));
+	const kinds = new Map(found.toReversed().map((one) => [kindOf(one), one]));
 	for (const [, { harm, story, played, index }] of [...kinds].sort()) {
 		const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}-${index}.json`;
 		writeFileSync(file, `${JSON.stringify(story)}\n`);

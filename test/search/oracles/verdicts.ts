@@ -58,6 +58,10 @@ export class Verdicts {
 		return this.#seconds.get(key) ?? 0;
 	}
 
+	get longestHarmSeconds(): number {
+		return Math.max(0, ...this.#seconds.values());
+	}
+
 	#isExcused(excuses: Excuses): boolean {
 		const excuse = (Object.keys(excuses) as Excuse[]).find((name) => excuses[name]?.());
 		if (excuse) this.excused.add(excuse);
