@@ -23,6 +23,7 @@ import { cycleText } from './report/journal.ts';
 import { countFailedAndHeld } from './report/pipeline-check.ts';
 import {
 	hasIncidentChanged,
+	putHeartbeats,
 	putSnapshot,
 	putView,
 	readStored,
@@ -111,6 +112,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		const cyclePlan = plan(world);
 		if (await hasConcurrentIncidentWrite(cyclePlan, context)) continue;
 		if (!(await putView(context, world, cyclePlan.view))) continue;
+		await putHeartbeats(context, world);
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();
 		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();

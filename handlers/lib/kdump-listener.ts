@@ -8,7 +8,8 @@ import { runCyclesUntilIdle } from './cycle.ts';
 import { type KdumpCandidate, kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import type { ReceiveMessages } from './io/kdump.ts';
 import { timers, timersMs } from './model/timers.ts';
-import { observe } from './observe.ts';
+import { correctedWallTime } from './model/world.ts';
+import { observe, readMasakari } from './observe.ts';
 import { journalTexts } from './report/journal.ts';
 import { putAnnotation } from './store.ts';
 
@@ -21,9 +22,13 @@ export async function listenForCrashKernels(
 	const { clock, log } = context;
 	const end = clock.uptime() + maxSeconds;
 	const storedAt = new Map<string, number>();
+	// A message is stored with a time that the others share, also if our clock is wrong or is stepped.
+	const masakari = await readMasakari(context);
+	const bootedAtMs = correctedWallTime(clock.now(), masakari) - 1000 * clock.uptime();
+	const sharedTimeOf = (at: number) => bootedAtMs + 1000 * clock.uptime() - (clock.now() - at);
 	while (clock.uptime() < end) {
-		// Neither Masakari nor probes are needed to find the hosts that are down in Consul.
-		const world = await observe(context, { reads: {}, masakari: null }, {});
+		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
+		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});
 		const candidates = kdumpCandidatesByAddress(world);
 		if (candidates.size === 0) return;
 		const messages = await receive(candidates, timersMs.crashKernelPoll);
@@ -35,7 +40,7 @@ export async function listenForCrashKernels(
 			const { host, network, outage } = sender;
 			if (!storedAt.has(host)) log('warn', journalTexts.crashKernelMessage(network), { host });
 			storedAt.set(host, clock.uptime());
-			const message = { version: 1, at, network, outage } as const;
+			const message = { version: 1, at: Math.round(sharedTimeOf(at)), network, outage } as const;
 			await putAnnotation(context, world.stored, 'crash-kernel', host, message);
 		}
 		if (due.length > 0) await runCyclesUntilIdle(context, timers.crashKernelRenewal);

@@ -5,6 +5,7 @@
  */
 
 import type { Context } from './context.ts';
+import { heartbeatsKey, storedHeartbeats } from './decide/host/heartbeats.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
@@ -295,6 +296,24 @@ export async function putAnnotation<Kind extends AnnotationKind>(
 		JSON.stringify(annotation),
 		annotations[kind][host]?.index ?? 0,
 	);
+}
+
+/** More are not stored. Without a record, a host counts as silent once Nova has it down. */
+const maxHostsWithHeartbeats = 100;
+
+/**
+ * Stores the heartbeats that an observation has tracked, if they have changed. They are dropped if
+ * another process has stored its own meanwhile, because that reading may be the later one.
+ */
+export async function putHeartbeats(
+	context: Pick<Context, 'kv'>,
+	{ stored, services, heartbeats }: Pick<World, 'stored' | 'services' | 'heartbeats'>,
+): Promise<void> {
+	const last = storedHeartbeats(stored);
+	const kept = [...heartbeats].slice(0, maxHostsWithHeartbeats);
+	const hosts = Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)));
+	if ((last !== undefined || services?.ok) && !isSameJson(hosts, last))
+		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, { version: 1, hosts });
 }
 
 /** Updates an annotation as `updateKey` does. */

@@ -78,8 +78,8 @@
 
 - name: forced-down-without-proof
   breaks: "A host is forced down in Nova before its power-off is proven."
-  find: "if (proof !== null) { const kind"
-  replace: "if (proof !== null || needsForceDown(incident, fencing, now)) { const kind"
+  find: "if (proof !== null) { const isDoubted"
+  replace: "if (proof !== null || needsForceDown(incident, fencing, now)) { const isDoubted"
   test: "a host that is not proven off is not forced down (I10)"
 
 - name: forced-out-is-planned
@@ -165,12 +165,6 @@
   find: "if (!(await isStillAllowed())) return notYet("
   replace: "if (false) return notYet("
   test: "a host that is switched on while a busy Nova is awaited is not forced down (I10)"
-
-- name: force-down-after-its-deadline
-  breaks: "A host is forced down although Nova's answer has outlasted the commit."
-  find: "round: 0, vector: {}, deadline };"
-  replace: "round: 0, vector: {}, deadline: deadline + 60 };"
-  test: "while Nova is read is not forced down"
 
 - name: still-in-use-unnoticed
   breaks: "Nobody is paged for a reported host that Nova will refuse to evacuate."
@@ -589,8 +583,8 @@
 
 - name: grace-period-not-restarted
   breaks: "A host without storage is recovered at the moment when it becomes unreachable."
-  find: "hasBecomeUnreachable ? { ...ongoing, since: world.uptime } : ongoing"
-  replace: "ongoing"
+  find: "hasBecomeUnreachable || isRejoining ?"
+  replace: "isRejoining ?"
   test: "the grace period restarts when a host becomes unreachable, however long storage was down before (I1)"
 
 - name: stale-reach-check-hides-switch
@@ -1078,7 +1072,7 @@
 
 - name: planned-work-counts
   breaks: "Hosts in maintenance hold a host that crashes."
-  find: "name === host || state.isPlanned"
+  find: "name === host || (state.isPlanned && !isEmptiedWitness(name, state, candidate, context))"
   replace: "name === host"
   test: "planned outages do not count as correlated, but failures during a pause or outside a segment do"
 
@@ -1114,11 +1108,11 @@
   replace: "check: () => null,"
   test: "Nova is asked before the power-off, which waits"
 
-- name: old-heartbeat-holds
-  breaks: "A heartbeat from before the failure holds a dead host."
-  find: "&& heartbeatAt > cutoffMs;"
+- name: edit-is-a-heartbeat
+  breaks: "An edit of its service passes for a heartbeat, and holds a dead host."
+  find: "&& after.flags === before.flags;"
   replace: ";"
-  test: "heartbeats do not hold a host if the last one may be older than its failure"
+  test: "an edit is no heartbeat"
 
 - name: heartbeats-are-no-vote
   breaks: "A controller that cannot reach Nova recovers a host that the others hold for its heartbeats."
@@ -1328,8 +1322,8 @@
 
 - name: kdump-of-earlier-outage
   breaks: "A message from before the failure is a proof."
-  find: "outage !== null && outage[network] === message.outage[network]"
-  replace: "outage !== null"
+  find: "return isSameOutage && (probe"
+  replace: "return (probe"
   test: "a crash kernel is no proof if the message is from an earlier outage"
 
 - name: kdump-of-running-host
@@ -1346,32 +1340,32 @@
 
 - name: kdump-ignores-probes
   breaks: "A message counts although the host's agent answers."
-  find: "return isSilent && outage"
-  replace: "return outage"
+  find: "isSameOutage && (probe === 'silent' || (probe === 'refused' && mayRefuse))"
+  replace: "isSameOutage"
   test: "a crash kernel is no proof if an agent answers a probe"
 
 - name: kdump-refusal-anywhere
-  breaks: "A kernel with several interfaces passes for a crash kernel."
-  find: "probe === 'refused' && network === message.network"
+  breaks: "Without Nova, a kernel with several interfaces passes for a crash kernel."
+  find: "probe === 'refused' && mayRefuse"
   replace: "probe === 'refused'"
   test: "a crash kernel is no proof if a probe is refused on another network"
 
 - name: kdump-ignores-heartbeats
   breaks: "A message counts although a heartbeat came after the failure."
-  find: "return isBeforeFailure && now"
-  replace: "return now"
+  find: "outage === null || hasRecentHeartbeat(host, world)"
+  replace: "outage === null"
   test: "a crash kernel is no proof if a heartbeat came after the failure"
 
 - name: kdump-before-heartbeat-is-due
   breaks: "A message counts before a running host would have sent its next heartbeat."
-  find: "isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss"
-  replace: "isBeforeFailure"
+  find: "(world.services === null || hasMissedHeartbeats(host, world))"
+  replace: "(world.services === null || world.heartbeats.has(host))"
   test: "a crash kernel is no proof if no heartbeat is overdue yet"
 
 - name: kdump-without-nova
   breaks: "An unreadable Nova passes for a silent host."
-  find: "novaHeartbeatsForProofs?.get(host) ?? Infinity"
-  replace: "novaHeartbeatsForProofs?.get(host) ?? 0"
+  find: "(world.services === null || hasMissedHeartbeats(host, world))"
+  replace: "(!world.services?.ok || hasMissedHeartbeats(host, world))"
   test: "a crash kernel is no proof if Nova cannot be read"
 
 - name: kdump-from-shared-address
@@ -1462,20 +1456,20 @@
 
 - name: block-of-running-host
   breaks: "A host is blocked although a network does not have it down."
-  find: "|| !isOpen || !isDownEverywhere(facts))"
+  find: "|| !isOpen || !isDownForBlock(facts, world.settings) )"
   replace: "|| !isOpen)"
-  test: "a host that is not down on every network is not blocked"
+  test: "a host that is not down on the hub and on the storage network is not blocked"
 
 - name: block-despite-heartbeats
   breaks: "A host is blocked although Nova receives its heartbeats."
-  find: "now - (novaHeartbeatsForProofs?.get(host) ?? 0) < timersMs.heartbeatTimeout"
+  find: "mayRun && !hasConfirmedBlock(facts, stored)"
   replace: "false"
   test: "a host that still sends heartbeats is not blocked, even after recover"
 
 - name: block-through-closed-gate
   breaks: "A failed power-off opens the storm gate for a block."
-  find: "isPowerOffCommitted(facts.incident) && !isWaitingForBlock(facts, context)"
-  replace: "isPowerOffCommitted(facts.incident)"
+  find: "wasPowerOffSent(facts.incident) && !isWaitingForBlock(facts, world)"
+  replace: "true"
   test: "a power-off that has failed opens no gate for a block"
 
 - name: block-behind-nat
@@ -1522,8 +1516,8 @@
 
 - name: block-proves-running-host
   breaks: "A blocked host that is up again is forced down."
-  find: "return isDownEverywhere(facts) && Math.abs"
-  replace: "return Math.abs"
+  find: "isDownForBlock(facts, settings) && Math.abs"
+  replace: "Math.abs"
   test: "a blocked host that is partly up again is critical, and is not reported"
 
 - name: block-lifted-by-itself
@@ -1534,8 +1528,8 @@
 
 - name: block-lifted-with-old-copies
   breaks: "A block is lifted while an old copy of a VM is left."
-  find: "return oldCopies ? { kind: 'wait'"
-  replace: "return false ? { kind: 'wait'"
+  find: "if (objection !== null) return objection; const lifting_at"
+  replace: "if (objection !== null && !oldCopies) return objection; const lifting_at"
   test: "return keeps the block while an old copy is left"
 
 - name: block-lifted-without-nova
@@ -1567,3 +1561,35 @@
   find: "Date.parse(end) > now + minSeconds * 1000"
   replace: "Date.parse(end) > now"
   test: "only a long block of a whole address counts"
+
+# Signs of life, leftovers, Nova, witnesses and events
+
+- name: refusal-is-life
+  breaks: "A host that runs only its crash kernel counts as running."
+  find: "onlyKernelOn.length > 0 ? 'unknown' : 'up'"
+  replace: "'up'"
+  test: "is not called running without heartbeats"
+
+- name: block-lifted-for-deleted-vm
+  breaks: "A block is lifted because the evacuated VM was deleted."
+  find: "running?.every(isAccountedFor) === true"
+  replace: "true"
+  test: "the old copy of a deleted VM"
+
+- name: reported-without-nova
+  breaks: "The notification is wasted while Nova is away."
+  find: "check: novaHold,"
+  replace: "check: () => null,"
+  test: "a Nova that is away holds a failed host"
+
+- name: emptied-host-no-witness
+  breaks: "A host behind a failed switch is powered off beside an emptied one."
+  find: "state.isPlanned && !isEmptiedWitness(name, state, candidate, context)"
+  replace: "state.isPlanned"
+  test: "is still out of service only warns, and holds"
+
+- name: all-clear-despite-alarm
+  breaks: "An all-clear is sent for a host whose VMs may run twice."
+  find: "level !== 'critical' && host !== null &&"
+  replace: "false &&"
+  test: "a fenced host that boots during its evacuation is powered off again, and pages"

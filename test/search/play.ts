@@ -203,7 +203,9 @@ class Play {
 		const world = this.#world;
 		const { nova, history } = world;
 		const needsReboot = (host: string) =>
-			history('running', host).isTrue && nova.awaitsCleanUp(host);
+			history('running', host).isTrue &&
+			(nova.awaitsCleanUp(host) ||
+				(history('blocked', host).isTrue && nova.copiesOn(host).length > 0));
 		this.#isRepairing = true;
 		this.#note('-- the operator repairs the hosts');
 		this.#script.endFaults(() => false);

@@ -246,19 +246,11 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, a host loses power: reported within 12 s, without a power-off',
-		until: 109 + 12,
+		name: 'with fencing, a host loses power: reported once a heartbeat is missed, without a power-off',
+		until: 109 + 18,
 		expected: [['n01', 109, 2.5 + 4]],
 		forcedDown: ['n01'],
 		script: diesAt(109, 'off'),
-		options: fencingOptions,
-	},
-	{
-		name: 'with fencing, a host loses power just after a Nova heartbeat: reported once one is missed',
-		until: 100 + 17,
-		expected: [['n01', 100, 12 - 2]],
-		forcedDown: ['n01'],
-		script: diesAt(100, 'off'),
 		options: fencingOptions,
 	},
 	{

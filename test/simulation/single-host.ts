@@ -209,7 +209,7 @@ const controllerFaults: readonly Scenario[] = [
 		until: 1300,
 		expected: [['n01', 900, 290]],
 		script: (cloud) => {
-			cloud.stopController('c2', 100, 900);
+			cloud.networks.cut('c2', 100, 900);
 			cloud.stopController('c3', 200);
 			cloud.networks.cut('n01', 400);
 		},

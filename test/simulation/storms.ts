@@ -165,13 +165,14 @@ const severalHosts: readonly Scenario[] = [
 		(isReturned): Scenario => ({
 			name: isReturned
 				? 'a recovered host is returned to service by hand, and fails with another: both are held'
-				: 'a recovered host is still out of service, and fails with another: that one is reported',
+				: 'a recovered host is still out of service, and fails 40 s before another: that one is reported',
 			until: 1100,
 			expected: isReturned ? n01Reported : [...n01Reported, ['n02', 1000]],
 			script: (cloud) => {
 				cloud.networks.cut('n01', 100, 300);
 				if (isReturned) returnToService(cloud, 'n01', 500);
-				for (const host of hostNames(2)) cloud.networks.cut(host, 1000);
+				cloud.networks.cut('n01', 960);
+				cloud.networks.cut('n02', 1000);
 			},
 		}),
 	),

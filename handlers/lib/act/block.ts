@@ -10,6 +10,7 @@ import {
 	addressToBlock,
 	incidentsUnderBlock,
 	isBeingLifted,
+	isEachVmAccountedFor,
 	liftingObjection,
 	newBlock,
 } from '../decide/recovery/block.ts';
@@ -21,6 +22,7 @@ import { messageOf } from '../errors.ts';
 import type { Ceph } from '../io/ceph/ceph.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Block } from '../model/annotations.ts';
+import type { Evacuation } from '../model/openstack.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Stored } from '../model/world.ts';
@@ -103,6 +105,24 @@ export async function forgetRemovedBlock(host: string, stored: Stored, context: 
 	return deleteAnnotation(kv, 'blocked', host, entry.index);
 }
 
+/** Asks Ceph if Nova cannot account for a VM. A blocked client keeps its session while it runs. */
+async function unaccountedVmObjection(
+	host: string,
+	block: Block,
+	stored: Stored,
+	evacuations: readonly Evacuation[],
+	{ ceph = withoutCeph, nova }: Context,
+) {
+	const name = incidentsUnderBlock(host, block, stored).at(-1)?.[1].name ?? host;
+	const vms = await nova?.readVms(name);
+	const inNova = { vms: vms?.ok ? vms.value : [], evacuations };
+	if (isEachVmAccountedFor(host, block, stored, inNova)) return null;
+	const clients = await ceph('clients');
+	if (clients.ok && !clients.addresses.includes(block.address)) return null;
+	const why = clients.ok ? reasons.oldCopiesPossible : reasons.notUnblocked(clients.error);
+	return { kind: 'wait', why } as const;
+}
+
 /**
  * Lifts the block of a host that is back, once no old copy of a VM is left on it. Returns null if it
  * has no block any more, and otherwise the obstacle.
@@ -143,7 +163,9 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 	if (service && !service.ok) return wait(service.error);
 	if (evacuations && !evacuations.ok) return wait(evacuations.error);
 	const oldCopies = service?.value && evacuations ? countOldCopies(evacuations.value) : null;
-	const objection = liftingObjection(host, block, stored, oldCopies);
+	const objection =
+		liftingObjection(host, block, stored, oldCopies) ??
+		(await unaccountedVmObjection(host, block, stored, evacuations?.value ?? [], context));
 	if (objection !== null) return objection;
 
 	const lifting_at = clock.now();

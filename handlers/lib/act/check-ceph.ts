@@ -4,6 +4,7 @@
  */
 
 import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
+import { unrecordedBlocks } from '../decide/recovery/block.ts';
 import { hostIpIn, noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
 import type { Ceph } from '../io/ceph/ceph.ts';
 import type { Kv } from '../io/consul/kv.ts';
@@ -12,7 +13,7 @@ import type { Snapshot } from '../model/kv.ts';
 import type { Settings } from '../model/settings.ts';
 import { isSameJson } from '../model/world.ts';
 import { type CephReading, decideCephCheck } from '../report/block-findings.ts';
-import { readStored, updateAnnotation } from '../store.ts';
+import { putAnnotation, readStored, updateAnnotation } from '../store.ts';
 
 /** The rights are tested with a host's address, because a capability can be limited to a subnet. */
 async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<CephReading> {
@@ -27,7 +28,7 @@ async function readCeph(ceph: Ceph, snapshot: Snapshot | undefined): Promise<Cep
 
 /**
  * Returns the findings and a summary. If `recordAs` gives this controller's name, it also stores in
- * KV which hosts have Ceph clients, and which of our blocks are on the blocklist.
+ * KV which hosts have Ceph clients, and which hosts are on the blocklist.
  */
 export async function checkCeph(
 	network: string,
@@ -61,6 +62,9 @@ export async function checkCeph(
 				isSameJson(last, value) ? { ...value, listed } : last,
 			);
 		}
+		for (const [host, block] of unrecordedBlocks(reading.blocks, snapshot, before))
+			if (!stored.annotations.blocked[host])
+				await putAnnotation({ kv }, stored, 'blocked', host, block);
 	}
 	return decideCephCheck(reading, snapshot, Object.fromEntries(unchangedBlocks));
 }

@@ -15,6 +15,7 @@ import {
 	type PowerReading,
 	type RoundProgress,
 	withBmcReading,
+	withPowerOffUnsent,
 	withRenewedLease,
 	withRoundResult,
 	withUnansweredBmc,
@@ -120,16 +121,19 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
 	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
 	// The callback below runs only after a device has answered a reading.
-	let hasAnswered = false;
-	const call = fence.powerOff(host, () => {
+	let [hasAnswered, isSent] = [false, false];
+	const call = fence.powerOff(host, async () => {
 		hasAnswered = true;
-		return isAllowed();
+		const maySend = await isAllowed();
+		isSent ||= maySend;
+		return maySend;
 	});
 	const result = await whileLeased(context, makeLeaseRenewer(context, job, 'off'), call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {
-		const updated = withRoundResult(incident, result, progress);
+		const dated = isSent ? incident : withPowerOffUnsent(incident, job.earlierOffAt, progress);
+		const updated = withRoundResult(dated, result, progress);
 		if (result.ok || hasAnswered) return updated;
 		return withUnansweredBmc(updated, progress, context.settings.fencing);
 	});

@@ -9,14 +9,20 @@ import {
 	isBaselineReadDue,
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
-import { isVerifyingForceDown, withHeartbeat } from '../decide/recovery/compute-service.ts';
-import { mustStayOff } from '../decide/recovery/early-return.ts';
-import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
+import { withHeartbeats } from '../decide/recovery/compute-service.ts';
+import { watchedVms } from '../decide/recovery/vm-watch.ts';
+import {
+	countVms,
+	statusWith,
+	successfulEvacuations,
+	withMasakariStatus,
+} from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { vmRecoveryText } from '../messages/text.ts';
 import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
-import { isSameJson, type World } from '../model/world.ts';
+import type { Evacuation } from '../model/openstack.ts';
+import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
@@ -40,6 +46,7 @@ export async function recordBaseline(
 		vms.ok ? vms.value : null,
 		stored.annotations.before[host]?.value,
 		now,
+		watchedVms(stored.annotations['vm-watch'][host]?.value),
 	);
 	await putAnnotation(context, stored, 'before', host, baseline);
 }
@@ -51,8 +58,9 @@ export async function recordBaseline(
 async function readVmCount(
 	{ name, vms: previousCount }: Incident,
 	runningBefore: readonly string[] | undefined,
-	{ nova, clock }: Context,
-): Promise<VmCount | null> {
+	{ nova }: Context,
+	now: () => number,
+): Promise<{ vms: VmCount; evacuations: readonly Evacuation[] } | null> {
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.
 	const onSource = nova && (await readVmsCheckingCell(name, nova));
@@ -68,7 +76,8 @@ async function readVmCount(
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
 	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
-	return countVms(previousCount, evacuations.value, stayed, onTargets, clock.now(), runningBefore);
+	const vms = countVms(previousCount, evacuations.value, stayed, onTargets, now(), runningBefore);
+	return { vms, evacuations: evacuations.value };
 }
 
 /**
@@ -77,10 +86,12 @@ async function readVmCount(
  */
 export async function followRecovery(
 	{ host, uuid, key: historyKey }: StepOf<'follow'>,
-	{ stored }: World,
+	world: World,
 	context: Context,
 ): Promise<void> {
-	const { masakari, nova, clock, kv, log } = context;
+	const { masakari, clock, kv, log } = context;
+	const { stored } = world;
+	const now = () => correctedWallTime(clock.now(), world.masakari);
 	const incident = (historyKey ? stored.history[historyKey] : stored.incidents[host])?.value;
 	if (incident === undefined) return;
 	const lastStatus = incident.masakari_status;
@@ -94,27 +105,34 @@ export async function followRecovery(
 		throw new MasakariError(
 			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
 		);
-	const { status } = statusRead;
-	const needsHeartbeat =
-		isVerifyingForceDown(incident, clock.now()) ||
-		(incident.nova !== undefined &&
-			mustStayOff({ ...incident, masakari_status: status }, clock.now()));
-	const [vms, service] = await Promise.all([
-		readVmCount(incident, vmsRunningBefore(host, incident, stored), context),
-		!historyKey && needsHeartbeat ? nova?.readService(incident.name) : null,
-	]);
+	const counted = await readVmCount(
+		incident,
+		vmsRunningBefore(host, incident, stored),
+		context,
+		now,
+	);
+	const vms = counted?.vms ?? null;
+	// An evacuation after Masakari has failed is an operator's.
+	const isOurs = !isFinal || lastStatus === 'finished';
+	const status = statusWith(statusRead.status, (isOurs && counted?.evacuations) || []);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;
+		// After another power-off, the heartbeats of this observation are outdated.
 		const current =
-			service?.ok && service.value ? withHeartbeat(previous, service.value) : previous;
+			historyKey || !isSameJson(previous, incident)
+				? previous
+				: withHeartbeats(previous, host, world);
 		hasNewStatus = current.masakari_status !== status;
 		hasNewCount = vms !== null && !isSameJson(vms, current.vms);
 		if (!hasNewStatus && !hasNewCount) return current;
-		return {
-			...(hasNewStatus ? withMasakariStatus(current, status, clock.now()) : current),
-			...(vms && hasNewCount && { vms }),
-		};
+		const next = hasNewStatus ? withMasakariStatus(current, status, now()) : current;
+		if (vms) return { ...next, vms };
+		// A count from before the end of the evacuation would show it as failed.
+		const { vms: outdated, ...uncounted } = next;
+		return status === 'finished' && outdated?.failed === 0 && outdated.running < outdated.total
+			? uncounted
+			: next;
 	};
 	if (historyKey) {
 		await updateClosedIncident(kv, historyKey, (closed) => {

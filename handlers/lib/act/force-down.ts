@@ -20,6 +20,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { Incident } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
+import { refreshHeartbeats } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { readStored, updateIncident } from '../store.ts';
@@ -39,20 +40,21 @@ const afterError = ({ error, isSlow }: { readonly error: string; readonly isSlow
  * commit, so `isStillAllowed` is asked after that, and last.
  */
 async function requestForceDown(
+	{ host }: FencingJob,
 	incident: Incident,
-	{ nova, clock }: Context,
+	observed: Pick<World, 'services' | 'heartbeats'>,
+	{ nova }: Context,
 	isStillAllowed: () => Promise<boolean>,
 ): Promise<ForceDownOutcome> {
-	if (nova === null)
+	const { services } = observed;
+	if (nova === null || services === null)
 		return notYet("Nova's endpoint is unknown, because Keystone is not configured");
-	// The time that Nova takes to answer must not count as time without a heartbeat.
-	const askedAt = clock.now();
-	const found = await nova.readService(incident.name);
-	if (!found.ok) return afterError(found);
-	const service = found.value;
-	if (service === null) return notYet(`Nova has no nova-compute service on ${incident.name}`);
+	if (!services.ok)
+		return { ...notYet(services.error), ...(services.reason === 'slow' && { isSlow: true }) };
+	const service = services.byHost.get(host);
+	if (!service) return notYet(`Nova has no nova-compute service on ${incident.name}`);
 	if (service.isForcedDown) return { kind: 'down' };
-	const objection = forceDownObjection(service, incident, askedAt);
+	const objection = forceDownObjection(host, incident, observed);
 	if (objection) return objection;
 	if (!(await isStillAllowed())) return notYet(reasons.requestWithdrawn);
 	const forced = await nova.forceDown(service);
@@ -103,7 +105,10 @@ export async function runForceDownRound(job: FencingJob, context: Context): Prom
 	const incident = (await readStored(context)).incidents[job.host]?.value;
 	if (!incident || !awaitsForceDown(incident, job.openedAt)) return;
 
-	const call = requestForceDown(incident, withPatientNova(context), guardOf(job, context));
+	const patient = withPatientNova(context);
+	const call = refreshHeartbeats(patient).then((observed) =>
+		requestForceDown(job, incident, observed, patient, guardOf(job, context)),
+	);
 	const outcome = await whileLeased(context, () => renewLease(context, job), call);
 	await recordOutcome(context, job.host, job.openedAt, outcome);
 }
@@ -116,13 +121,14 @@ async function forceDownAndRecord(
 	context: Context,
 	host: string,
 	incident: Incident,
+	world: World,
 	deadline: number,
 ) {
 	const { clock, settings } = context;
 	const { opened_at: openedAt } = incident;
 	const round = { host, openedAt, round: 0, vector: {}, deadline };
 	const job: FencingJob = { kind: 'force-down', next: 'read', ...round };
-	const outcome = await requestForceDown(incident, context, guardOf(job, context));
+	const outcome = await requestForceDown(job, incident, world, context, guardOf(job, context));
 	await recordOutcome(context, host, openedAt, outcome);
 	if (outcome.kind === 'down' || !outcome.isSlow || settings.fencing.mode === 'none') return;
 	if (!needsForceDown(incident, settings.fencing, clock.now() + timersMs.busyNovaResponse)) return;
@@ -153,7 +159,7 @@ export async function startForceDown(
 	const committed = await commitIntent(incident, revalidated, lock, context);
 	if ('failure' in committed) return notStartedResult(committed.failure);
 	return {
-		completion: forceDownAndRecord(context, host, incident, committed.deadline),
+		completion: forceDownAndRecord(context, host, incident, world, committed.deadline),
 		failure: null,
 	};
 }

@@ -9,7 +9,6 @@
 
 import { type Context, withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
-import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import {
 	needsServiceForPowerOff,
 	newEarlyReturn,
@@ -20,27 +19,32 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
+import { statusWith } from '../decide/recovery/vms.ts';
 import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
+import type { ComputeService } from '../model/openstack.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
-import { putAnnotation, readStored, updateAnnotation, updateIncident } from '../store.ts';
+import { putAnnotation, readStored, updateAnnotation } from '../store.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
 import { makeRequestGuard, whileLeased } from './fencing-round.ts';
 
 /** Returns the evacuation's current status, or null if Masakari does not provide it. */
-async function readStatus({ uuid }: Incident, { masakari }: Context) {
+async function readStatus({ uuid, name }: Incident, { masakari, nova }: Context) {
 	const answer = uuid === undefined ? null : await masakari.readNotificationStatus(uuid);
-	return answer?.ok ? answer.status : null;
+	if (!answer?.ok) return null;
+	if (!finalStatuses.includes(answer.status)) return answer.status;
+	const evacuations = await nova?.readEvacuations(name);
+	return statusWith(answer.status, evacuations?.ok ? evacuations.value : []);
 }
 
 /** Stores an early return, which raises the alert, unless Masakari has ended the evacuation. */
@@ -122,11 +126,6 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 		isSent ? current : { ...current, offs: current.offs - 1 };
 	await record((current) => withRefenceResult(counted(current), result, clock.now()));
 	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
-	if (!result.ok && !isSent) return;
-	// Heartbeats that were recorded during a slow power-off would make the host seem to run still.
-	await updateIncident(kv, host, (current) =>
-		current.opened_at === job.openedAt ? withoutSignsOfReturn(current) : current,
-	);
 }
 
 /**
@@ -175,12 +174,7 @@ export async function startRefenceRound(
 	}
 	const { name } = step.incident;
 	const earlyReturn = withRefenceBegun(step.earlyReturn, next, clock.now(), timersMs.fencingLease);
-	// Heartbeats may be the only sign that the host runs, so they stay while Nova may yet forbid this.
-	const { nova } = step.incident;
-	const incident =
-		next === 'off'
-			? { ...withoutSignsOfReturn(step.incident), ...(awaitsNova && nova && { nova }) }
-			: step.incident;
+	const incident = next === 'off' ? withoutSignsOfReturn(step.incident) : step.incident;
 	const target = { step: { host: { host, name } }, world };
 	const committed = await commitIntent(incident, target, lock, context, earlyReturn);
 	if ('failure' in committed) return notStartedResult(committed.failure);

@@ -5,6 +5,7 @@
 
 import type { Context } from '../context.ts';
 import { baselineOf, disabledByOperator } from '../decide/recovery/baseline.ts';
+import { unrecordedBlocks } from '../decide/recovery/block.ts';
 import {
 	lastClosedIncident,
 	mayAutoReturn,
@@ -13,29 +14,27 @@ import {
 	type ReturnStep,
 } from '../decide/recovery/return-to-service.ts';
 import type { UpdateResult } from '../io/openstack/masakari-client.ts';
+import type { NovaFailure } from '../io/openstack/nova-client.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding } from '../model/finding.ts';
 import { hostOfRecord } from '../model/incident.ts';
 import type { SegmentHost } from '../model/openstack.ts';
 import type { Stored } from '../model/world.ts';
+import { failureReasonOf, refreshHeartbeats } from '../observe.ts';
 import { finding } from '../report/findings.ts';
 import { journalTexts } from '../report/journal.ts';
-import { updateClosedIncident } from '../store.ts';
+import { putAnnotation, readStored, updateClosedIncident } from '../store.ts';
 import { liftBlock } from './block.ts';
 
 /**
  * Turns a failed request into a step. A missing permission (401, 403) or an unknown Nova address
  * (status 0) needs an operator. Any other error may clear by itself.
  */
-function stepAfterError({
-	error,
-	status = 500,
-}: {
-	readonly error: string;
-	readonly status?: number;
-}) {
-	return { kind: [0, 401, 403].includes(status) ? 'refuse' : 'wait', why: error } as const;
-}
+const stepAfterError = (failure: NovaFailure) =>
+	({
+		kind: failureReasonOf(failure) === 'refused' ? 'refuse' : 'wait',
+		why: failure.error,
+	}) as const;
 
 /** Returns the name under which KV has a host of Masakari. */
 function nameInKv({ name }: SegmentHost, stored: Stored): string {
@@ -50,18 +49,24 @@ const storedBaseline = (host: SegmentHost, stored: Stored) =>
 async function readNextStep(
 	host: SegmentHost,
 	stored: Stored,
-	{ nova, clock }: Context,
+	context: Context,
 	lacksRequiredBaseline: boolean,
 ): Promise<ReturnStep> {
-	const backAt = lastClosedIncident(host.name.toLowerCase(), stored)?.record.closed_at ?? 0;
-	const before = storedBaseline(host, stored);
-	const facts = { host, before, lacksRequiredBaseline, backAt, now: clock.now() };
+	const { nova } = context;
+	const facts = { host, before: storedBaseline(host, stored), lacksRequiredBaseline };
 	if (nova === null) return nextReturnStep({ ...facts, evacuations: [] });
 	const service = await nova.readService(host.name);
 	if (!service.ok) return stepAfterError(service);
+	const tracked = service.value?.isForcedDown ? await refreshHeartbeats(context) : null;
+	const heartbeats = tracked?.heartbeats.get(nameInKv(host, stored));
 	const evacuations = await nova.readEvacuations(host.name);
 	if (!evacuations.ok) return stepAfterError(evacuations);
-	return nextReturnStep({ ...facts, service: service.value, evacuations: evacuations.value });
+	return nextReturnStep({
+		...facts,
+		service: service.value,
+		heartbeats,
+		evacuations: evacuations.value,
+	});
 }
 
 /** Whether there is a baseline from before the host's last recovery. */
@@ -71,6 +76,20 @@ function hasBaseline({ name }: SegmentHost, stored: Stored): boolean {
 		!!lastClosed &&
 		!!baselineOf(hostOfRecord(lastClosed.key, lastClosed.record), lastClosed.record, stored)
 	);
+}
+
+/** Returns KV with a record of the host's block, if Ceph has one of which KV knows nothing (I16). */
+async function withUnrecordedBlock(host: string, stored: Stored, context: Context) {
+	const { ceph, settings, kv } = context;
+	const { block: network } = settings.fencing;
+	if (!ceph || network === undefined || stored.annotations.blocked[host]) return stored;
+	const found = await ceph('blocks');
+	if (!found.ok) return { kind: 'wait', why: reasons.cephUnreadable(found.error) } as const;
+	const blocks = unrecordedBlocks(found.addresses, stored.snapshots[network]?.value, stored);
+	const block = new Map(blocks).get(host);
+	if (block === undefined) return stored;
+	await putAnnotation(context, stored, 'blocked', host, block);
+	return readStored({ kv });
 }
 
 /** One pass changes Masakari, one changes Nova, and the last finds both done. */
@@ -91,8 +110,11 @@ export async function returnToService(
 	initiator: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
 	// The block comes first, because no VM could open its disk on the host.
-	if (stored.annotations.blocked[nameInKv(host, stored)]) {
-		const obstacle = await liftBlock(nameInKv(host, stored), stored, context);
+	const name = nameInKv(host, stored);
+	const withBlock = await withUnrecordedBlock(name, stored, context);
+	if ('why' in withBlock) return withBlock;
+	if (withBlock.annotations.blocked[name]) {
+		const obstacle = await liftBlock(name, withBlock, context);
 		if (obstacle) return obstacle;
 		if (initiator === 'person') printProgress(journalTexts.unblocked);
 	}

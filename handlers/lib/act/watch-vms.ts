@@ -13,6 +13,7 @@ import {
 	dueVmWatchTasks,
 	isVmWatchOver,
 	type VmWatchTask,
+	watchedVms,
 	withVmCheck,
 } from '../decide/recovery/vm-watch.ts';
 import { automaticAcknowledgement, powerOffsWithoutNotification } from '../decide/recovery/vms.ts';
@@ -70,7 +71,7 @@ export async function watchVms({ hosts, view, world }: Plan, context: Context): 
 	const take = async ({ kind, host, name }: VmWatchTask) => {
 		const previous = world.stored.annotations['vm-watch'][host]?.value;
 		const put = (watch: VmWatch) => putAnnotation(context, world.stored, 'vm-watch', host, watch);
-		if (kind === 'shutdown') return previous && put({ ...previous, running: previous.stopped });
+		if (kind === 'shutdown') return previous && put({ ...previous, running: watchedVms(previous) });
 		let found = await readHost(nameInNova(host, world) ?? name, nova);
 		if (found === 'unlisted') found = await readUnderMasakariName(host);
 		if (found === null || found === 'unlisted') return;

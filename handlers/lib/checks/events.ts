@@ -12,7 +12,7 @@ import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { correctedWallTime, type World } from '../model/world.ts';
-import { observe, observeWithMasakari } from '../observe.ts';
+import { observe } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/check-output.ts';
 import {
 	controllerProblemTrigger,
@@ -49,14 +49,6 @@ interface ObservedContext {
 	readonly world: World;
 }
 
-async function observeForEvents(context: Context): Promise<ObservedContext> {
-	const world = await observe(context);
-	// If this controller has stored a fault that keeps it from notifying, the cause may be its clock.
-	// Then Masakari is read, to take the time from there.
-	const needsMasakariTime = world.masakari === null && world.stored.notifiers[context.self];
-	return { context, world: needsMasakariTime ? await observeWithMasakari(context) : world };
-}
-
 function senderOf(machine: EventCheckMachine, observed?: ObservedContext): Sender {
 	return {
 		self: observed?.context.self ?? machine.hostname,
@@ -75,16 +67,13 @@ export async function checkEvents(machine: EventCheckMachine): Promise<CheckResu
 	let sender = senderOf(machine);
 	let eventObservation = observationOf();
 	try {
-		const observed = await observeForEvents(await machine.openContext());
+		const context = await machine.openContext();
+		const observed = { context, world: await observe(context) };
 		sender = senderOf(machine, observed);
 		eventObservation = decideTriggers(plan(observed.world), kvPrefix);
 		findings.push(
 			...unsentEventFindings(
-				await queueAndSendEvents(
-					queueInKv(observed.context.uninterruptibleKv),
-					eventObservation,
-					sender,
-				),
+				await queueAndSendEvents(queueInKv(context.uninterruptibleKv), eventObservation, sender),
 			),
 		);
 		eventObservation = observationOf();

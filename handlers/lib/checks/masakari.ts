@@ -1,13 +1,17 @@
 /** The work of `checks/masakari`, whose header lists its steps. */
 
 import { refreshPermissionIfDue } from '../act/permission.ts';
+import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
+import { watchVms } from '../act/watch-vms.ts';
 import type { Context } from '../context.ts';
+import { withPatientNova } from '../context.ts';
 import { plan } from '../decide/plan.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
-import type { Stored } from '../model/world.ts';
-import { observeWithMasakari } from '../observe.ts';
+import type { MasakariFacts, SegmentHost } from '../model/openstack.ts';
+import type { Stored, World } from '../model/world.ts';
+import { observeWithMasakari, refreshHeartbeats } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/check-output.ts';
 import {
 	decideMasakariFindings,
@@ -23,6 +27,8 @@ import type { CheckResult } from '../run.ts';
 import type { Config } from '../schema/files/config.ts';
 import { putNotifierFaults } from '../store.ts';
 
+type CheckConfig = Pick<Config, 'kvPrefix' | 'autoReturnToService'>;
+
 /** Reads from Masakari the status of each notification that KV records as accepted, by host. */
 async function readNotificationStatuses(
 	stored: Stored,
@@ -36,15 +42,25 @@ async function readNotificationStatuses(
 	return new Map(await Promise.all(requests));
 }
 
-/** `loadIdentity` reads this controller's credentials. It is called only if they are to be tested. */
-export async function checkMasakari(
+/** Does what needs Nova's answer. The cycles do some of it too, but do not wait for a busy Nova. */
+async function compareWithNova(world: World, context: Context) {
+	const patient = { ...withPatientNova(context), latestRequestStart: context.clock.uptime() + 1 };
+	const findOld = async () => {
+		const observed = { ...(await refreshHeartbeats(patient)), now: world.now };
+		return { observed, oldCopies: await findOldCopies(observed, patient) };
+	};
+	const [found] = await Promise.all([findOld(), watchVms(plan(world), patient)]);
+	return found;
+}
+
+/** Returns the findings about Masakari, and about hosts that are back from their evacuation. */
+async function compareWithMasakari(
+	world: World & { readonly masakari: MasakariFacts },
 	context: Context,
-	config: Pick<Config, 'kvPrefix' | 'autoReturnToService'>,
+	config: CheckConfig,
 	loadIdentity: () => MasakariIdentity | null,
-): Promise<CheckResult> {
-	const { settings } = context;
-	const world = await observeWithMasakari(context);
-	const { stored, masakari: masakariFacts } = world;
+) {
+	const { stored, settings, masakari: masakariFacts } = world;
 	const isActing = settings.mode === 'act'; // mode `observe` allows no POST, not even a probe
 	const requester = isActing && masakariFacts.ok ? loadIdentity() : null;
 	const permission = requester && (await refreshPermissionIfDue(context, stored, requester));
@@ -61,17 +77,35 @@ export async function checkMasakari(
 		({ name }) => !blocked.some(({ host }) => host === name.toLowerCase()),
 	);
 	const returnFindings = [...blocked, ...(await checkPartlyReturnedHosts(others, stored, context))];
-	const hosts = masakariFacts.ok ? [...masakariFacts.hosts.values()] : [];
-	const segments = new Set(hosts.map(({ segment }) => segment));
-	const healthyText = passingTexts.masakari(hosts.length, segments.size, isActing);
 	const findings = [
 		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix),
 		...configFindings,
 		...returnFindings,
 	];
+	return { findings, notifyFaults };
+}
+
+/** `loadIdentity` reads this controller's credentials. It is called only if they are to be tested. */
+export async function checkMasakari(
+	context: Context,
+	config: CheckConfig,
+	loadIdentity: () => MasakariIdentity | null,
+): Promise<CheckResult> {
+	const world = await observeWithMasakari(context);
+	const [inMasakari, { observed, oldCopies }] = await Promise.all([
+		compareWithMasakari(world, context, config, loadIdentity),
+		compareWithNova(world, context),
+	]);
+	const { masakari, settings } = world;
+	const hosts = masakari.ok ? masakari.hosts : new Map<string, SegmentHost>();
+	const segments = new Set([...hosts.values()].map(({ segment }) => segment));
+	const healthyText = passingTexts.masakari(hosts.size, segments.size, settings.mode === 'act');
+	const named = [...oldCopies, ...inMasakari.findings];
+	const findings = [...named, ...forcedDownFindings(hosts, observed, named)];
 	return {
 		findings,
 		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),
-		metrics: () => masakariMetrics(masakariFacts, decideProtection(plan(world), notifyFaults)),
+		metrics: () =>
+			masakariMetrics(masakari, decideProtection(plan(world), inMasakari.notifyFaults)),
 	};
 }

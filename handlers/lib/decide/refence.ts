@@ -29,7 +29,8 @@ export function reasonNotToRefence(
 	earlyReturn: EarlyReturn,
 	world: World,
 ): string | null {
-	if (!mustStayOff(incident, world.now)) return reasons.evacuationOver;
+	const isStalled = Math.abs(world.now - (incident.notified_at ?? 0)) >= timersMs.maxKeepOff;
+	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.
 	if (facts.incident === undefined) return reasons.incidentClosed;
 	if (world.settings.fencing.mode !== powerOffMode) return reasons.modeSwitchesNothing;
@@ -61,8 +62,7 @@ export function earlyReturnStep(
 ): StepOf<'record-return' | 'refence'> | 'wait' | null {
 	const { host, incident } = facts;
 	const { stored, now } = world;
-	if (!incident || !mustStayOff(incident, now) || !isRunningAgain(facts, incident, now))
-		return null;
+	if (!incident || !mustStayOff(incident) || !isRunningAgain(host, incident, world)) return null;
 	const earlyReturn = earlyReturnOf(host, incident, stored);
 	if (earlyReturn === undefined) return { kind: 'record-return', host, incident };
 	if (reasonNotToRefence(facts, incident, earlyReturn, world) !== null) return null;

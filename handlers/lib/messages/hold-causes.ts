@@ -63,6 +63,8 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 	'local-disks': ({ vms }) => `an evacuation may erase the local disks of ${vms} of its VMs`,
 	'disks-unknown': ({ error }) =>
 		`an evacuation may erase local disks, and Nova has not listed its VMs ${error === null ? 'yet' : `(${error})`}`,
+	'nova-away': ({ error }) => `Nova could move no VM, because it cannot be queried (${error})`,
+	'nova-has-no-host': () => "Nova could move no VM, because it receives no host's heartbeats",
 	'masakari-unreadable': ({ error }) => `Masakari cannot be queried (${error})`,
 	'name-refused': () => refusedName.cause,
 	'no-segment': () => 'it is in no failover segment of Masakari',

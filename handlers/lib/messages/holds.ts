@@ -140,7 +140,7 @@ const remedies: { readonly [Kind in keyof Causes]: Remedy<Causes[Kind]> } = {
 		}),
 	'sends-heartbeats': (_, host) =>
 		command(
-			`${holdEndText('This hold ends if they stop or Nova cannot be queried', host)} Check its agents, addresses and firewall. Only if it is powered off${diskLossNote}`,
+			`${holdEndText('This hold ends once they stop and Nova has the host down', host)} Check its agents, addresses and firewall. Only if it is powered off${diskLossNote}`,
 			fixes.recover(host),
 		),
 	'needed-for-quorum': ({ remaining, servers }, { name }) =>
@@ -171,6 +171,12 @@ const remedies: { readonly [Kind in keyof Causes]: Remedy<Causes[Kind]> } = {
 	'local-disks': (_, host) => diskLossRemedy(noTimeout, host),
 	'disks-unknown': (_, host) =>
 		diskLossRemedy('This hold ends if Nova shows that all boot from volumes.', host),
+	'nova-away': (_, host) =>
+		advice(
+			`${releaseWarning('Once it answers', host)}Restore Nova's API. hostmonitor keeps trying.`,
+		),
+	'nova-has-no-host': (_, host) =>
+		advice(`${releaseWarning('Once it does', host)}Check Nova's message bus and its conductors.`),
 	'masakari-unreadable': (_, host) =>
 		advice(
 			`${releaseWarning('Once it answers', host)}Restore access to Masakari. hostmonitor keeps trying.`,

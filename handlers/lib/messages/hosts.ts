@@ -127,6 +127,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'held-by-alive': heldByTemplate,
 	'held-by-clock': heldByTemplate,
 	'held-by-disks': heldByTemplate,
+	'held-by-nova': heldByTemplate,
 	'held-by-masakari': heldByTemplate,
 	'held-by-mode': heldByTemplate,
 	'maintenance-ends': {
@@ -267,6 +268,10 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 						? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
 						: `Start them${stopped === undefined ? ', then' : '. If they are meant to stay stopped,'} run: ${fixes.acknowledge({ name })}`),
 	},
+	'only-kernel-runs': {
+		text: ({ name, networks }) =>
+			`Only the kernel of ${name} answers, on ${networksText(networks)}: Consul and nova-compute do not, so its VMs may be down. It may be booting, or writing a crash dump. With fencing.mode: power-off it counts as failed after 5 min. Check its console.`,
+	},
 	// A link that has just failed looks the same for some seconds, so the link comes first.
 	'agent-dead': {
 		text: ({ name, networks, late }) =>
@@ -313,7 +318,9 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'host-blocked': {
 		fix: (facts) => (facts.meant_for ? fixes.unblock(facts) : fixes.return(facts)),
-		text: ({ name, address, meant_for, unreported }, fix) => {
+		text: ({ name, address, meant_for, unreported, down }, fix) => {
+			if (down)
+				return `${name} is down, and Ceph blocks its address ${address}. No VM there will reach its disks. Once it is back on all networks, run: ${fix}`;
 			if (unreported)
 				return `${name} is running, and Ceph blocks its address ${address}. Its VMs were not evacuated, and cannot use their disks. The block is lifted once it is back on all networks: then hard-reboot its VMs. If the block stays, run: ${fix}`;
 			return meant_for

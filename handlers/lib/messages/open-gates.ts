@@ -27,6 +27,7 @@ const openGateTexts: Readonly<Record<GateCode, (facts: OpenGateFacts) => string>
 			? "Masakari's time is unknown, so the clock is not checked"
 			: `this controller's clock is ${(offsetMs / 1000).toFixed(1)} s from Masakari's`,
 	disks: () => 'it is not held for the local disks of its VMs (vm_disks)',
+	nova: () => 'nothing shows that Nova could move no VM',
 	masakari: ({ segment }) =>
 		`Masakari would accept a notification${segment ? ` (segment ${segment})` : ''}`,
 	mode: () => 'this controller may act (mode: act)',

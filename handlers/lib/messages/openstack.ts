@@ -83,6 +83,11 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 		text: ({ name }, fix) =>
 			`${name} is up, but Masakari still has it on maintenance. ${unprotected} If it is fit to run VMs again, run: ${fix}`,
 	},
+	'forced-down': {
+		fix: fixes.return,
+		text: ({ name }, fix) =>
+			`Nova has ${name} forced down, so it gets no VMs, and those on it cannot be started or stopped. If it is up and fit to run VMs, run: ${fix}`,
+	},
 	'return-waits': {
 		text: ({ name, error }) =>
 			`${name} is back, but gets no VMs yet. Its return to service is not complete: ${error}`,

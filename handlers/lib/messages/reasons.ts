@@ -50,6 +50,8 @@ export const reasons = {
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',
 	oldCopiesUnknown: (address: string) =>
 		`Ceph blocks it, and without Nova it is unknown whether old copies of its VMs still run. Only if virsh list there shows none, run this and repeat the command: ${fixes.unblock({ address })}`,
+	oldCopiesPossible:
+		'it stays blocked while Ceph has a client at its address, which may be the old copy of a deleted VM. Reboot it.',
 	blockDisabled:
 		'Ceph may still block it, and fencing.block is no longer set. Restore that setting and the section block in fencing.yaml until the block is lifted.',
 	notUnblocked: (error: string) => `its block in Ceph is not lifted yet: ${error}`,

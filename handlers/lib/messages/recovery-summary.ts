@@ -1,6 +1,11 @@
 /** Summarises a recovery for its event: the failure, the power-off, the VMs, and the next step. */
 
-import { type ClosedIncident, type Incident, nonPowerProofOf } from '../model/incident.ts';
+import {
+	type ClosedIncident,
+	type Incident,
+	nonPowerProofOf,
+	wasPowerOffSent,
+} from '../model/incident.ts';
 import { proofTexts } from './hosts.ts';
 import { fixes, lostNetworksText, type Message, timeText, vmRecoveryText } from './text.ts';
 
@@ -12,31 +17,38 @@ function elapsedText(ms: number): string {
 	return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
+/** An incident, and how often its host was powered off after the notification. */
+type Recovery = (Incident | ClosedIncident) & { readonly refences?: number };
+
 /** Whether the summary says that hostmonitor has powered the host off. Undefined if it cannot tell. */
-export function wasPoweredOff(incident: Incident): boolean | undefined {
-	const { fencing, recover } = incident;
-	if (nonPowerProofOf(incident) || !fencing?.offs) return false;
-	const isDeclared = fencing.readings === 0 && recover;
-	return fencing.proven_at === undefined || isDeclared ? undefined : true;
+export function wasPoweredOff(recovery: Recovery): boolean | undefined {
+	const { fencing, recover, refences } = recovery;
+	if (refences) return true;
+	if (!wasPowerOffSent(recovery)) return false;
+	const isConfirmed = fencing?.proven_at !== undefined && !nonPowerProofOf(recovery);
+	const isDeclared = fencing?.readings === 0 && recover;
+	return isConfirmed && !isDeclared ? true : undefined;
 }
 
-function powerText(incident: Incident): string {
-	const { fencing, recover } = incident;
-	const proof = nonPowerProofOf(incident);
-	if (proof) return `It was not powered off, and its VMs cannot write: ${proofTexts[proof]}.`;
+function powerText(recovery: Recovery): string {
+	const { fencing, recover, refences } = recovery;
+	const [proof, isSent] = [nonPowerProofOf(recovery), wasPowerOffSent(recovery)];
+	if (refences) return 'It ran again during its evacuation, and hostmonitor powered it off.';
+	if (proof)
+		return `${isSent ? 'Its power-off was not confirmed' : 'It was not powered off'}, and its VMs cannot write: ${proofTexts[proof]}.`;
 	if (fencing?.proven_at === undefined) {
-		return fencing?.offs
+		return isSent
 			? 'hostmonitor tried to power it off, but cannot prove that it is off.'
 			: 'hostmonitor did not power it off.';
 	}
 	if (fencing.readings === 0 && recover) return 'An operator declared it powered off.';
-	return fencing.offs > 0
+	return isSent
 		? 'hostmonitor powered it off.'
 		: 'Its BMC reported it off, so hostmonitor did not power it off.';
 }
 
 /** Says when the host failed, on which networks, and whether it was powered off. */
-export const failureSummaryText = (incident: Incident): string =>
+export const failureSummaryText = (incident: Recovery): string =>
 	`${incident.name} failed at ${timeText(failedAt(incident))}: it was ${lostNetworksText(incident.vector)}. ${powerText(incident)}`;
 
 function evacuationText(incident: Incident): string {
@@ -68,7 +80,7 @@ function nextStep(incident: Incident | ClosedIncident): Message {
 }
 
 /** The message of a recovery that Masakari has finished. */
-export function recoveredMessage(incident: Incident | ClosedIncident): Message {
+export function recoveredMessage(incident: Recovery): Message {
 	const { fix, text } = nextStep(incident);
 	return { fix, text: `${failureSummaryText(incident)} ${evacuationText(incident)} ${text}` };
 }

@@ -19,6 +19,28 @@ export const baselineShape = shape.kvValue({
 	running: shape.optional(shape.listOf(shape.name)),
 });
 
+/** What one reading shows of a compute service. `flags` describes all that an edit can change. */
+export type ServiceReading = shape.TypeOf<typeof serviceReadingShape>;
+
+const serviceReadingShape = shape.object({ updated_at: shape.time, flags: shape.text });
+
+/** The heartbeats of one host, with the last reading of its service. */
+export type Heartbeats = shape.TypeOf<typeof heartbeatsShape>;
+
+const heartbeatsShape = shape.object({
+	...serviceReadingShape.properties,
+	/** When we last proved it off, or powered it off again; 0 if we have not. */
+	after: shape.time,
+	/** The heartbeats that were seen after that. It is 0 again once they have ended for good. */
+	received: shape.count,
+	/** The heartbeats that it has missed since its last. */
+	missed: shape.count,
+	/** Other hosts, with the number of heartbeats that each has sent since this host's last. */
+	witnesses: shape.recordOf(
+		shape.object({ ...serviceReadingShape.properties, since: shape.count }),
+	),
+});
+
 /** KV `vm-watch/<host>/`: the VMs that must run again when a failed host is back. */
 export type VmWatch = shape.TypeOf<typeof vmWatchShape>;
 
@@ -33,6 +55,8 @@ const vmWatchShape = shape.kvValue({
 	stopped: shape.listOf(shape.name),
 	/** When they were last compared; absent until the host is back. */
 	checked_at: shape.optional(shape.time),
+	/** Its compute service at that check. */
+	service: shape.optional(serviceReadingShape),
 	/** The first such check at which nova-compute had a heartbeat. */
 	heard_at: shape.optional(shape.time),
 	acknowledged: shape.optional(commandRecordShape),
@@ -62,7 +86,9 @@ const earlyReturnShape = shape.kvValue({
 	error: shape.optional(shape.text),
 	/** Why Masakari's or Nova's answer forbade the power-off; absent once one is committed. */
 	objection: shape.optional(shape.text),
-	/** Its BMC reported off while the host was running, so it is not used again. */
+	/** When the first and the last of consecutive readings of off were taken while it seemed to run. */
+	read_off: shape.optional(shape.object({ first: shape.time, last: shape.time })),
+	/** It went on running long after its BMC had reported off, so that BMC is not used again. */
 	doubt: shape.optional(shape.boolean),
 	acknowledged: shape.optional(commandRecordShape),
 });
@@ -138,6 +164,8 @@ export const annotationShapes = {
 	'ceph-clients': cephClientsShape,
 	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,
+	/** KV `heartbeats/nova/`, by host. It exists once Nova has listed its services. */
+	heartbeats: shape.kvValue({ hosts: shape.recordOf(heartbeatsShape) }),
 	'vm-watch': vmWatchShape,
 };
 

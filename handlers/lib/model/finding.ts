@@ -115,14 +115,21 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	}>;
 	/**
 	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
-	 * Masakari was not notified, so no VM has moved.
+	 * Masakari was not notified, so no VM has moved. `down`: the host does not run.
 	 */
-	'host-blocked': AboutHost<{ address: string; meant_for?: string; unreported?: true }>;
+	'host-blocked': AboutHost<{
+		address: string;
+		meant_for?: string;
+		unreported?: true;
+		down?: true;
+	}>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
 	 * would count as failed, and that has lasted too long.
 	 */
 	'agent-dead': AboutHost<{ networks: readonly string[]; late: boolean }>;
+	/** Its kernel refuses the probes on `networks`, and neither an agent nor nova-compute runs. */
+	'only-kernel-runs': AboutHost<{ networks: readonly string[] }>;
 	'host-unseen': AboutHost<{ networks: readonly string[] }>;
 	/** The host is not up on some networks, and the matrix does not recover it for that. */
 	'left-alone': AboutHost<{ ill: Vector }>;
@@ -218,6 +225,8 @@ export interface OpenStackFindingFacts {
 	/** Masakari lacks the recorded notification, or (`foreign`) has it for another host. */
 	'notification-unknown': AboutHost<{ uuid: string | null; key: string; foreign: boolean }>;
 	'out-of-service': AboutHost;
+	/** Nova has the host forced down, and it has no open incident. */
+	'forced-down': AboutHost;
 	'return-waits': AboutHost<{ error: string }>;
 	'segment-disabled': { segment: string; names: readonly string[] };
 	'no-segment': AboutHost;

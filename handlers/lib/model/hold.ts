@@ -22,6 +22,7 @@ export const gateNames = [
 	'alive',
 	'clock',
 	'disks',
+	'nova',
 	'masakari',
 	'mode',
 ] as const;
@@ -80,6 +81,10 @@ export interface Causes {
 	'local-disks': { vms: number };
 	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
 	'disks-unknown': { error: string | null };
+	/** Nova has answered before, and does not now. */
+	'nova-away': { error: string };
+	/** Nova has all healthy hosts down, as when its message bus is down. */
+	'nova-has-no-host': unknown;
 	'masakari-unreadable': { error: string };
 	/** Masakari does not accept the host's name in a notification. */
 	'name-refused': unknown;

@@ -39,6 +39,7 @@ export interface Incident {
 	/** When the acceptance by Masakari was recorded. `uuid` is the id of the notification there. */
 	readonly notified_at?: number;
 	readonly uuid?: string;
+	/** It is `running` for as long as Nova moves a VM, also if Masakari has ended the recovery. */
 	readonly masakari_status?: NotificationStatus;
 	/** When `masakari_status` was recorded. */
 	readonly status_at?: number;
@@ -90,8 +91,9 @@ export interface Fencing {
 	readonly round: number;
 	/** The controller that runs this round. */
 	readonly controller: string;
-	/** The power-offs that were committed, whether or not sent. `off_at` is about when the last ended. */
+	/** The power-offs that were committed, whether or not sent. */
 	readonly offs: number;
+	/** About when the last of them ended. One that is known not to have been sent does not count. */
 	readonly off_at?: number;
 	/** The number of consecutive readings of `off`, each made before the previous one expired. */
 	readonly readings: number;
@@ -143,8 +145,8 @@ export interface ForceDownState {
 	/** Why the last attempt did not force the host down. */
 	readonly error?: string;
 	/**
-	 * The time of the host's last heartbeat, by Nova's clock, as read after the force-down. `reports`
-	 * counts how often that time has advanced since: a host that is off sends no heartbeats.
+	 * Set if heartbeats went on after the proof: the date of one by Nova's clock, and their number by
+	 * then. Compat 0.4.0: that release also stores a number below two, which shows nothing.
 	 */
 	readonly heard_at?: number;
 	readonly reports?: number;
@@ -167,6 +169,10 @@ export type NotificationStatus = shape.TypeOf<typeof statusShape>;
 export const statusShape = shape.oneOf('new', 'running', 'error', 'finished', 'failed', 'ignored');
 
 export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed', 'ignored'];
+
+/** Whether Masakari was notified, and no further VM will be moved. */
+export const isEvacuationOver = ({ state, masakari_status = 'new' }: Incident): boolean =>
+	state === 'notified' && finalStatuses.includes(masakari_status);
 
 /** An operator's command: who ran it, why and when. */
 export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;
@@ -215,6 +221,10 @@ export function isPowerOffCommitted(incident: Incident | undefined): boolean {
 	if (!incident?.fencing || incident.state === 'notified' || incident.forgotten) return false;
 	return incident.fencing.offs > 0 && incident.fencing.power !== 'on';
 }
+
+/** Whether a power-off has reached the host's fence device, or is on its way. */
+export const wasPowerOffSent = (incident: Pick<Incident, 'fencing'> | undefined): boolean =>
+	!!incident?.fencing?.offs && incident.fencing.off_at !== undefined;
 
 /**
  * Returns the host that a history record belongs to. The name in its key `TIME-HOST` is Consul's,

@@ -3,6 +3,45 @@
 import * as shape from '../shape.ts';
 import type { NotificationStatus } from './incident.ts';
 
+/** A host's nova-compute service, as Nova lists it. */
+export interface ComputeService {
+	/** The id that Nova's API needs to change the service. */
+	readonly id: string;
+	readonly host: string;
+	/** True if it sends heartbeats to Nova and is not forced down. */
+	readonly isUp: boolean;
+	/** True if Nova sends it no requests, and lets its VMs be evacuated at once. */
+	readonly isForcedDown: boolean;
+	/** True if new VMs may be scheduled to it. */
+	readonly isEnabled: boolean;
+	readonly disabledReason: string | null;
+	/**
+	 * The date of its last heartbeat or edit, in ms by Nova's clock; null if there was neither. Only
+	 * `decide/host/heartbeats.ts` interprets it.
+	 */
+	readonly updatedAt: number | null;
+}
+
+/** One attempt to move a VM off a failed host. */
+export interface Evacuation {
+	readonly vm: string;
+	/**
+	 * `accepted` and `pre-migrating`: in progress. `done`: the VM has moved. `completed`: its old
+	 * copy is deleted too. `error`: it failed.
+	 */
+	readonly status: string;
+	/** The destination host; null until there is one. */
+	readonly to: string | null;
+}
+
+/**
+ * Nova's compute services by Consul's name, or why they were not listed. `refused`: our credentials
+ * or the catalog do not allow it.
+ */
+export type ComputeServices =
+	| { readonly ok: true; readonly byHost: ReadonlyMap<string, ComputeService> }
+	| { readonly ok: false; readonly error: string; readonly reason: 'away' | 'slow' | 'refused' };
+
 /** The VMs that Nova lists on a host, or why they could not be read. */
 export type VmsOnHost =
 	| { readonly ok: true; readonly value: readonly Vm[] }

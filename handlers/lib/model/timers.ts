@@ -2,8 +2,8 @@
  * Every fixed duration that can delay or allow a recovery, in seconds, with its reason.
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
- * if that is configured. A force-down also waits until Nova's last heartbeat is `heartbeatTimeout`
- * old, which it usually is by then. The other timers apply to special cases.
+ * if that is configured. It must also have missed its heartbeats in Nova, which it usually has by
+ * then. The other timers apply to special cases.
  *
  * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. Gates
  * add their own waits: those of the storm gate, Nova's own timeout for heartbeats, and Masakari's
@@ -42,7 +42,8 @@ export const timers = {
 	reachCheckTrustedAfter: 30,
 	/**
 	 * A host that stays up elsewhere for this long after it lost or left one network is not shutting
-	 * down. Otherwise an agent that left for good would make its next crash look planned.
+	 * down. Otherwise an agent that left for good would make its next crash look planned. A host on
+	 * which only a kernel answers for this long is not booting.
 	 */
 	upElsewhereThreshold: 300,
 	/**
@@ -195,7 +196,7 @@ export const timers = {
 	 */
 	fencingHandover: 15,
 	/**
-	 * A fenced host is kept off for at most this long after the notification. An evacuation that
+	 * A fenced host is powered off again for at most this long after the notification. An evacuation that
 	 * takes longer has stalled, and an operator may have started the host on purpose.
 	 */
 	maxKeepOff: 7200,
@@ -256,16 +257,6 @@ export const timers = {
 
 	// Nova
 
-	/**
-	 * A host is forced down, or blocked in Ceph, only once Nova has had no heartbeat for this long.
-	 * nova-compute sends one every 10 s, and the rest allows for clock skew.
-	 */
-	heartbeatTimeout: 20,
-	/**
-	 * One missed heartbeat is enough if the host runs its crash kernel, or in mode `power-off` if it
-	 * lost its power by itself.
-	 */
-	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
 	 * The time for one answer of Nova in a cycle. An idle Nova needs a tenth of a second, and a cycle
 	 * that waits for it recovers no other host.
@@ -333,8 +324,6 @@ export const timers = {
 	 * host still looks healthy.
 	 */
 	shutdownAgentsStopped: 60,
-	/** A host returns to service only on a heartbeat newer than this: nova-compute may be dead. */
-	returnHeartbeatAge: 120,
 	/**
 	 * A host returns to service automatically after this long without a failure, in case it flaps.
 	 */
@@ -348,8 +337,7 @@ export const timers = {
 	// Clocks
 
 	/**
-	 * Our wall clock may be this far behind Masakari's. Beyond that, the `clock` gate closes. The same
-	 * skew is allowed for the times of Nova's heartbeats.
+	 * Our wall clock may be this far behind Masakari's. Beyond that, the `clock` gate closes.
 	 */
 	maxClockBehind: 5,
 	/** It may be one second more ahead, because Masakari's `Date` header is rounded down. */

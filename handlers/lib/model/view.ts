@@ -21,8 +21,8 @@ export interface View {
 	readonly yielding: Yield | null;
 	/** By Consul watch, whether its handler has work waiting. */
 	readonly watches: Readonly<Record<string, WatchState>>;
-	/** By network, its current or recent observation gap. */
-	readonly gaps: Readonly<Record<string, ObservationGap>>;
+	/** By network, its recent observation gaps, oldest first. */
+	readonly gaps: Readonly<Record<string, readonly ObservationGap[]>>;
 	/** The hosts that fail again and again. */
 	readonly flaps: ReadonlyMap<string, FlapSeries>;
 }

@@ -6,7 +6,7 @@
  * The invariants (I1, I2, …), which comments cite, are listed in `handlers/README.md`.
  */
 
-import type { Annotations } from './annotations.ts';
+import type { Annotations, Heartbeats } from './annotations.ts';
 import type { NetworkReadings, ReachChecks, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
@@ -23,7 +23,7 @@ import type {
 	Unreadable,
 } from './kv.ts';
 import type { Verdict } from './matrix.ts';
-import type { MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
+import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
@@ -109,7 +109,8 @@ export interface World {
 	 */
 	readonly previousObservationAt: number | null;
 	/**
-	 * The wall time in ms. Only for timestamps shared with operators, Masakari or other controllers.
+	 * The wall time in ms, which is Masakari's if ours is known to be wrong. Only for timestamps shared
+	 * with operators, Masakari or other controllers.
 	 */
 	readonly now: number;
 	readonly stored: Stored;
@@ -127,16 +128,10 @@ export interface World {
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
-	/**
-	 * For unreachable hosts whose compute service is up in Nova, its last heartbeat in wall ms. A
-	 * host is absent if Nova could not be read.
-	 */
-	readonly heartbeats?: ReadonlyMap<string, number>;
-	/**
-	 * For hosts whose proof depends on it, the last heartbeat in wall ms. It is 0 if Nova has the
-	 * service down, or is not used. A host is absent if Nova could not be read.
-	 */
-	readonly novaHeartbeatsForProofs?: ReadonlyMap<string, number>;
+	/** Null if no decision needs them, or Nova is not used. */
+	readonly services: ComputeServices | null;
+	/** The heartbeats of the hosts that are tracked, including what `services` shows. */
+	readonly heartbeats: ReadonlyMap<string, Heartbeats>;
 	/**
 	 * The period in which this controller's cycles could not read the hub, if no cycle has stored a
 	 * view since.
@@ -158,6 +153,8 @@ export interface HostFacts {
 	readonly verdict: Verdict;
 	/** The networks where Consul has lost its agent, but a probe or a reach check shows it up. */
 	readonly upDespiteConsul: readonly string[];
+	/** The networks on which its kernel refuses the probes, while nothing else runs on it. */
+	readonly onlyKernelOn: readonly string[];
 	/** Its open incident. */
 	readonly incident: Incident | undefined;
 	/** This controller's state of the host from the previous cycle. */

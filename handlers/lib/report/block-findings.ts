@@ -1,5 +1,6 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
+import { keepsSendingHeartbeats } from '../decide/host/heartbeats.ts';
 import type { Plan } from '../decide/plan.ts';
 import { isLostFromBlocklist, wasMasakariNeverNotified } from '../decide/recovery/block.ts';
 import {
@@ -8,7 +9,6 @@ import {
 	unknownClients,
 } from '../decide/recovery/block-address.ts';
 import { type CephSession, sessionsWithRight } from '../decide/recovery/ceph-caps.ts';
-import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import type { Annotations } from '../model/annotations.ts';
 import type { Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -16,11 +16,12 @@ import type { Snapshot } from '../model/kv.ts';
 import { finding } from './findings.ts';
 
 /**
- * Reports blocked hosts that are running, and other hosts that are up at a blocked address. A host
+ * Reports blocked hosts, and other hosts that are up at a blocked address. A host
  * that is back before its notification is left out, because its block is lifted shortly. Also reports
  * the blocks of evacuated hosts that Ceph has lost.
  */
-export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Plan): Finding[] {
+export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
+	const { stored, snapshots } = world;
 	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]): Finding[] => {
 		const { address } = value;
 		const isNeverNotified = wasMasakariNeverNotified(name, value, stored);
@@ -32,7 +33,7 @@ export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Pla
 		const all = Object.values(snapshots);
 		const { vector, verdict, incident } = hosts.get(name) ?? {};
 		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);
-		const isRunning = isUp || (incident !== undefined && stillSendsHeartbeats(incident));
+		const isRunning = isUp || keepsSendingHeartbeats(name, world);
 		const isLiftedSoon = verdict === 'none' && incident && incident.state !== 'notified';
 		const hostsAtAddress = all.flatMap((snapshot) =>
 			Object.keys(snapshot.up).filter(
@@ -41,6 +42,8 @@ export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Pla
 		);
 		return [
 			...(isRunning && !isLiftedSoon ? [finding('host-blocked', 2, facts)] : []),
+			// While it has an incident, that names the block.
+			...(isRunning || incident ? [] : [finding('host-blocked', 1, { ...facts, down: true })]),
 			...hostsAtAddress.map((hostAtAddress) =>
 				finding('host-blocked', 2, { name: hostAtAddress, address, meant_for: name }),
 			),

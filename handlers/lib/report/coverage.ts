@@ -2,10 +2,9 @@
 
 import { hostsOfConsul, includedHosts, rekeyByHost } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
-import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import type { Finding } from '../model/finding.ts';
 import { hostIdOf } from '../model/names.ts';
-import type { MasakariFacts } from '../model/openstack.ts';
+import type { ComputeService, MasakariFacts } from '../model/openstack.ts';
 import type { Stored, World } from '../model/world.ts';
 import { finding } from './findings.ts';
 

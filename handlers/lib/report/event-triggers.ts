@@ -20,7 +20,7 @@ import {
 	type Incident,
 } from '../model/incident.ts';
 import type { View } from '../model/view.ts';
-import { correctedWallTime, type World } from '../model/world.ts';
+import type { World } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
 import {
@@ -31,7 +31,7 @@ import {
 	unrecoveredGroups,
 } from './host-groups.ts';
 import { decidePipelineFindings } from './pipeline-check.ts';
-import { failedRecoveryTriggers, recoveryFailureCodes } from './recovery-triggers.ts';
+import { failedRecoveryTriggers, recoveryFailureCodes, withRefences } from './recovery-triggers.ts';
 import {
 	type EventTrigger,
 	maxHostsWithOwnVmEvents,
@@ -94,13 +94,14 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
 
-function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
+function recoveredTriggers(host: string, incident: Incident, { stored }: World): EventTrigger[] {
 	const { name, masakari_status: status, uuid = null, vms = null, opened_at, attempt } = incident;
 	if (status !== 'finished' || vms?.running !== vms?.total || stillSendsHeartbeats(incident))
 		return [];
 	const found = finding('host-reported', 1, { name, uuid, status, vms });
 	const trigger = triggerOf('host-recovered', [host, opened_at], found);
-	const summary = { ...recoveredMessage(incident), wasPoweredOff: wasPoweredOff(incident) };
+	const recovery = withRefences(host, incident, stored);
+	const summary = { ...recoveredMessage(recovery), wasPoweredOff: wasPoweredOff(recovery) };
 	return [{ ...trigger, ...summary, host, level: 'info', actor: attempt.controller }];
 }
 
@@ -238,6 +239,8 @@ export interface EventObservation {
 	readonly triggers: readonly EventTrigger[];
 	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
 	readonly isBack: (host: string, observer: string) => boolean;
+	/** Whether a host's VMs need an operator, also if the event about that is not due yet. */
+	readonly hasAlarm?: (host: string) => boolean;
 	/**
 	 * Returns how to tell what became of each host of a group, or null if that is up to `observer`.
 	 * It is absent if this controller has observed no hosts.
@@ -248,13 +251,15 @@ export interface EventObservation {
 /** Returns all conditions that call for an event now. */
 export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
 	const { world, view } = plan;
-	const { stored, self, settings, uptime } = world;
-	const now = correctedWallTime(world.now, world.masakari);
+	const { stored, self, settings, uptime, now } = world;
 	const findings = decidePipelineFindings(plan, kvPrefix);
 	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
-		return [...recoveredTriggers(host, value), hostBackTriggerOfIncident(host, value, findings)];
+		return [
+			...recoveredTriggers(host, value, world),
+			hostBackTriggerOfIncident(host, value, findings),
+		];
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
@@ -265,18 +270,16 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...findings
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),
-			...endedOutageTriggers.filter(
-				({ level, host }) => level !== 'info' || !hasVmAlert(host, findings),
-			),
+			...endedOutageTriggers,
 			...stoppedVmTriggers(findings, plan),
 			...failedRecoveryTriggers(findings, plan),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
-				hasVmAlert(host, findings) ? [] : recoveredTriggers(host, value),
+				recoveredTriggers(host, value, world),
 			),
 			...unrecoveredGroups(findings, plan).flatMap((members) => unrecoveredTriggers(members, plan)),
 		],
 		isBack: (host, observer) => {
-			if (!mayEnd(observer) || hasVmAlert(host, findings)) return false;
+			if (!mayEnd(observer)) return false;
 			// A host that may be flapping has to complete its cooldown.
 			if (hasFailedRepeatedly(host, plan)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
@@ -284,6 +287,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
 			);
 		},
+		hasAlarm: (host) => hasVmAlert(host, vmAlerts),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
 	};

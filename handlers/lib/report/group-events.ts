@@ -148,7 +148,11 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 }
 
 /** Moves hosts to `ended`. With `mayClose`, an event that covers no host any more is closed. */
-function withEnded(event: GroupEvent, hasEnded: (host: string) => boolean, mayClose: boolean) {
+export function withEnded(
+	event: GroupEvent,
+	hasEnded: (host: string) => boolean,
+	mayClose: boolean,
+) {
 	const hosts = event.group.hosts.filter((host) => !hasEnded(host));
 	const ended = [...event.group.ended, ...event.group.hosts.filter(hasEnded)];
 	const ongoing = mayClose && hosts.length === 0 ? null : event.ongoing;

@@ -6,6 +6,7 @@ import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import { isPlannedOutage } from '../decide/host/probes.ts';
+import { isStuckInKernel } from '../decide/host/signs-of-life.ts';
 import {
 	graceStartOf,
 	isHeldBy,
@@ -15,6 +16,7 @@ import {
 } from '../decide/host/state.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
+import { hasConfirmedBlock } from '../decide/recovery/block.ts';
 import { isBlockable } from '../decide/recovery/block-address.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import {
@@ -42,6 +44,7 @@ import {
 	type Incident,
 	isPowerOffCommitted,
 	nonPowerProofOf,
+	wasPowerOffSent,
 } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import type { HostState } from '../model/view.ts';
@@ -60,15 +63,19 @@ const agentRejoinMs = 300_000;
 /** Returns the level for a failed host that is not being recovered; 0 means no finding yet. */
 function failedHostLevel(
 	hostState: HostState,
-	{ host, left, vector, incident }: HostFacts,
+	facts: HostFacts,
 	world: World,
 	holds = hostState.holds,
 ): 0 | 1 | 2 {
+	const { host, left, vector, incident } = facts;
 	const outageStart = lastOutageStart(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
-	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
-	const mayBeFenced = isPowerOffCommitted(incident) && !isHeldBy(hostState, 'maintenance');
-	if (!mayBeFenced && holds.some(({ gate }) => gates[gate].isIntentional)) return 1;
+	// The operator who wants a hold may not know that we have stopped the host's VMs (I16).
+	const mayBeFenced =
+		(isPowerOffCommitted(incident) && wasPowerOffSent(incident)) ||
+		hasConfirmedBlock(facts, world.stored);
+	const isIntentional = holds.some(({ gate }) => gates[gate].isIntentional);
+	if (isIntentional && (!mayBeFenced || incident?.acknowledged)) return 1;
 	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
 	if (isDownOnPurpose && mayBeInRepair(host, hostState, world)) return 2;
 	if (isDownOnPurpose) {
@@ -135,7 +142,7 @@ export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 		const isUnderWay = offs > 0 && error === null && world.now < next_try;
 		const refusal = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
 		const obstacle = refusal ?? objection;
-		const returned: EarlyReturnFacts = isRunningAgain(facts, incident, world.now)
+		const returned: EarlyReturnFacts = isRunningAgain(host, incident, world)
 			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
 			: { state: 'down', offs, reason: null };
 		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
@@ -243,7 +250,15 @@ function undecidedHostLevel(
 	if (maintenance) return 1;
 	// The probe result `none` means that no valid probe was possible.
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
-	if (hostState && isLastKnownFailed(hostState)) return failedHostLevel(hostState, facts, world);
+	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
+	const isPaused = pauses.some((pause) => isInForce(pause, world.now));
+	if (hostState && isLastKnownFailed(hostState)) {
+		// Its holds are the last known, and the operator's may have ended since.
+		const holds = hostState.holds.filter(
+			({ gate }) => gate !== 'maintenance' && (gate !== 'paused' || isPaused),
+		);
+		return failedHostLevel(hostState, facts, world, holds);
+	}
 	const unknownForMs = (uptime - (hostState?.undecidedSince ?? uptime)) * 1000;
 	// Reach checks cannot be read, so the host may have lost its storage network.
 	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
@@ -255,8 +270,7 @@ function undecidedHostLevel(
 		return health !== 'up' && !(health === 'unknown' && mayBeLagging && isRecent);
 	});
 	// A failed host only warns during a pause. A controller's reboot must not make it critical.
-	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
-	return isUpNowhere && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
+	return isUpNowhere && !isPaused ? 2 : 1;
 }
 
 /** Whether the host is up somewhere, and only the probes are missing to have it down elsewhere. */
@@ -372,6 +386,10 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		return Object.keys(affectedNetworks).length > 0
 			? finding('left-alone', 1, { name, ill: affectedNetworks })
 			: null;
+	}
+	if (facts.onlyKernelOn.length > 0) {
+		const level = isStuckInKernel(facts, world) && !maintenance ? 2 : 1;
+		return finding('only-kernel-runs', level, { name, networks: facts.onlyKernelOn });
 	}
 	const level = undecidedHostLevel(facts, hostState, world);
 	if (level === 0) return null;

@@ -17,6 +17,7 @@ import {
 	isOpenGroupEvent,
 	progressOfGroup,
 	uncoveredTriggers,
+	withEnded,
 	withJoinedHosts,
 } from './group-events.ts';
 import { fittingTriggers, severityRank, withListsCut } from './outbox-limits.ts';
@@ -200,18 +201,59 @@ function staysQueued(
 	return Math.abs(now - seen_at) < eventLimits.dedupWindowMs;
 }
 
+/**
+ * Returns a test for milder events about a host that has an alarm (I19). Such a one is neither queued
+ * nor sent. It follows when the alarm is over, if its own trigger lasts.
+ */
+function outdatedTestOf({ triggers, hasAlarm }: EventObservation) {
+	const alarmed = new Set(
+		triggers.filter(({ level }) => level === 'critical').flatMap(hostsOfTrigger),
+	);
+	return ({ level, host }: Pick<QueuedEvent, 'level' | 'host'>): boolean =>
+		level !== 'critical' && host !== null && (alarmed.has(host) || hasAlarm?.(host) === true);
+}
+
+/**
+ * Ends the alarms about hosts of which a milder event has been sent since. If such a host is in
+ * trouble again, its last event must not remain that milder one (I19).
+ */
+function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
+	const mildAt = new Map<string, number>();
+	for (const { level, state, host, group, at } of queue)
+		for (const name of level === 'critical' || state === 'young'
+			? []
+			: (group?.hosts ?? [host ?? '']))
+			mildAt.set(name, Math.max(at, mildAt.get(name) ?? 0));
+	return queue.flatMap((event): QueuedEvent[] => {
+		const { level, state, host, at, ongoing } = event;
+		const isSuperseded = (name: string | null) => (mildAt.get(name ?? '') ?? 0) > at;
+		if (level !== 'critical' || state !== 'sent') return [event];
+		if (isOpenGroupEvent(event)) return [withEnded(event, isSuperseded, false)];
+		if (host === null || !isSuperseded(host)) return [event];
+		return ongoing === null ? [] : [{ ...event, ongoing: null }];
+	});
+}
+
 /** Returns the queue after one cycle. */
 export function decideQueue(
 	stored: EventQueue,
 	observation: EventObservation,
 	stamp: CycleStamp,
 ): EventQueue {
-	const { queue: before, allClears } = updateOpenGroups(stored, observation, stamp);
+	const { queue: before, allClears } = updateOpenGroups(
+		withSupersededAlarmsEnded(stored),
+		observation,
+		stamp,
+	);
+	const isOutdated = outdatedTestOf(observation);
 	const queuedKeys = new Set(before.map(keyOfEvent));
 	const keyed = (trigger: EventTrigger) =>
 		(trigger.group ? withGroupKey : withHostKey)(trigger, before);
 	const triggers = fittingTriggers(
-		uncoveredTriggers(observation.triggers, before),
+		uncoveredTriggers(
+			observation.triggers.filter((trigger) => !isOutdated(trigger)),
+			before,
+		),
 		before,
 		(trigger) => queuedKeys.has(keyOfTrigger(keyed(trigger))),
 	).map(keyed);
@@ -220,6 +262,7 @@ export function decideQueue(
 	const returnedHosts = new Map<string, number>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
 		const { kind, host, state, seen_at, seen_by, at } = event;
+		if (state === 'due' && isOutdated(event)) return [];
 		const key = keyOfEvent(event);
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
@@ -242,7 +285,8 @@ export function decideQueue(
 		const isQueued = queue.some(
 			(event) => event.kind === 'host-back' && event.host === host && event.at > since,
 		);
-		if (!isQueued) add(hostBackTrigger(host, since));
+		const trigger = hostBackTrigger(host, since);
+		if (!isQueued && !isOutdated(trigger)) add(trigger);
 	}
 	return withListsCut(queue);
 }

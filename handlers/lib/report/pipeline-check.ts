@@ -173,6 +173,7 @@ const unrecoveredCodes: readonly Code[] = [
 	'host-flapping',
 	'died-again',
 	'agent-dead',
+	'only-kernel-runs',
 ];
 
 /**

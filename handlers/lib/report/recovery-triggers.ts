@@ -1,6 +1,7 @@
 /** The triggers of `recovery-failed` events: an evacuation has failed, or has left VMs in danger. */
 
 import type { Plan } from '../decide/plan.ts';
+import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { keepsHeartbeats } from '../decide/recovery/still-in-use.ts';
 import { failureSummaryText, wasPoweredOff } from '../messages/recovery-summary.ts';
@@ -40,6 +41,12 @@ function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incide
 	return stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
 }
 
+/** Returns the incident with the number of power-offs that were sent after its notification. */
+export const withRefences = <T extends Incident>(host: string, incident: T, stored: Stored) => ({
+	...incident,
+	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
+});
+
 const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
 /** Whether enough hosts that failed at that time have an incident to form a group. */
@@ -51,7 +58,9 @@ const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
 function singleTriggers(found: Finding, { stored, settings }: World): EventTrigger[] {
 	const { host, code } = found;
 	const incident = incidentOf(found, stored);
-	if (host === null || !incident) return [];
+	if (host === null || found.level < 2) return [];
+	// KV may have lost the incident of a block.
+	if (!incident) return [triggerOf('recovery-failed', [host, 0, code], found)];
 	const trigger = {
 		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),
 		actor: incident.attempt.controller,
@@ -63,8 +72,9 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
-	const text = `${failureSummaryText(incident)} ${trigger.text}`;
-	return [{ ...trigger, ...delay, text, wasPoweredOff: wasPoweredOff(incident) }];
+	const recovery = withRefences(host, incident, stored);
+	const text = `${failureSummaryText(recovery)} ${trigger.text}`;
+	return [{ ...trigger, ...delay, text, wasPoweredOff: wasPoweredOff(recovery) }];
 }
 
 /** Returns the triggers for all findings that have one of `recoveryFailureCodes`. */

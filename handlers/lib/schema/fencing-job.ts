@@ -20,6 +20,8 @@ const jobShape = shape.object({
 	/** The incident's `opened_at` and the round's number, which identify the commit. */
 	openedAt: shape.time,
 	round: shape.count,
+	/** The incident's `off_at` before this commit. It is restored if no power-off is sent. */
+	earlierOffAt: shape.optional(shape.time),
 	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
 	deadline: shape.time,
 });

@@ -9,13 +9,13 @@ import {
 	readCapacity,
 } from '../../../handlers/lib/act/capacity.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
-import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { type Consul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
 import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { levelNames } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
+import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';

@@ -1,8 +1,8 @@
 /** The checks of `validate --online` that try what a recovery asks of Nova. They change nothing. */
 
-import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import { novaLimits } from '../../../handlers/lib/open-context.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';

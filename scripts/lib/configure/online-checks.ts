@@ -16,7 +16,6 @@ import {
 	sharedDatacenters,
 } from '../../../handlers/lib/decide/network/reading.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import {
@@ -36,6 +35,7 @@ import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
+import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import {

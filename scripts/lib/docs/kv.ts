@@ -165,11 +165,32 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			outage: { management: 812, tenant: 407, storage: 411 },
 		},
 	},
+	'heartbeats/nova/': {
+		summary: 'The heartbeats of hosts that are unreachable, have an incident or are forced down.',
+		details:
+			'`received` counts those that were seen, and `missed` those that were due since the last. The key exists once Nova has listed its services.',
+		writer: 'Any controller.',
+		deletion:
+			'Only while Nova answers. Otherwise nothing holds a host for its heartbeats, or for Nova.',
+		example: 'heartbeats/nova/',
+		value: {
+			version: 1,
+			hosts: {
+				'compute-1': {
+					updated_at: exampleTime,
+					flags: 'not forced, enabled',
+					after: 0,
+					received: 0,
+					missed: 3,
+					witnesses: {},
+				},
+			},
+		},
+	},
 	'early-return/HOST/': {
 		summary: 'A fenced host ran again before its evacuation had ended.',
 		details: '`offs` counts how often it was powered off again.',
-		writer:
-			'Any controller. It is deleted when the host has returned to service, or a day after its incident was closed.',
+		writer: 'Any controller. It is deleted when the host has returned to service.',
 		deletion:
 			'Only if it is malformed. The alert ends, and the limit of power-offs starts again. Use `hostmonitor acknowledge` instead.',
 		example: 'early-return/compute-1/',

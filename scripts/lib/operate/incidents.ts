@@ -270,7 +270,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 			(watch) => watch && { ...watch, acknowledged },
 		);
 	}
-	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored, now }).some(
+	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(
 		(other) => other.host === host,
 	);
 	if (hasReturnedEarly) {

@@ -6,6 +6,7 @@
 import { runFencingJob } from '../../../handlers/lib/act/fencing-job.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers/lib/cycle.ts';
+import { heartbeatsKey } from '../../../handlers/lib/decide/host/heartbeats.ts';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
@@ -163,6 +164,7 @@ export class Cloud implements Environment {
 					this.#fireWatch(controller, network);
 			}
 		}
+		this.put(annotationKey('heartbeats', heartbeatsKey), { version: 1, hosts: {} });
 		if (settings.fencing.block) this.recordCephClients(settings.fencing.block);
 		for (const controller of this.controllers) {
 			time.after(time.between(0, checkIntervalSeconds), () =>

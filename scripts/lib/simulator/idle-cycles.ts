@@ -32,8 +32,11 @@ export function idleSeconds(current: Plan): number {
 		(snapshot) => Object.keys(snapshot.moving).length > 0,
 	);
 	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
-	// Heartbeats end without any change in the simulated networks.
-	if (world.heartbeats?.size) return 0;
+	// Heartbeats come and end without any change in the simulated networks.
+	const isCounting = [...world.heartbeats.values()].some(
+		({ missed, received }) => missed < 3 || received > 0,
+	);
+	if (world.services?.ok && isCounting) return 0;
 	const findingLevels = (candidate: Plan) =>
 		decidePipelineFindings(candidate)
 			.map(({ level }) => level)

@@ -5,6 +5,7 @@ import { checkEvents } from '../../../handlers/lib/checks/events.ts';
 import { checkFencing } from '../../../handlers/lib/checks/fencing.ts';
 import { checkMasakari } from '../../../handlers/lib/checks/masakari.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
+import { heartbeatsKey } from '../../../handlers/lib/decide/host/heartbeats.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
@@ -14,6 +15,7 @@ import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-ch
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
+import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import type { Command } from '../cli/command.ts';
 import type { Cloud, Controller, Executable } from './cloud.ts';
 import { eventCausesOf } from './idle-cycles.ts';
@@ -162,9 +164,12 @@ export class Programs {
 		return checkMasakari(context, this.#config, () => null);
 	}
 
-	/** That check stores something only if its controller cannot notify, or a host has returned. */
+	/** That check stores something only if its controller cannot notify, a host has returned, or Nova has news. */
 	#repeatMasakariCheck(controller: Controller): void {
-		const { kv, masakari } = this.#cloud;
+		const { kv, masakari, nova, hosts } = this.#cloud;
+		const runsOutOfService = (host: string) =>
+			nova.sendsHeartbeats(host) &&
+			(nova.serviceOf(host).flags.isForcedDown || nova.awaitsCleanUp(host));
 		let lastChanges = '';
 		const isIdle = () => {
 			const { name, reachesMasakari, clockOffsetMs } = controller;
@@ -172,6 +177,9 @@ export class Programs {
 			lastChanges = `${historyIndex} ${masakari.changeCount}`;
 			if (historyIndex > 0 && (this.#config.autoReturnToService || lastChanges !== before))
 				return false;
+			const isTracking =
+				nova.answerSeconds > 0 || kv.read(annotationKey('heartbeats', heartbeatsKey)) === null;
+			if (isTracking || hosts.some(runsOutOfService)) return false;
 			const canNotify =
 				reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000;
 			return canNotify === (kv.read(`notifiers/${name}`) === null);

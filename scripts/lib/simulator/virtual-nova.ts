@@ -3,8 +3,9 @@
  * really run, and evacuations.
  */
 
-import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import { isDeepStrictEqual } from 'node:util';
 import type { Nova, NovaResult } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
@@ -144,7 +145,7 @@ export class VirtualNova {
 		const { ceph } = this.#cloud;
 		const copies = this.vms.flatMap((vm) => vm.copies.get(host) ?? []);
 		for (const copy of copies) copy.isBroken ||= ceph.isBlocked(host) && ceph.isReachedBy(host);
-		ceph.setConnected(host, copies.length > 0 && this.canWrite(host));
+		ceph.setConnected(host, copies.length > 0 && ceph.isReachedBy(host));
 	}
 
 	addVm(host: string): void {
@@ -177,7 +178,9 @@ export class VirtualNova {
 	editService(host: string, change: Partial<ServiceFlags> = inService): boolean {
 		if (change.isForcedDown === false && this.awaitsCleanUp(host)) return false;
 		const service = this.serviceOf(host);
-		service.flags = { ...service.flags, ...change };
+		const flags = { ...service.flags, ...change };
+		if (isDeepStrictEqual(flags, service.flags)) return true;
+		service.flags = flags;
 		service.updatedAt = this.#cloud.time.seconds + this.clockErrorSeconds;
 		this.#cloud.journal.emit('change', host);
 		return true;
@@ -312,6 +315,7 @@ export class VirtualNova {
 			};
 		};
 		return {
+			readServices: () => read(() => this.#cloud.hosts.map((host) => this.#describeService(host))),
 			readService: (host) =>
 				read(() => (this.#services.has(host) ? this.#describeService(host) : null)),
 			readVms: (host) => read(() => this.vmsOn(host).map(describeVm)),

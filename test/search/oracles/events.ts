@@ -50,7 +50,8 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 				to > world.now - seconds && world.history('heard', host).longestBetween(from, to) > 0,
 		),
 	'held-by-power': hasWrongBmc,
-	'recovery-stalled': (world, host) => secondsSinceReport(world, host) > 240,
+	'recovery-stalled': ({ cloud, now }, host) =>
+		cloud.masakari.rows.some((row) => row.host === host && now - row.createdAt > 240),
 	'host-blocked': ({ history }, host, seconds) =>
 		history('blocked', host).was(seconds) && history('running', host).was(seconds),
 	'block-missing': ({ history }, host) => !history('blocked', host).isTrue,

@@ -100,7 +100,7 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 	);
 	if (isStopped && isFirstAction && !history('kv-lost').was()) {
 		const isSeenLeaving =
-			history('left', host).was(now - stoppedAt + 6) &&
+			history('left', host).beganAt > history('boot', host).beganAt &&
 			history('quorum').age > now - stoppedAt + 30;
 		if (isSeenLeaving && history('agent-unreachable', host).periods.length === 0)
 			return 'clean-shutdown';

@@ -48,11 +48,17 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			world.isEvacuating(host) &&
 			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
-		'clean-shutdown': () => history('shut-down', host).longestBetween(since - 1, since + 1) > 0,
+		'clean-shutdown': () =>
+			history('shut-down', host).isTrue ||
+			history('shut-down', host).longestBetween(since - 1, since + 1) > 0,
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => history('kv-lost').was(age),
 		'outage-not-observed': () =>
-			isRunning && bootedAt > since && history('quorum').longestBetween(since, bootedAt) < 40,
+			isRunning &&
+			bootedAt > since &&
+			history('stopped', host).periods.every(
+				({ from, to }) => to < since || history('quorum').longestBetween(from, to) < 40,
+			),
 		'stopped-vms-need-nova': () =>
 			isRunning &&
 			nova.canWrite(host) &&
@@ -65,7 +71,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 	verdicts.judge(`silent-outage/${isRunning ? 'host-runs' : 'host-is-down'}`, text);
 }
 
-function canBeProven(world: World, host: string): boolean {
+function canBeProven(world: World, { host, since }: Outage): boolean {
 	const { history, setup, cloud } = world;
 	const { state } = world.machine(host);
 	if (setup.fencing === 'none' || history('announces-dump', host).isTrue) return true;
@@ -75,22 +81,29 @@ function canBeProven(world: World, host: string): boolean {
 			((setup.fencing === 'power-off' && !history('bmc-ignores', host).isTrue) || state === 'off')
 		);
 	const isCutOff = state !== 'running' || history('blocked', host).isTrue;
-	const isAddressKnown = cloud.ceph.clientAddresses.size === 0;
+	// Ceph knows no address of a host whose VMs were down already.
+	const hadClient = since >= history('without-disks', host).beganAt && !history('kv-lost').was();
+	const isAddressKnown = cloud.ceph.clientAddresses.size === 0 && hadClient;
 	return world.has('block') && isCutOff && isAddressKnown && !history('ceph-monitors-away').isTrue;
 }
 
-/** Whether another host with VMs failed at about the same time, and has not long been back. */
+/**
+ * Whether another host failed at about the same time, as far as the controllers could see, and has
+ * not long been back. One without VMs counts only if it failed at the same moment.
+ */
 function hasFailedTogether(world: World, host: string): boolean {
 	const { hosts, history, now } = world;
 	const own = outagesOf(world, host);
+	const seenAt = (at: number) =>
+		Math.max(at, history('quorum').periods.find(({ to }) => to > at + 10)?.from ?? at);
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
 		const hadVmsAt = (at: number) =>
 			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to);
-		const isSimultaneous = (at: number) => own.some(({ from }) => Math.abs(from - at) < 140);
+		const isSimultaneous = (at: number) =>
+			own.some(({ from }) => Math.abs(seenAt(from) - seenAt(at)) < (hadVmsAt(at) ? 140 : 25));
 		return (
-			outages.some(({ to }) => to > now - 330) &&
-			outages.some(({ from }) => hadVmsAt(from) && isSimultaneous(from))
+			outages.some(({ to }) => to > now - 330) && outages.some(({ from }) => isSimultaneous(from))
 		);
 	});
 }
@@ -100,22 +113,24 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 	const { state } = world.machine(host);
 	if (vm.host !== host || state === 'booting' || (state === 'running' && nova.canWrite(host)))
 		return;
+	const age = now - since;
 	const report = world.lastReportOf(host);
-	if (report && report.createdAt >= since - 1) {
+	if (report && (report.createdAt >= since - 1 || world.isEvacuating(host))) {
 		if (report.status !== 'failed') return;
-		const wasAway = (name: 'nova-away' | 'rabbitmq-away') =>
-			history(name).longestBetween(report.createdAt - 11, report.createdAt) > 10;
+		const wasAway = (name: 'nova-away' | 'rabbitmq-away', seconds: number) =>
+			history(name).longestBetween(report.createdAt - seconds - 1, report.createdAt) > seconds;
 		verdicts.judge(
 			'not-recovered/reported-in-vain',
 			`${host} was reported while Nova could move no VM, and its evacuation has failed`,
 			{
+				'operator-ran-recover': () => history('recover', host).was(age),
 				'failed-evacuation-needs-an-operator': () =>
-					!wasAway('nova-away') && !wasAway('rabbitmq-away'),
+					// Nova shows the loss of its broker only after its own timeout.
+					!wasAway('nova-away', 10) && !wasAway('rabbitmq-away', nova.downSeconds + 10),
 			},
 		);
 		return;
 	}
-	const age = now - since;
 	const countsInHour = (other: string) =>
 		other !== host &&
 		(history('report', other).was(3700) || history('power-off-sent', other).was(3700));
@@ -127,7 +142,10 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'openstack-is-away': () =>
 			(['nova-away', 'rabbitmq-away', 'masakari-away', 'masakari-refuses'] as const).some(
 				(name) => history(name).isTrue,
-			),
+			) ||
+			world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
+		'history-lost-with-kv': () =>
+			history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue),
 		'all-clocks-wrong': () =>
 			world
 				.workingControllers(['management', 'storage'])
@@ -140,7 +158,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			history('agent-unreachable', host).isTrue &&
 			history('heard', host).isTrue &&
 			!history('blocked', host).isTrue,
-		'no-proof': () => !canBeProven(world, host),
+		'no-proof': () => !canBeProven(world, { vm, host, since }),
 		'local-disks': () => nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
 		'failed-together': () => hasFailedTogether(world, host),
 		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,

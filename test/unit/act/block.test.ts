@@ -12,7 +12,7 @@ import { observe } from '../../../handlers/lib/observe.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CephSandbox, createCephSandbox } from '../../fixtures/memory/ceph.ts';
-import { fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
+import { fourHealthyHosts, sendHeartbeat } from '../../fixtures/memory/fencing.ts';
 import { withNewAddress } from '../../fixtures/memory/new-address.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
@@ -126,18 +126,16 @@ test('after a long hold the BMC is tried again before a block', async () => {
 	assert.equal(sandbox.cluster.blocked.size, 0);
 });
 
-test('a host that is not down on every network is not blocked', async () => {
+test('a host that is not down on the hub and on the storage network is not blocked', async () => {
 	await assertNeverBlocked(createCephSandbox('up/up/down'));
 	const sandbox = createCephSandbox();
 	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
-	sandbox.unreadable = ['tenant'];
+	sandbox.unreadable = ['storage'];
 	await assertNeverBlocked(sandbox);
 });
 
 test('a host that still sends heartbeats is not blocked, even after recover', async () => {
 	const sandbox = createCephSandbox();
-	const service = sandbox.nova.service ?? assert.fail();
-	sandbox.nova.service = { ...service, updatedAt: now + 3_600_000 };
 	putInKv(sandbox, 'recover/n1', {
 		version: 1,
 		who: 'ann',
@@ -145,7 +143,11 @@ test('a host that still sends heartbeats is not blocked, even after recover', as
 		at: now,
 		until: now + 900_000,
 	});
-	await assertNeverBlocked(sandbox);
+	for (let i = 0; i < 15; i++) {
+		sendHeartbeat(sandbox);
+		await sandbox.runCephCycles(1);
+	}
+	assert.deepEqual([...sandbox.cluster.blocked, ...sandbox.posts], []);
 });
 
 test('a power-off that has failed opens no gate for a block', async () => {
@@ -374,4 +376,11 @@ test('a host without a working BMC is protected only if Ceph sees it at its addr
 	await runCheck(sandbox);
 	const protection = decideProtection(await sandbox.runCephCycles(2), []);
 	assert.deepEqual([protection.get('n1'), protection.get('n2')?.reason], [null, 'bmc']);
+});
+
+test('a block stays while Ceph has a client that may be the old copy of a deleted VM (I16)', async () => {
+	const sandbox = await evacuatedSandbox();
+	Object.assign(sandbox.nova, { evacuations: [], vms: {} });
+	assert.deepEqual(await tryReturn(sandbox), { kind: 'wait', why: reasons.oldCopiesPossible });
+	assert.equal(sandbox.cluster.blocked.size, 1);
 });

@@ -59,7 +59,7 @@ async function findingsAfterHeartbeats(times: number) {
 	}
 	for (let i = 0; i < 10; i++) {
 		const updatedAt = sandbox.open().clock.now();
-		if (i <= times)
+		if (i > 0 && i <= times)
 			sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, updatedAt };
 		await sandbox.runCycles(1);
 	}
@@ -70,7 +70,7 @@ test('a host that sends two heartbeats after it was forced down is critical (I10
 	const [findings] = await findingsAfterHeartbeats(2);
 	assert.equal(findings, '2 vms-run-twice n1: hostmonitor acknowledge n1');
 });
-test("Masakari's own change of the service is not taken for a heartbeat", async () => {
+test('a single heartbeat may be from before the power-off', async () => {
 	const [findings] = await findingsAfterHeartbeats(1);
 	assert.equal(findings, '1 host-reported n1');
 });

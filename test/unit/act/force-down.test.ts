@@ -7,7 +7,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { timers } from '../../../handlers/lib/model/timers.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
@@ -68,21 +67,6 @@ for (const [name, change] of Object.entries(whileNovaIsAwaited)) {
 		const sandbox = await sandboxProvenOff();
 		makeNovaBusy(sandbox, () => change(sandbox));
 		await runOneCycle(sandbox);
-		assert.deepEqual(requests(sandbox), []);
-	});
-
-	test(`a host that ${name} while Nova is read is not forced down once the commit has expired (I10)`, async () => {
-		const sandbox = await sandboxProvenOff();
-		const nova = sandbox.open().nova ?? assert.fail();
-		const readService: typeof nova.readService = (host) => {
-			if (incidentIn(sandbox)?.nova) {
-				sandbox.advanceSeconds(timers.commitLifetime + 0.5);
-				change(sandbox);
-			}
-			return nova.readService(host);
-		};
-		await runOneCycle(sandbox, 'c1', { nova: { ...nova, readService } });
-		assert.ok(incidentIn(sandbox)?.nova, 'the force-down was committed');
 		assert.deepEqual(requests(sandbox), []);
 	});
 }

@@ -7,6 +7,7 @@ import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
+import { decideQueue } from '../../../handlers/lib/report/outbox.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { parseBmcFaults } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
@@ -101,9 +102,11 @@ test('a fenced host that boots during its evacuation is powered off again, and p
 	boot();
 	await run(5);
 	assert.deepEqual([offs(), incidentIn(sandbox)], [1, undefined]);
-	const { triggers } = decideTriggers((await cycle()).plan);
+	const observation = decideTriggers((await cycle()).plan);
 	assert.deepEqual(
-		triggers.filter(({ host }) => host === 'n1').map(({ level, code }) => `${level} ${code}`),
+		decideQueue([], observation, { self: 'c1', now })
+			.filter(({ host }) => host === 'n1')
+			.map(({ level, code }) => `${level} ${code}`),
 		['critical vms-run-twice'],
 	);
 	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
@@ -166,7 +169,7 @@ test('a fenced host whose agents stay down is powered off again once Nova receiv
 	}
 	await run(4);
 	assert.equal(offs(), 0, "neither the BMC alone nor Masakari's retry shows a running host");
-	await touchService();
+	for (let i = 0; i < 8 && offs() === 0; i++) await touchService();
 	await run(12);
 	assert.deepEqual([offs(), await critical()], [1, ['vms-run-twice down']]);
 });
@@ -184,9 +187,9 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 	'the hub needs it for its quorum': ({ given }) => Object.assign(given, { isQuorumTight: true }),
 	"its BMC is known to be another host's": ({ sandbox }) =>
 		putInKv(sandbox, 'bmcs/c1', parseBmcFaults.stringify({ faults: { n1: { kind: 'foreign' } } })),
-	'its BMC has reported off while it was up': async ({ sandbox, run, boot }) => {
+	'its BMC has reported off for a minute while it was up': async ({ sandbox, run, boot }) => {
 		sandbox.bmcs['n1'] = { power: 'off' };
-		await run(3);
+		await run(9);
 		boot();
 	},
 	'its BMC does not answer': ({ sandbox }) =>

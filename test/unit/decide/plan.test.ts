@@ -133,7 +133,7 @@ test('a host that is back without its tenant agent and fails again is recovered 
 // Decisions from KV alone
 
 const open = { n1: incidentOf('n1', -60) };
-const notifiedIncidents = { n1: notifiedIncidentOf('n1', -60) };
+const notifiedIncidents = { n1: notifiedIncidentOf('n1', -60, { masakari_status: 'finished' }) };
 const closed = {
 	...notifiedIncidentOf('n1', -60),
 	closed_at: now,
@@ -155,7 +155,7 @@ for (const { name, kv, isNeeded } of [
 	},
 	{ name: 'an incident is open', kv: { incidents: open }, isNeeded: true },
 	{
-		name: 'all notifications were accepted',
+		name: 'all evacuations are over',
 		kv: { incidents: notifiedIncidents, views: { c1: view } },
 		isNeeded: false,
 	},

@@ -19,6 +19,7 @@ const provenOff: Fencing = {
 	round: 1,
 	controller: 'c1',
 	offs: 1,
+	off_at: 1,
 	readings: 3,
 	failures: 0,
 	next_try: now,

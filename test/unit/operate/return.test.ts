@@ -12,6 +12,7 @@ import {
 } from '../../../handlers/lib/act/return-host.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import { refreshHeartbeats } from '../../../handlers/lib/observe.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
@@ -20,6 +21,7 @@ import {
 	type FencingSandbox,
 	fourHealthyHosts,
 	makeNovaBusy,
+	sendHeartbeat,
 } from '../../fixtures/memory/fencing.ts';
 import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
@@ -50,11 +52,6 @@ async function createSandboxWithRecoveredHost(): Promise<FencingSandbox> {
 		await sandbox.runCycles(1);
 	}
 	return sandbox;
-}
-
-/** Simulates a heartbeat from the host's nova-compute. */
-function sendHeartbeat({ nova, open }: FencingSandbox): void {
-	nova.service = nova.service && { ...nova.service, updatedAt: open().clock.now() };
 }
 
 test('a host that is back is returned to service once the old copies of its VMs are gone', async () => {
@@ -195,6 +192,8 @@ test('with a custom service_disable_reason, the refusal names that setting and t
 		/service_disable_reason.* --on_maintenance False \S+ n1 && .* --enable n1 nova-compute && hostmonitor return n1$/;
 	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), advice);
 	sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, isEnabled: true };
+	await refreshHeartbeats(sandbox.open());
+	sandbox.advanceSeconds(10);
 	sendHeartbeat(sandbox);
 	await runOperatorCommand(sandbox, 'return', 'n1');
 	assert.deepEqual([sandbox.nova.service?.isForcedDown, sandbox.onMaintenance.size], [false, 0]);
@@ -236,8 +235,7 @@ test('a return that stops between Masakari and Nova is reported until it is comp
 
 test('return waits for a busy Nova', async () => {
 	const sandbox = await createSandboxWithRecoveredHost();
-	sendHeartbeat(sandbox);
-	makeNovaBusy(sandbox);
+	makeNovaBusy(sandbox, () => sendHeartbeat(sandbox));
 	assert.match(await runOperatorCommand(sandbox, 'return', 'n1'), /is in service/);
 });
 

@@ -403,12 +403,12 @@ test('the first controller to see a failure is not reported as outvoted before c
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });
 
-test('a fenced host is critical during a pause, but not during its maintenance', () => {
+test('a fenced host is critical during a pause, and during its maintenance', () => {
 	const incidents = { n1: fencingIncidentOf('n1', -100) };
 	const worstLevel = (kv: WorldSpec['kv']) =>
 		decidePipelineFindings(planAfter(120, { ...dead, kv: { incidents, ...kv } }))[0]?.level;
 	assert.equal(worstLevel({ pauses: { ann: overrideOf() } }), 2);
-	assert.equal(worstLevel({ maintenance: { n1: overrideOf() } }), 1);
+	assert.equal(worstLevel({ maintenance: { n1: overrideOf() } }), 2);
 });
 
 test('a host with an agent on another network that refuses a probe only warns for five minutes', () => {

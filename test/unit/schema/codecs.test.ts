@@ -116,7 +116,7 @@ test('the marks, gaps and flaps in a stored view have their own names', () => {
 		[plain.hosts.get('n3')?.outages, plain.gaps, plain.flaps, plain.watches],
 		[
 			{ management: 'regained', tenant: 'undated', storage: 4711 },
-			{ storage: { began: 5, ended: 50 } },
+			{ storage: [{ began: 5, ended: 50 }] },
 			new Map([['n3', { failures: 3, lastStart: 9 }]]),
 			{},
 		],

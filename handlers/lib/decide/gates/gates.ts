@@ -9,7 +9,7 @@
 
 import { isUpNowhere, type Reading } from '../../model/health.ts';
 import { type Cause, codeOfGate, type GateName, gateNames, type Hold } from '../../model/hold.ts';
-import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
+import { closedIncidentsOf, isPowerOffCommitted, wasPowerOffSent } from '../../model/incident.ts';
 import { decideVerdict } from '../../model/matrix.ts';
 import { isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
@@ -35,11 +35,11 @@ import {
 } from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
-import { isWaitingForBlock } from '../recovery/block.ts';
+import { hasConfirmedBlock, isWaitingForBlock } from '../recovery/block.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
-import { heartbeatHold } from './heartbeats.ts';
+import { heartbeatHold, novaHold } from './nova.ts';
 import { gapHold, hourlyLimitHold, stormHold } from './storm.ts';
 
 interface Gate {
@@ -63,8 +63,8 @@ interface Gate {
 	 */
 	readonly isOpenedByPowerOff?: true;
 	/**
-	 * An operator asked for this hold, so the host's finding is only a warning, unless a
-	 * power-off is committed and the host is not in maintenance.
+	 * An operator asked for this hold, so the host's finding is only a warning, unless we
+	 * have sent it a power-off or blocked it.
 	 */
 	readonly isIntentional?: true;
 	/**
@@ -164,7 +164,6 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		// It needs Masakari's spelling of the host's name to query Nova.
 		keepsReadingMasakari: true,
 	},
 	// The host runs a Consul server without which the hub would have no quorum (I11).
@@ -202,19 +201,27 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		keepsReadingMasakari: true,
 	},
-	// This controller's clock differs from Masakari's, so it would misdate the notification.
+	// This controller's clock differs from Masakari's, so it would misdate what it does (I18).
 	clock: {
 		check: (_, { masakari }) => {
 			if (!masakari?.ok || isClockInSync(masakari)) return null;
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
 		votesNo: false,
-		forbidsRefence: false,
+		forbidsRefence: true,
 		keepsReadingMasakari: true,
 	},
 	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
 		check: ({ host }, context) => disksHold(host, context),
+		votesNo: false,
+		forbidsRefence: false,
+		isOpenedByRecover: true,
+		keepsReadingMasakari: true,
+	},
+	// Nova could move no VM, so the power-off and the notification would be wasted (I17).
+	nova: {
+		check: novaHold,
 		votesNo: false,
 		forbidsRefence: false,
 		isOpenedByRecover: true,
@@ -237,15 +244,21 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	},
 };
 
+/**
+ * Whether we have stopped the host's VMs, so that the recovery must be completed. A power-off that
+ * was never sent has not, and neither has one that failed while a block may follow.
+ */
+const hasStoppedItsVms = (facts: HostFacts, world: World): boolean =>
+	hasConfirmedBlock(facts, world.stored) ||
+	(isPowerOffCommitted(facts.incident) &&
+		wasPowerOffSent(facts.incident) &&
+		!isWaitingForBlock(facts, world));
+
 /** Evaluates the gates for a failed host, and returns the closed ones in the order of the table. */
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,
-	// A failed power-off opens no gate while the host is waiting to be put on Ceph's blocklist.
-	{
-		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) &&
-			!isWaitingForBlock(facts, context),
-	} = {},
+	{ hasCommittedPowerOff = hasStoppedItsVms(facts, context) } = {},
 ): Hold[] {
 	const hasOverride = hasRecoverOverride(context, facts.host);
 	// `recover` replaces the vote only on a controller that observes the failure itself and has the

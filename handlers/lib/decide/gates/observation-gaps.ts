@@ -14,12 +14,6 @@ import { evaluateHost } from '../host/evaluate.ts';
 import { isPlannedOutage, probeAddress } from '../host/probes.ts';
 import { ownView } from '../host/state.ts';
 
-function storedGap(network: string, world: World): ObservationGap | null {
-	const gap = ownView(world)?.gaps[network];
-	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
-	return gap === undefined || (gap.ended ?? gap.began) > world.uptime ? null : gap;
-}
-
 /** Returns the gap in which no cycle ran, if this is the first cycle after it. */
 function gapWithoutCycles(world: World): ObservationGap | null {
 	const { stored, self, bootId, uptime, hubOutage } = world;
@@ -34,11 +28,13 @@ function gapWithoutCycles(world: World): ObservationGap | null {
 	return { began, ended: Math.min(uptime, hubOutage.ended + timers.checkInterval) };
 }
 
-function lastGap(network: string, world: World): ObservationGap | null {
-	const [earlier, later] = [storedGap(network, world), gapWithoutCycles(world)];
-	if (earlier === null || later === null) return earlier ?? later;
-	const ended = earlier.ended && later.ended && Math.max(earlier.ended, later.ended);
-	return { began: Math.min(earlier.began, later.began), ended };
+/** Adds a gap, and merges it with those that it overlaps. */
+function withGap(gaps: readonly ObservationGap[], added: ObservationGap | null) {
+	if (added === null) return gaps;
+	const earlier = gaps.filter(({ ended }) => ended !== null && ended < added.began);
+	const began = Math.min(added.began, gaps[earlier.length]?.began ?? Infinity);
+	const isOpen = gaps.some(({ ended }) => ended === null);
+	return [...earlier, { began, ended: isOpen ? null : added.ended }];
 }
 
 /**
@@ -52,24 +48,26 @@ function exceedsProbeLimit(network: string, world: World): boolean {
 	});
 }
 
-/**
- * Returns the network's current gap, or one that ended within `timers.stormCooldown`; else null.
- */
-export function observationGap(network: string, world: World): ObservationGap | null {
+/** Returns the network's gaps that ended within `timers.stormCooldown`, and its current one. */
+export function observationGapsOn(network: string, world: World): readonly ObservationGap[] {
 	const { reads, uptime } = world;
-	const last = lastGap(network, world);
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
+	const stored = (ownView(world)?.gaps[network] ?? []).filter(
+		({ began, ended }) => (ended ?? began) <= uptime,
+	);
+	const known = withGap(stored, gapWithoutCycles(world));
 	const isUnobservable = !reads[network]?.ok || exceedsProbeLimit(network, world);
-	if (isUnobservable) return { began: last?.began ?? Math.floor(uptime), ended: null };
-	if (last === null) return null;
-	const ended = last.ended ?? uptime;
-	const isLong = last.began === 0 || ended - last.began >= timers.minObservationGap;
-	return isLong && uptime - ended < timers.stormCooldown ? { began: last.began, ended } : null;
+	const gaps = isUnobservable
+		? withGap(known, { began: Math.floor(uptime), ended: null })
+		: known.map(({ began, ended }) => ({ began, ended: ended ?? uptime }));
+	return gaps.filter(({ began, ended }) => {
+		if (ended === null) return true;
+		const isLong = began === 0 || ended - began >= timers.minObservationGap;
+		return isLong && uptime - ended < timers.stormCooldown;
+	});
 }
 
 export function observationGaps(world: World): View['gaps'] {
-	const gaps = world.settings.networks.flatMap((network) => {
-		const gap = observationGap(network, world);
-		return gap ? [[network, gap] as const] : [];
-	});
-	return Object.fromEntries(gaps);
+	const all = world.settings.networks.map((n) => [n, observationGapsOn(n, world)] as const);
+	return Object.fromEntries(all.filter(([, gaps]) => gaps.length > 0));
 }

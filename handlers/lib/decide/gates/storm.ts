@@ -30,18 +30,22 @@ import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState, OutageStarts } from '../../model/view.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { emptiedHosts } from '../host/out-of-service.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
+import { isPlannedOutage } from '../host/probes.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
+	lastOutageStart,
 	outageStartsOf,
 	phaseOf,
 	returnedAt,
 } from '../host/state.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
-import { observationGap } from './observation-gaps.ts';
+import { observationGapsOn } from './observation-gaps.ts';
 
 /** The host whose recovery is in question. */
 interface Candidate extends OutageStarts {
@@ -79,13 +83,14 @@ function isInStorm(host: string, context: PlanContext): boolean {
 
 /**
  * Returns up to `limit` other hosts whose failures are correlated with that of `host`. Planned
- * outages do not count.
+ * outages do not count. An emptied host does if it fails at the same moment: it shows a switch (I18).
  */
 function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const correlated: string[] = [];
 	for (const [name, state] of context.states) {
-		if (name === host || state.isPlanned) continue;
+		if (name === host || (state.isPlanned && !isEmptiedWitness(name, state, candidate, context)))
+			continue;
 		const neighbour = otherHostOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
 		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
@@ -99,6 +104,16 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 	}
 	return correlated;
 }
+
+const isEmptiedWitness = (
+	host: string,
+	state: HostState,
+	{ latest }: Candidate,
+	context: PlanContext,
+) =>
+	isSimultaneous(lastOutageStart(state) ?? -Infinity, latest) &&
+	emptiedHosts(context.stored).has(host) &&
+	!isPlannedOutage(evaluateHost(host, context));
 
 function candidateOf(host: string, context: PlanContext): Candidate {
 	const { states, settings, uptime } = context;
@@ -182,13 +197,13 @@ export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	if (incident || isInStorm(host, context)) return null;
 	const { networks } = context.settings;
 	const own = failureStartsOf(host, context);
-	const isLostInGap = (network: string) => {
-		const gap = observationGap(network, context);
-		if (gap === null) return false;
-		const includesBoot = gap.began === 0;
-		const first = includesBoot ? -Infinity : gap.began;
-		return isWithinStormWindow({ first, latest: gap.ended ?? context.uptime }, own);
-	};
+	// A gap that began after the failure was observed has hidden nothing about it (I18).
+	const isLostInGap = (network: string) =>
+		observationGapsOn(network, context).some(
+			({ began, ended }) =>
+				(began === 0 || began <= own.latest + timers.detectionSkew) &&
+				own.first - (ended ?? context.uptime) <= timers.stormWindow,
+		);
 	if (isUpNowhere(vector))
 		return networks.every(isLostInGap) ? { kind: 'after-total-outage' } : null;
 	const network = networks.find((name) => vector[name] === 'down' && isLostInGap(name));
@@ -241,8 +256,7 @@ function isExemptPowerLoss(incident: Incident): boolean {
 	const { fencing, failed_at = -Infinity } = incident;
 	if (nonPowerProofOf(incident) !== null) return false;
 	if (fencing?.proven_at === undefined) return false;
-	const wasPoweredOffByUs = fencing.offs > 0;
-	if (wasPoweredOffByUs) return false;
+	if (fencing.offs > 0) return false;
 	const readAfterMs = (lastReadingAt(fencing) ?? Infinity) - failed_at;
 	const wasAlone = fencing.mode === powerOffMode && readAfterMs < timersMs.stormWindow;
 	return !wasAlone;

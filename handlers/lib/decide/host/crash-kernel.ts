@@ -6,11 +6,11 @@
 
 import type { CrashKernelMessage } from '../../model/annotations.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import type { HostFacts, World } from '../../model/world.ts';
 import { parseAddress } from '../network/reading.ts';
 import { addressIn, snapshotLists } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
-import { graceStartOf } from './state.ts';
+import { hasMissedHeartbeats, hasRecentHeartbeat } from './heartbeats.ts';
 
 /** A failed host, and what is stored if a message comes from one of its addresses. */
 export interface KdumpCandidate extends Pick<CrashKernelMessage, 'network' | 'outage'> {
@@ -19,12 +19,14 @@ export interface KdumpCandidate extends Pick<CrashKernelMessage, 'network' | 'ou
 
 /**
  * Returns the catalog index of the host's `serfHealth` check by network, which identifies its
- * outage. Null unless gossip and the catalog have the host down on all networks.
+ * outage. Null unless gossip and the catalog have the host down on the hub, and on all other
+ * networks that can be read.
  */
 function outageOnAllNetworks(host: string, { settings, reads }: World) {
 	const outage: Record<string, number> = {};
 	for (const network of settings.networks) {
 		const reading = reads[network];
+		if (!reading?.ok && network !== settings.hub) continue;
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
 		if (node?.health !== 'down' || node.checkIndex === undefined) return null;
 		outage[network] = node.checkIndex;
@@ -69,32 +71,28 @@ export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, Kdum
 
 /**
  * Returns the network on which the host's crash kernel has just sent a message, or null if none
- * counts. The outage must be the one that had begun before the message. The crash kernel may refuse
- * a probe on that network. Any other response to a probe comes from a kernel that can run VMs.
+ * counts. The outage must be the one that had begun before the message, and the host must send no
+ * heartbeats. A crash kernel may refuse probes: on that network, and on the others if Nova confirms
+ * the silence. Any other response to a probe comes from a kernel that can run VMs.
  */
 export function crashKernelNetwork(host: string, world: World): string | null {
-	const { settings, stored, probes, now } = world;
+	const { settings, stored, probes, heartbeats, now } = world;
 	const message = stored.annotations['crash-kernel'][host]?.value;
 	if (!settings.fencing.kdump || message === undefined) return null;
 	if (Math.abs(now - message.at) > timersMs.crashKernelProofLifetime) return null;
 	const outage = outageOnAllNetworks(host, world);
+	if (outage === null || hasRecentHeartbeat(host, world)) return null;
 	const isConsistent = (network: string) => {
 		const probe = probes[network]?.get(host) ?? 'silent';
-		const isSilent = probe === 'silent' || (probe === 'refused' && network === message.network);
-		return isSilent && outage !== null && outage[network] === message.outage[network];
+		const mayRefuse = network === message.network || heartbeats.has(host);
+		const isSameOutage =
+			(outage[network] ?? message.outage[network]) === (message.outage[network] ?? outage[network]);
+		return isSameOutage && (probe === 'silent' || (probe === 'refused' && mayRefuse));
 	};
 	return settings.networks.every(isConsistent) ? message.network : null;
 }
 
-/**
- * Whether the host's crash kernel is a proof. Nova must confirm that a heartbeat is overdue, and
- * that none has come since the failure. If Nova cannot be read, the host is treated like any other.
- */
-export function runsCrashKernel({ host }: HostFacts, context: PlanContext): boolean {
-	const { novaHeartbeatsForProofs, states, uptime, now } = context;
-	if (crashKernelNetwork(host, context) === null) return false;
-	const heartbeatAt = novaHeartbeatsForProofs?.get(host) ?? Infinity;
-	const failedAtMs = now - (uptime - (graceStartOf(states.get(host)) ?? uptime)) * 1000;
-	const isBeforeFailure = heartbeatAt <= failedAtMs + timersMs.maxClockBehind;
-	return isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss;
-}
+/** Whether the host's crash kernel is a proof. If Nova is used, it must show a missed heartbeat. */
+export const runsCrashKernel = ({ host }: HostFacts, world: World): boolean =>
+	crashKernelNetwork(host, world) !== null &&
+	(world.services === null || hasMissedHeartbeats(host, world));

@@ -2,22 +2,21 @@
  * Evaluates hosts as this controller observes them now, in three steps:
  *
  * 1. Consul gives the host's health on each network.
- * 2. A probe or a reach check can correct that to `up`, because an agent can die on a healthy host.
+ * 2. A sign of life can correct that, because an agent can die on a healthy host (`signs-of-life.ts`).
  * 3. The matrix turns the resulting vector into a verdict.
  */
 
-import { type Health, isUpNowhere, type Vector } from '../../model/health.ts';
+import { type Health, isUpNowhere } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges, isAddressTaken } from './address.ts';
-import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { hasLongBeenOff, unexpiredPowerSeries } from './power.ts';
-import { isPlannedOutage, provesAlive } from './probes.ts';
-import { reachCheckPasses } from './reach-checks.ts';
+import { isPlannedOutage } from './probes.ts';
 import { hasRecoverOverride } from './recover-override.ts';
+import { withSignsOfLife } from './signs-of-life.ts';
 import {
 	awaitsNotification,
 	hasLongBeenUpElsewhere,
@@ -80,7 +79,11 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	);
 	// Taken before the probes, because a kernel answers them for as long as a shutdown hangs.
 	const left = networks.filter((network) => consulVector[network] === 'left');
-	const { vector, upDespiteConsul } = withSignsOfLife(host, consulVector, world);
+	const { vector, upDespiteConsul, onlyKernelOn } = withSignsOfLife(
+		storedHost,
+		consulVector,
+		world,
+	);
 
 	const matrixVerdict = verdictOn({ host, vector, left }, world);
 	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
@@ -94,6 +97,7 @@ export function evaluateHost(host: string, world: World): HostFacts {
 		vector,
 		verdict: isOverridden || isUnreachableAfterPowerOff ? 'recovery' : matrixVerdict,
 		upDespiteConsul,
+		onlyKernelOn,
 		left,
 		maintenance: maintenanceOf(host, world),
 	};
@@ -142,34 +146,6 @@ function wasLastSeenDown(storedHost: StoredHost, network: string, world: World):
 	if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;
 	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
 	return last !== undefined && isLastKnownFailed(last) && hasCatalogOutageOn(network, last);
-}
-
-// Step 2: probes and reach checks
-
-/**
- * Corrects Consul's vector. A network becomes `up` if the host answers a probe there or its reach
- * check passes. Otherwise it becomes `unknown` if the reach checks cannot be read. The refusal of
- * a crash kernel is no sign of life.
- */
-function withSignsOfLife(
-	host: string,
-	consulVector: Vector,
-	world: World,
-): Pick<HostFacts, 'vector' | 'upDespiteConsul'> {
-	const vector = { ...consulVector };
-	const upDespiteConsul: string[] = [];
-	const crashedOn = crashKernelNetwork(host, world);
-	for (const network of world.settings.networks) {
-		const health = consulVector[network];
-		if (health === 'up') continue;
-		const passes = health !== 'left' && reachCheckPasses(host, network, consulVector, world);
-		if (passes === null) vector[network] = 'unknown';
-		if (passes || (network !== crashedOn && provesAlive(world.probes[network]?.get(host)))) {
-			vector[network] = 'up';
-			upDespiteConsul.push(network);
-		}
-	}
-	return { vector, upDespiteConsul };
 }
 
 // Step 3: the matrix

@@ -1,33 +1,40 @@
 /**
  * A host whose VMs were evacuated has none until it is returned to service. Meanwhile it may be
  * repaired, tested and power-cycled, so its outages count as planned: they raise no alarm, and hold
- * no other host.
+ * another host only if both fail at the same moment.
  */
 
-import { type ClosedIncident, hostOfRecord } from '../../model/incident.ts';
+import { type ClosedIncident, hostOfRecord, type Incident } from '../../model/incident.ts';
 import type { Stored, World } from '../../model/world.ts';
 
-/** Returns the hosts whose last recovery moved all VMs, and whose return to service is not recorded. */
+/**
+ * Returns the hosts whose last recovery moved all VMs, and whose return to service is not recorded.
+ * Its incident may still be open.
+ */
 export function emptiedHosts({ history, incidents }: Stored): ReadonlySet<string> {
-	const lastRecoveries = new Map<string, ClosedIncident>();
+	const lastRecoveries = new Map<string, Incident & Partial<ClosedIncident>>();
 	for (const [key, { value }] of Object.entries(history)) {
 		if (value.state !== 'notified') continue;
 		const host = hostOfRecord(key, value);
 		if (value.closed_at >= (lastRecoveries.get(host)?.closed_at ?? 0))
 			lastRecoveries.set(host, value);
 	}
-	const emptied = [...lastRecoveries].filter(([host, { masakari_status, served_at, vms }]) => {
-		const hasMovedAll = masakari_status === 'finished' && vms?.running === vms?.total;
-		return hasMovedAll && served_at === undefined && !incidents[host];
-	});
+	for (const [host, { value }] of Object.entries(incidents)) lastRecoveries.set(host, value);
+	const emptied = [...lastRecoveries].filter(
+		([, { masakari_status, served_at, vms }]) =>
+			masakari_status === 'finished' && vms?.running === vms?.total && served_at === undefined,
+	);
 	return new Set(emptied.map(([host]) => host));
 }
 
 /**
- * An operator can return a host without our command, and only Masakari shows that. So a cycle reads
- * Masakari while an emptied host is not healthy, and what it finds there prevails.
+ * An operator can return a host without our command, in Nova, in Masakari or in both. So a cycle
+ * reads them while an emptied host is not healthy. While Nova is away, the host may have VMs (I17).
  */
-export function isOutOfService(host: string, { stored, masakari }: World): boolean {
+export function isOutOfService(host: string, { stored, masakari, services }: World): boolean {
 	if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;
+	if (services?.ok === false && services.reason !== 'refused') return false;
+	const service = services?.ok ? services.byHost.get(host) : undefined;
+	if (service?.isEnabled && !service.isForcedDown) return false;
 	return emptiedHosts(stored).has(host);
 }

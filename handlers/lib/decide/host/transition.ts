@@ -14,13 +14,8 @@ import { isPowerOffCommitted } from '../../model/incident.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
-import {
-	correctedWallTime,
-	type HostFacts,
-	type World,
-	zeroIfFarAhead,
-} from '../../model/world.ts';
-import { isOutOfService } from './out-of-service.ts';
+import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { emptiedHosts, isOutOfService } from './out-of-service.ts';
 import {
 	isNewOutage,
 	markAllRegained,
@@ -37,6 +32,7 @@ import {
 	emptyState,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
+	isHeldBy,
 	isSeenAlive,
 	lastFailure,
 	outageStartsOf,
@@ -87,11 +83,12 @@ function aliveState(facts: HostFacts, world: World): HostState {
 	const state = { ...emptyState, answersProbe: probes.includes('answered') };
 	if (mayBeCrashing) return state;
 	const since = backSince(facts, world);
-	// Only an unplanned failure is followed by a cooldown.
-	const failure = last?.isPlanned ? null : lastFailure(last);
+	// Only a failure that counts in the storm gate is followed by a cooldown.
+	const isPlanned = last?.isPlanned === true;
+	const failure = isPlanned && !emptiedHosts(world.stored).has(host) ? null : lastFailure(last);
 	if (failure === null) return { ...state, status: { kind: 'alive', since } };
 	const outages = recentlyLostNetworks(facts, world);
-	return { ...state, status: { kind: 'cooldown', since, failure }, outages };
+	return { ...state, status: { kind: 'cooldown', since, failure }, outages, isPlanned };
 }
 
 /**
@@ -99,15 +96,14 @@ function aliveState(facts: HostFacts, world: World): HostState {
  * may have been down while this controller could not observe it, or ran no cycle.
  */
 function backSince({ host, last, incident }: HostFacts, world: World): number {
-	const { probesEndedAt, uptime, now, masakari } = world;
+	const { probesEndedAt, uptime, now } = world;
 	const backAt = returnedAt(last);
 	if (!last || backAt === null || !isSeenAlive(last) || last.undecidedSince !== null)
 		return probesEndedAt;
 
 	// A later attempt to notify shows that another controller has seen the host failed meanwhile.
-	const nowMs = correctedWallTime(now, masakari);
-	const backAtMs = nowMs - (uptime - backAt) * 1000;
-	const lastAttemptAtMs = zeroIfFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
+	const backAtMs = now - (uptime - backAt) * 1000;
+	const lastAttemptAtMs = zeroIfFarAhead(incident?.attempt.committed_at ?? 0, now);
 	if (backAtMs < lastAttemptAtMs) return probesEndedAt;
 
 	// On a network that the host has just regained, its reach checks may still show results from
@@ -148,9 +144,11 @@ function failedState(facts: HostFacts, world: World): HostState {
 			isUpNowhere(vector) &&
 			wasReachableSinceLastCycle(state.outages, last) &&
 			!isPowerOffCommitted(incident);
+		// A host that was held for its heartbeats, and regains one network, gets time for the others.
+		const isRejoining = isHeldBy(last, 'heartbeat') && !isUpNowhere(vector);
 		return {
 			...state,
-			status: hasBecomeUnreachable ? { ...ongoing, since: world.uptime } : ongoing,
+			status: hasBecomeUnreachable || isRejoining ? { ...ongoing, since: world.uptime } : ongoing,
 		};
 	}
 
@@ -219,10 +217,11 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 
 /**
  * Returns for each network that the host left or lost since when it has been up on
- * another. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host then goes
+ * another, or has run only a kernel. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host then goes
  * down.
  */
-function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, world: World) {
+function lostNetworksSince(facts: HostFacts, world: World) {
+	const { host, vector, upDespiteConsul, onlyKernelOn, last } = facts;
 	const { settings, snapshots, probes, uptime } = world;
 	const networks = Object.keys(vector);
 	const left = networks.filter((n) => snapshots[n]?.left[host] !== undefined);
@@ -236,5 +235,7 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),
 	);
-	return Object.fromEntries(lost.map((network) => [network, last?.runsWithout[network] ?? uptime]));
+	return Object.fromEntries(
+		[...lost, ...onlyKernelOn].map((network) => [network, last?.runsWithout[network] ?? uptime]),
+	);
 }

@@ -69,6 +69,8 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
+		// A block that no incident has set is forgotten once Ceph has lost it.
+		...outdatedOfKind('blocked', ({ opened_at, listed }) => opened_at > 0 || listed !== false),
 		...outdatedOfKind(
 			'crash-kernel',
 			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,

@@ -6,10 +6,9 @@
 
 import type { Baseline } from '../../model/annotations.ts';
 import type { Incident } from '../../model/incident.ts';
-import type { Vm } from '../../model/openstack.ts';
+import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
-import type { ComputeService } from './compute-service.ts';
 
 /** The reason with which Masakari disables a host (`[host_failure] service_disable_reason`). */
 const masakariReasonPattern = /^Masakari /;
@@ -59,18 +58,24 @@ export function isBaselineReadDue(host: string, { stored, now }: World): boolean
 	);
 }
 
-/** Builds a baseline from Nova's answers. `previous` is the baseline that it replaces. */
+/**
+ * Builds a baseline from Nova's answers. `previous` is the baseline that it replaces. The `watched`
+ * VMs were running before an earlier outage, so they have to run again even if they are stopped.
+ */
 export function decideBaseline(
 	service: ComputeService,
 	vms: readonly Vm[] | null,
 	previous: Baseline | undefined,
 	at: number,
+	watched: readonly string[] = [],
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator =
 		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isNovasOwnReason(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
-	const running = vms?.filter(wasRunning).map(({ id }) => id);
+	const running = vms
+		?.filter((vm) => wasRunning(vm) || watched.includes(vm.id))
+		.map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
 

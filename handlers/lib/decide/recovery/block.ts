@@ -9,22 +9,30 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Block } from '../../model/annotations.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import {
 	closedIncidentsOf,
 	finalStatuses,
 	type Incident,
 	nonPowerProofOf,
 } from '../../model/incident.ts';
+import type { Snapshot } from '../../model/kv.ts';
+import type { Evacuation, Vm } from '../../model/openstack.ts';
+import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
 import { sharedAddresses } from '../host/crash-kernel.ts';
 import { evaluateHost } from '../host/evaluate.ts';
+import { hasMissedHeartbeats } from '../host/heartbeats.ts';
+import { snapshotLists } from '../network/snapshot.ts';
+import { vmsRunningBefore } from './baseline.ts';
 import { hostIpIn } from './block-address.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
 
-const isDownEverywhere = ({ vector }: HostFacts): boolean =>
-	Object.values(vector).every((health) => health === 'down');
+/** A network that cannot be read does not matter, unless it is the hub or that of the block (I18). */
+const isDownForBlock = ({ vector }: HostFacts, { hub, fencing }: Settings): boolean =>
+	isUpNowhere(vector) && vector[hub] === 'down' && vector[fencing.block ?? hub] === 'down';
 
 export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
 	lifting_at !== undefined && Math.abs(now - lifting_at) < timersMs.blockLifting;
@@ -38,33 +46,39 @@ function blockOfIncident(
 	return block?.opened_at === incident?.opened_at ? block : undefined;
 }
 
+/** Whether Ceph has confirmed a block for the host's open incident. */
+export const hasConfirmedBlock = (facts: HostFacts, stored: Stored): boolean =>
+	blockOfIncident(facts, stored)?.confirmed_at !== undefined;
+
 /** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
 export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const { incident } = facts;
 	if (settings.fencing.block === undefined || incident === undefined) return false;
-	const isConfirmed = blockOfIncident(facts, stored)?.confirmed_at !== undefined;
-	return isDownWithBmcUnanswered(facts, incident, now) && !isConfirmed;
+	return isDownWithBmcUnanswered(facts, incident, now) && !hasConfirmedBlock(facts, stored);
 }
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
-export function isBlockCandidate(facts: HostFacts, world: World): boolean {
+function isBlockCandidate(facts: HostFacts, world: World): boolean {
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
-	if (world.settings.fencing.block === undefined || !isOpen || !isDownEverywhere(facts))
+	if (
+		world.settings.fencing.block === undefined ||
+		!isOpen ||
+		!isDownForBlock(facts, world.settings)
+	)
 		return false;
 	return isWaitingForBlock(facts, world) || blockOfIncident(facts, world.stored) !== undefined;
 }
 
 /**
- * Returns the address that may be blocked now, or null. If Nova cannot be read, the check for
- * heartbeats is skipped.
+ * Returns the address that may be blocked now, or null. A block that Ceph has confirmed is renewed
+ * whatever the heartbeats show: the VMs have lost their disks, and only an evacuation helps them.
  */
 export function addressToBlock(facts: HostFacts, world: World): string | null {
-	const { settings, snapshots, stored, novaHeartbeatsForProofs, now } = world;
+	const { settings, snapshots, stored, heartbeats, now } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
-	// The VMs of a running host would lose their disks, and Nova would evacuate none of them. That is
-	// an outage, but no VM would run twice, so the block does not wait for a Nova that cannot be read.
-	if (now - (novaHeartbeatsForProofs?.get(host) ?? 0) < timersMs.heartbeatTimeout) return null;
+	const mayRun = world.services?.ok && heartbeats.has(host) && !hasMissedHeartbeats(host, world);
+	if (mayRun && !hasConfirmedBlock(facts, stored)) return null;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
 	const mayBeAnothers =
 		addressChanges(host, world).length > 0 || sharedAddresses(world).has(address ?? '');
@@ -95,9 +109,11 @@ export function isBlockNext(facts: HostFacts, world: World): boolean {
 }
 
 /** Whether the host's block is a proof: Ceph has just listed it, and the host is still down. */
-export function hasBlockProof(facts: HostFacts, { stored, now }: World): boolean {
+export function hasBlockProof(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const confirmedAt = blockOfIncident(facts, stored)?.confirmed_at ?? -Infinity;
-	return isDownEverywhere(facts) && Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime;
+	return (
+		isDownForBlock(facts, settings) && Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime
+	);
 }
 
 /** Returns the annotation to store before Ceph is asked. */
@@ -112,6 +128,28 @@ export const newBlock = (last: Block | null, address: string, { opened_at }: Inc
 /** Whether Ceph has had the block, and lost it without our lifting it. */
 export const isLostFromBlocklist = ({ confirmed_at, listed }: Block): boolean =>
 	confirmed_at !== undefined && listed === false;
+
+/**
+ * Returns a record for each monitored host that is on Ceph's blocklist without one, as after a loss of
+ * KV. It belongs to no incident, so only an operator's `return` lifts that block.
+ */
+export function unrecordedBlocks(
+	blocklist: readonly string[],
+	snapshot: Snapshot | undefined,
+	{ annotations: { blocked } }: Stored,
+): (readonly [string, Block])[] {
+	const recorded = Object.values(blocked).map(({ value }) => value.address);
+	const unrecorded = blocklist.filter((address) => !recorded.includes(address));
+	const hosts =
+		unrecorded.length > 0 && snapshot
+			? snapshotLists.flatMap((list) => Object.keys(snapshot[list]))
+			: [];
+	return hosts.flatMap((host) => {
+		const address = hostIpIn(snapshot, host) ?? '';
+		const block = { version: 1, address, since: 0, opened_at: 0, listed: true } as const;
+		return unrecorded.includes(address) && !blocked[host] ? [[host, block] as const] : [];
+	});
+}
 
 // Lifting
 
@@ -160,4 +198,25 @@ export function liftingObjection(
 	if (oldCopies === null && !wasMasakariNeverNotified(host, block, stored))
 		return { kind: 'refuse', why: reasons.oldCopiesUnknown(block.address) };
 	return oldCopies ? { kind: 'wait', why: reasons.oldCopies(oldCopies) } : null;
+}
+
+/**
+ * Whether Nova shows for each VM that ran on the host that it has no old copy there: the VM is still
+ * the host's, or its copy was removed. A deleted VM shows nothing, because its evacuations go with it.
+ */
+export function isEachVmAccountedFor(
+	host: string,
+	block: Block,
+	stored: Stored,
+	inNova: { readonly vms: readonly Vm[]; readonly evacuations: readonly Evacuation[] },
+): boolean {
+	if (wasMasakariNeverNotified(host, block, stored)) return true;
+	const [first, ...later] = incidentsUnderBlock(host, block, stored);
+	// The baseline is only that of the latest incident.
+	const isOnlyIncident = first?.[1].opened_at === block.since && later.length === 0;
+	const running = isOnlyIncident ? vmsRunningBefore(host, first[1], stored) : undefined;
+	const isAccountedFor = (id: string) =>
+		inNova.vms.some((vm) => vm.id === id) ||
+		inNova.evacuations.find(({ vm }) => vm === id)?.status === 'completed';
+	return running?.every(isAccountedFor) === true;
 }

@@ -12,13 +12,7 @@ import {
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
-import {
-	correctedWallTime,
-	type HostFacts,
-	type Stored,
-	type World,
-	zeroIfFarAhead,
-} from '../../model/world.ts';
+import { type HostFacts, type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
 import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
@@ -66,7 +60,7 @@ export function reasonToClose(
 	const hasPendingLookUp = isAttemptUnresolved(incident) && nextLookUpAt(incident) !== null;
 	// After a power-off, the networks still report the host as up for a while.
 	const offAt = isPowerOffCommitted(incident) ? (incident.fencing?.off_at ?? 0) : 0;
-	const now = correctedWallTime(world.now, world.masakari);
+	const { now } = world;
 	if (hasPendingLookUp || now - zeroIfFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
 	if (keepsIncidentOpen(host, incident, world.stored, now)) return null;

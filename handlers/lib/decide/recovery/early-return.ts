@@ -11,40 +11,37 @@
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
-import { isUpNowhere } from '../../model/health.ts';
 import {
 	finalStatuses,
 	type Incident,
+	isEvacuationOver,
 	type NotificationStatus,
 	nonPowerProofOf,
 } from '../../model/incident.ts';
+import type { ComputeService } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { HostFacts, Stored, World } from '../../model/world.ts';
-import { type ComputeService, stillSendsHeartbeats } from './compute-service.ts';
+import type { Stored, World } from '../../model/world.ts';
+import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
+import { isUpInCatalog } from '../host/signs-of-life.ts';
 import type { PowerOffResult, PowerReading } from './fencing.ts';
 import { lastClosedIncident } from './return-to-service.ts';
-import { followAfterReturnMs } from './vms.ts';
 
-/** Whether the host was proven off, and Masakari may still move its VMs. */
-export function mustStayOff(incident: Incident, now: number): boolean {
-	const { state, fencing, forgotten, masakari_status = 'new', notified_at = 0, vms } = incident;
+/** Whether the host was proven off, and Masakari may still move its VMs. That has no time limit. */
+export function mustStayOff(incident: Incident): boolean {
+	const { state, fencing, forgotten, vms } = incident;
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
 	// A block holds while the host runs.
 	if (nonPowerProofOf(incident) === 'block') return false;
 	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
-	const isOver = finalStatuses.includes(masakari_status) || hasMovedAll;
-	return !isOver && Math.abs(now - notified_at) < timersMs.maxKeepOff;
+	return !isEvacuationOver(incident) && !hasMovedAll;
 }
 
 /** Whether a host that was proven off is up on a network, or sends heartbeats to Nova. */
-export function isRunningAgain(
-	{ vector }: Pick<HostFacts, 'vector'>,
-	incident: Incident,
-	now: number,
-): boolean {
+export function isRunningAgain(host: string, incident: Incident, world: World): boolean {
+	const { now } = world;
 	// Right after the proof, `up` may mean that gossip has not detected the power-off yet.
 	const isSettled = Math.abs(now - (incident.fencing?.proven_at ?? now)) >= timersMs.detectionSkew;
-	return (isSettled && !isUpNowhere(vector)) || stillSendsHeartbeats(incident);
+	return (isSettled && isUpInCatalog(host, world)) || keepsSendingHeartbeats(host, world);
 }
 
 /** Returns the early return that belongs to this incident, if there is one. */
@@ -73,28 +70,25 @@ export const newEarlyReturn = ({ opened_at }: Incident, now: number): EarlyRetur
 export function keepsIncidentOpen(host: string, incident: Incident, stored: Stored, now: number) {
 	const { off_at = -Infinity, acknowledged } = earlyReturnOf(host, incident, stored) ?? {};
 	if (Math.abs(now - off_at) < timersMs.powerOffDetection) return true;
-	return mustStayOff(incident, now) && !acknowledged && !incident.acknowledged;
+	return mustStayOff(incident) && !acknowledged && !incident.acknowledged;
 }
 
 /**
  * Returns the early returns with their incidents. That may be a closed one, because the old copies
  * of the VMs may run until the host has returned to service.
  */
-export function currentEarlyReturns({ stored, now }: Pick<World, 'stored' | 'now'>) {
+export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 	return Object.keys(stored.annotations['early-return']).flatMap((host) => {
 		const closed = lastClosedIncident(host, stored)?.record;
-		const isRecent =
-			closed?.reason === 'returned' &&
-			closed.served_at === undefined &&
-			now - closed.closed_at < followAfterReturnMs;
-		const incident = stored.incidents[host]?.value ?? (isRecent ? closed : undefined);
+		const awaitsReturn = closed?.reason === 'returned' && closed.served_at === undefined;
+		const incident = stored.incidents[host]?.value ?? (awaitsReturn ? closed : undefined);
 		const earlyReturn = incident && earlyReturnOf(host, incident, stored);
 		return incident && earlyReturn ? [{ host, incident, earlyReturn }] : [];
 	});
 }
 
 /** Returns the early returns that are critical, because no operator has acknowledged them. */
-export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored' | 'now'>) =>
+export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored'>) =>
 	currentEarlyReturns(world).filter(({ earlyReturn }) => !earlyReturn.acknowledged);
 
 /**
@@ -163,8 +157,8 @@ const withRefenceError = (earlyReturn: EarlyReturn, error: string, now: number):
 });
 
 /**
- * Returns the early return with a reading of the BMC. A BMC that reports off while its host runs
- * may be another host's, and is not used again, unless our own power-off has yet to be detected.
+ * Returns the early return with a reading of the BMC. The host may just have lost its power. Only
+ * if it still seems to run once the networks would have detected that, the BMC is another host's (I15).
  */
 export function withRefenceReading(
 	earlyReturn: EarlyReturn,
@@ -173,10 +167,13 @@ export function withRefenceReading(
 ): EarlyReturn {
 	if (reading.kind === 'error')
 		return withRefenceError(earlyReturn, reasons.bmcUnreadable(reading.error), now);
-	const { error: _, ...rest } = earlyReturn;
+	const { error: _, read_off, ...rest } = earlyReturn;
 	if (reading.kind === 'on') return { ...rest, on_at: now, next_try: 0 };
-	const isExpected = Math.abs(now - (rest.off_at ?? -Infinity)) < timersMs.powerOffDetection;
-	return isExpected ? { ...rest, next_try: now + timersMs.firstRetry } : { ...rest, doubt: true };
+	const isConsecutive = read_off && Math.abs(now - read_off.last) < 3 * timersMs.firstRetry;
+	const first = isConsecutive ? read_off.first : now;
+	return now - first >= timersMs.powerOffDetection
+		? { ...rest, doubt: true }
+		: { ...rest, read_off: { first, last: now }, next_try: now + timersMs.firstRetry };
 }
 
 /** Returns the early return with the result of a power-off. The networks show whether it worked. */

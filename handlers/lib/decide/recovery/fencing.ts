@@ -9,7 +9,12 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import { type Fencing, type Incident, lastReadingAt } from '../../model/incident.ts';
+import {
+	type Fencing,
+	type Incident,
+	lastReadingAt,
+	wasPowerOffSent,
+} from '../../model/incident.ts';
 import { type FencingSettings, powerOffMode } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -277,6 +282,16 @@ export function withRoundResult(
 	);
 }
 
+/** Returns the incident without the time of this round's power-off, which was never sent. */
+export const withPowerOffUnsent = (
+	incident: Incident,
+	earlierOffAt: number | undefined,
+	progress: RoundProgress,
+): Incident =>
+	updateRound(incident, progress, ({ off_at: _, ...fencing }) =>
+		earlierOffAt === undefined ? fencing : { ...fencing, off_at: earlierOffAt },
+	);
+
 /**
  * Returns the incident after a round in which the BMC answered no reading. Only that allows a block
  * in Ceph, and only if the BMC has answered none within `timers.fencingProofLifetime` either.
@@ -338,7 +353,9 @@ export function withBmcReading(
 		const contradiction = contradictionOf(fencing, reading.kind, networksUp(host));
 		if (contradiction !== null || reading.kind === 'on') {
 			const next = withFailure(afterReading, contradiction ?? reasons.bmcOn, progress);
-			return contradiction !== null && fencing.offs > 0 ? { ...next, doubt: contradiction } : next;
+			return contradiction !== null && wasPowerOffSent({ fencing })
+				? { ...next, doubt: contradiction }
+				: next;
 		}
 		const readings = hasRecentReading(fencing, now) ? fencing.readings + 1 : 1;
 		if (readings < settings.readings) return { ...afterReading, readings };

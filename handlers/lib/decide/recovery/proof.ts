@@ -7,9 +7,9 @@
 import { type Incident, type NonPowerProof, nonPowerProofOf } from '../../model/incident.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
-import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
+import { runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
-import { hasBlockProof, isBlockCandidate } from './block.ts';
+import { hasBlockProof } from './block.ts';
 import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
 import { hasFreshPowerLossProof, isProvenOffInStorm } from './power-loss.ts';
 
@@ -50,11 +50,6 @@ export const hasShortGracePeriod: Source = (facts, context) =>
 /** Whether a proof does not depend on the host's BMC, which may well report power on. */
 export const isNonPowerProof = (proof: Proof | null): proof is NonPowerProof =>
 	proof === 'crash-kernel' || proof === 'block';
-
-/** Whether the host's next step depends on its last heartbeat in Nova. */
-export const needsNovaHeartbeatForProof = (facts: HostFacts, world: World): boolean =>
-	isBlockCandidate(facts, world) ||
-	(facts.incident?.state !== 'notified' && crashKernelNetwork(facts.host, world) !== null);
 
 /** Returns the incident with a proof that is independent of the host's power state. */
 export function withNonPowerProof<T extends Incident>(

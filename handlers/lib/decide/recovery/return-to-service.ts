@@ -6,13 +6,13 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import type { Baseline } from '../../model/annotations.ts';
+import type { Baseline, Heartbeats } from '../../model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, hostOfRecord } from '../../model/incident.ts';
-import type { SegmentHost } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
+import { isComputeAlive } from '../host/heartbeats.ts';
 import { disabledByOperator } from './baseline.ts';
-import type { ComputeService, Evacuation } from './compute-service.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
 interface ReturningHost {
@@ -24,9 +24,7 @@ interface ReturningHost {
 	/** The baseline is required but missing, so an operator may have disabled the host. */
 	readonly lacksRequiredBaseline?: boolean;
 	readonly evacuations: readonly Evacuation[];
-	/** When its incident was closed (wall ms); 0 if unknown. */
-	readonly backAt: number;
-	readonly now: number;
+	readonly heartbeats?: Heartbeats | undefined;
 }
 
 /**
@@ -51,7 +49,7 @@ export const countOldCopies = (evacuations: readonly Evacuation[]): number =>
  * next failure cannot be reported.
  */
 export function nextReturnStep(returning: ReturningHost): ReturnStep {
-	const { host, service, evacuations, before, backAt, now } = returning;
+	const { host, service, evacuations, before, heartbeats } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
 	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
@@ -60,11 +58,8 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	if (disabled) return { kind: 'refuse', why: reasons.disabledByOthers(host, disabled.reason) };
 	if (returning.lacksRequiredBaseline && !service.isEnabled)
 		return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
-	const { updatedAt } = service;
-	const minHeartbeatAt = Math.max(backAt - timersMs.clockSkew, now - timersMs.returnHeartbeatAge);
-	if (updatedAt === null || updatedAt < minHeartbeatAt) {
+	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
-	}
 	const oldCopies = countOldCopies(evacuations);
 	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
 	return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };
@@ -74,7 +69,12 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
  * Whether a recovery took the host out of service, and it has not been returned since
  * (`served_at`).
  */
-const awaitsReturnToService = ({ reason, state, nova, served_at }: ClosedIncident): boolean =>
+export const awaitsReturnToService = ({
+	reason,
+	state,
+	nova,
+	served_at,
+}: ClosedIncident): boolean =>
 	reason === 'returned' && (state === 'notified' || nova !== undefined) && served_at === undefined;
 
 /** Returns the host's most recently closed incident with its history key, or null. */

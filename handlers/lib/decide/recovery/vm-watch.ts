@@ -8,25 +8,24 @@
 
 import type { VmWatch } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import type { Vm } from '../../model/openstack.ts';
+import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState, View } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
+import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { wasRunning } from './baseline.ts';
-import type { ComputeService } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
 /** The VMs of a host that is back are listed this often. */
 const checkIntervalMs = 30_000;
-/**
- * nova-compute compares the power states within a minute of its start. For this long, any VM that
- * stops is attributed to the outage.
- */
+/** nova-compute compares the power states within this time of its start. */
+const syncMs = 60_000;
+/** For this long, any VM that stops is attributed to the outage. */
 const firstSyncMs = 300_000;
 /**
  * It compares them again after `sync_power_state_interval`, 10 min by default. Until then VMs count
@@ -43,6 +42,16 @@ export function isVmWatchOver(watch: VmWatch): boolean {
 	if (checked_at === undefined) return false;
 	if (acknowledged || running.length === 0) return true;
 	return stopped.length === 0 && checked_at - (heard_at ?? checked_at) >= secondSyncMs;
+}
+
+/**
+ * Returns the VMs that an outage has stopped, or may have: until nova-compute has compared their
+ * power states, that is unknown.
+ */
+export function watchedVms(watch: VmWatch | undefined): readonly string[] {
+	if (watch === undefined || watch.acknowledged) return [];
+	const { running, stopped, checked_at = 0, heard_at = Infinity } = watch;
+	return checked_at - heard_at < syncMs ? running : stopped;
 }
 
 /**
@@ -84,7 +93,7 @@ function taskKindOf(
 		if (watch && watch.checked_at === undefined) return null;
 		const isPlanned = state.isPlanned || (verdict === 'undecided' && isPlannedOutage(facts));
 		if (!isPlanned || hasCrashedInMaintenance(facts, world)) return 'begin';
-		return watch && watch.running.length > watch.stopped.length ? 'shutdown' : null;
+		return watch && watch.running.length > watchedVms(watch).length ? 'shutdown' : null;
 	}
 	if (verdict !== 'none') return null;
 	// Nova was not read during the outage. It may not have corrected the statuses yet.
@@ -121,7 +130,7 @@ export function beginVmWatch(
 	previous: VmWatch | undefined,
 	now: number,
 ): VmWatch {
-	const earlier = previous?.acknowledged ? [] : (previous?.stopped ?? []);
+	const earlier = watchedVms(previous);
 	const stopped = vms.filter((vm) => isStopped(vm) && earlier.includes(vm.id)).map(({ id }) => id);
 	const running = [...vms.filter(wasRunning).map(({ id }) => id), ...stopped];
 	const at = previous && stopped.length > 0 ? previous.at : now;
@@ -135,8 +144,12 @@ export function withVmCheck(
 	service: ComputeService,
 	now: number,
 ): VmWatch {
-	const hasHeartbeat = now - (service.updatedAt ?? 0) < timersMs.returnHeartbeatAge;
-	const heard_at = watch.heard_at ?? (hasHeartbeat ? now : undefined);
+	const reading = readingOf(service);
+	const hasHeartbeat = watch.service !== undefined && isHeartbeat(watch.service, reading);
+	// nova-compute reports no power state while Nova has lost it.
+	const { heard_at: lastHeardAt, ...unheard } = watch;
+	const isLost = !service.isUp && !service.isForcedDown;
+	const heard_at = isLost ? undefined : (lastHeardAt ?? (hasHeartbeat ? now : undefined));
 	const wasStopped = ({ id }: Vm) => watch.stopped.includes(id);
 	const watched = vms.filter(
 		(vm) => watch.running.includes(vm.id) && (isStopped(vm) || !wasStopped(vm)),
@@ -146,20 +159,19 @@ export function withVmCheck(
 	const stopped = watched.filter((vm) => isStopped(vm) && (isDueToOutage || wasStopped(vm)));
 	const running = watched.filter((vm) => !isStopped(vm) || stopped.includes(vm));
 	return {
-		...watch,
+		...unheard,
 		running: running.map(({ id }) => id),
 		stopped: stopped.map(({ id }) => id),
 		checked_at: now,
+		service: reading,
 		...(heard_at !== undefined && { heard_at }),
 	};
 }
 
-/** Returns the hosts that are back with stopped VMs, unless that is acknowledged. */
+/** Returns the hosts that have come back with stopped VMs, unless that is acknowledged. */
 export const hostsWithStoppedVms = ({ stored }: Pick<World, 'stored'>) =>
 	Object.entries(stored.annotations['vm-watch']).flatMap(([host, { value: watch }]) =>
-		watch.stopped.length > 0 && watch.checked_at !== undefined && !watch.acknowledged
-			? [{ host, watch }]
-			: [],
+		watch.stopped.length > 0 && !watch.acknowledged ? [{ host, watch }] : [],
 	);
 
 /**

@@ -12,12 +12,14 @@ import {
 	hostOfRecord,
 	type Incident,
 	type NotificationStatus,
+	nonPowerProofOf,
 	type VmCount,
+	wasPowerOffSent,
 } from '../../model/incident.ts';
-import type { Vm } from '../../model/openstack.ts';
+import type { Evacuation, Vm } from '../../model/openstack.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
-import { type Evacuation, isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
+import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
 /** VMs are counted for this long after Masakari's last change of status. */
@@ -92,7 +94,8 @@ export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'store
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, fencing, closed_at, acknowledged } = record;
 		const wasPoweredOff =
-			fencing !== undefined && fencing.offs > 0 && fencing.proven_at !== undefined;
+			fencing?.proven_at !== undefined &&
+			(wasPowerOffSent(record) || nonPowerProofOf(record) === 'block');
 		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
 		if (acknowledged?.who === automaticAcknowledgement(now).who) return [];
 		const host = hostOfRecord(key, record);
@@ -123,6 +126,16 @@ export function withMasakariStatus(
 		status_at: now,
 	};
 }
+
+/** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */
+export const statusWith = (
+	masakariStatus: NotificationStatus,
+	evacuations: readonly Evacuation[],
+): NotificationStatus =>
+	finalStatuses.includes(masakariStatus) &&
+	evacuations.some(({ status }) => status === 'accepted' || status === 'pre-migrating')
+		? 'running'
+		: masakariStatus;
 
 /**
  * Returns the evacuations that have moved a VM. A `completed` one may belong to an earlier outage,

@@ -3,9 +3,8 @@
  * lists their VMs and evacuations.
  */
 
-import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
 import { messageOf } from '../../errors.ts';
-import type { Vm } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { codeOf } from '../http/connection.ts';
@@ -31,8 +30,12 @@ export type NovaResult<T> =
 			readonly isSlow?: true;
 	  };
 
+export type NovaFailure = Extract<NovaResult<unknown>, { ok: false }>;
+
 /** Nova's API. No call throws, and every request has a timeout. */
 export interface Nova {
+	/** Lists every nova-compute service, except those of a cell that is unreachable. */
+	readServices(): Promise<NovaResult<readonly ComputeService[]>>;
 	/** Reads the host's nova-compute service; null if Nova has no such host. */
 	readService(host: string): Promise<NovaResult<ComputeService | null>>;
 	/**
@@ -53,12 +56,6 @@ export interface Nova {
 	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
 }
 
-/** Calls that only operator commands use. */
-interface NovaLists {
-	/** Lists every nova-compute service. */
-	readServices(): Promise<NovaResult<readonly ComputeService[]>>;
-}
-
 /**
  * The first microversion that updates a service by its uuid (Nova 16, Pike), and the first that can
  * force one down, by host name.
@@ -69,7 +66,7 @@ const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
  * Returns a Nova client that uses the same token as the Masakari client. Masakari has just accepted
  * that token, so a 401 points to a permission problem in Nova, and does not cause a new login.
  */
-export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova & NovaLists {
+export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova {
 	let version = byUuidMicroversion;
 
 	async function send(

@@ -3,8 +3,7 @@
  * evacuations.
  */
 
-import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
-import type { Vm } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';

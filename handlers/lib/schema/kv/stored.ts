@@ -137,6 +137,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 			'ceph-clients': annotations('ceph-clients'),
 			'crash-kernel': annotations('crash-kernel'),
 			'early-return': annotations('early-return'),
+			heartbeats: annotations('heartbeats'),
 			'vm-watch': annotations('vm-watch'),
 		},
 		paused: standalone('paused', parsePauses),
@@ -183,6 +184,7 @@ export const annotationParsers: {
 	'ceph-clients': plainParser('ceph-clients-note', annotationShapes['ceph-clients']),
 	'crash-kernel': plainParser('crash-kernel-note', annotationShapes['crash-kernel']),
 	'early-return': plainParser('early-return-note', annotationShapes['early-return']),
+	heartbeats: plainParser('heartbeats-note', annotationShapes.heartbeats),
 	'vm-watch': plainParser('vm-watch-note', annotationShapes['vm-watch']),
 };
 

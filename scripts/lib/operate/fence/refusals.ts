@@ -3,7 +3,6 @@
 import { quorumLossWithout } from '../../../../handlers/lib/decide/gates/gates.ts';
 import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { awaitsNotification } from '../../../../handlers/lib/decide/host/state.ts';
-import type { ComputeService } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { PowerReading } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import {
 	healthText,
@@ -11,7 +10,7 @@ import {
 	overrideText,
 	shellQuote,
 } from '../../../../handlers/lib/messages/text.ts';
-import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
+import type { ComputeService, Vm } from '../../../../handlers/lib/model/openstack.ts';
 import { powerOffMode } from '../../../../handlers/lib/model/settings.ts';
 import { isInForce, type World } from '../../../../handlers/lib/model/world.ts';
 import { countText } from '../../cli/tables.ts';

@@ -25,28 +25,26 @@ const fencing = { ...powerOffFencing, kdump: true } as const;
 const panicked: WorldSpec = {
 	...healthyExcept({ n1: 'down/down/down' }),
 	settings: { fencing, confirmMs: 45_000 },
+	services: { ok: true, byHost: new Map() },
+	heartbeats: { n1: { missed: 1 } },
 };
 const outage = { management: 100, tenant: 100, storage: 100 };
 
+const withoutNova = { services: null, heartbeats: {} };
+
 interface Case extends WorldSpec {
 	readonly message?: Partial<CrashKernelMessage>;
-	/** The age of the last heartbeat in seconds, or null if Nova cannot be read. */
-	readonly heartbeatAge?: number | null;
-	readonly failedFor?: number;
 }
 
 /** Returns the plan for n1, which failed 10 s ago, after a message from its storage address. */
-function planOf({ message, heartbeatAge = 20, failedFor = 10, probes = {}, ...spec }: Case) {
-	const { world } = planAfter(failedFor, { ...panicked, ...spec });
+function planOf({ message, probes = {}, ...spec }: Case) {
+	const { world } = planAfter(10, { ...panicked, ...spec });
 	const value = { version: 1, at: now - 2000, network: 'storage', outage, ...message } as const;
 	const annotations = { ...world.stored.annotations, 'crash-kernel': kvEntries({ n1: value }) };
 	return plan({
 		...world,
 		probes: worldOf({ probes }).probes,
 		stored: { ...world.stored, annotations },
-		novaHeartbeatsForProofs: new Map(
-			heartbeatAge === null ? [] : [['n1', now - heartbeatAge * 1000]],
-		),
 	});
 }
 
@@ -58,8 +56,9 @@ function isReported(given: Case): boolean {
 test('a crash kernel replaces the grace period and the power-off', () => {
 	assert.ok(isReported({}));
 });
-test('a crash kernel may refuse the probe on the network of its message', () => {
-	assert.ok(isReported({ probes: { 'n1/storage': 'refused' } }));
+test('a crash kernel may refuse the probes on all networks, or without Nova on that of its message', () => {
+	assert.ok(isReported({ probes: { 'n1/storage': 'refused', 'n1/tenant': 'refused' } }));
+	assert.ok(isReported({ ...withoutNova, probes: { 'n1/storage': 'refused' } }));
 });
 
 for (const [what, given] of Object.entries<Case>({
@@ -69,10 +68,13 @@ for (const [what, given] of Object.entries<Case>({
 	'the message has expired': { message: { at: now - 41_000 } },
 	'an agent answers a probe': { probes: { 'n1/storage': 'answered' } },
 	'a kernel accepts a probe': { probes: { 'n1/tenant': 'accepted' } },
-	'a probe is refused on another network': { probes: { 'n1/tenant': 'refused' } },
-	'no heartbeat is overdue yet': { heartbeatAge: 11 },
-	'a heartbeat came after the failure': { heartbeatAge: 15, failedFor: 30 },
-	'Nova cannot be read': { heartbeatAge: null },
+	'a probe is refused on another network, without Nova': {
+		...withoutNova,
+		probes: { 'n1/tenant': 'refused' },
+	},
+	'no heartbeat is overdue yet': { heartbeats: { n1: { missed: 0 } } },
+	'a heartbeat came after the failure': { heartbeats: { n1: { received: 1, missed: 1 } } },
+	'Nova cannot be read': { services: { ok: false, error: 'slow', reason: 'slow' }, heartbeats: {} },
 })) {
 	test(`a crash kernel is no proof if ${what}`, () => assert.ok(!isReported(given)));
 }

@@ -38,10 +38,10 @@ for (const [what, changes, isOnMaintenance, isEmpty] of [
 	['kept its VMs because the evacuation failed', { masakari_status: 'failed' }, true, false],
 	['kept one VM', { vms: { total: 2, running: 1, failed: 1, why: [] } }, true, false],
 ] as const) {
-	test(`a recovered host that ${what} ${isEmpty ? 'neither pages nor holds' : 'pages and holds'} a host that fails with it`, () => {
+	test(`a recovered host that ${what} ${isEmpty ? 'only warns' : 'pages'}, and holds a host that fails at the same moment`, () => {
 		const result = bothFail(changes, isOnMaintenance);
 		const level = decidePipelineFindings(result).find(({ host }) => host === 'n2')?.level;
-		assert.deepEqual([closedGatesOf(result), level], isEmpty ? [[], 1] : [['together'], 2]);
+		assert.deepEqual([closedGatesOf(result), level], [['together'], isEmpty ? 1 : 2]);
 	});
 }
 

@@ -363,6 +363,7 @@ const host: HostFacts = {
 	vector: { management: 'down', tenant: 'unknown', storage: 'down' },
 	verdict: 'recovery',
 	upDespiteConsul: [],
+	onlyKernelOn: [],
 	incident: undefined,
 	last: undefined,
 	left: [],

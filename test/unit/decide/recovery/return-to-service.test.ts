@@ -3,16 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideBaseline } from '../../../../handlers/lib/decide/recovery/baseline.ts';
-import type {
-	ComputeService,
-	Evacuation,
-} from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
 	mayAutoReturn,
 	nextReturnStep,
 } from '../../../../handlers/lib/decide/recovery/return-to-service.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { ClosedIncident } from '../../../../handlers/lib/model/incident.ts';
+import type { ComputeService, Evacuation } from '../../../../handlers/lib/model/openstack.ts';
 import {
 	failedHostState,
 	notifiedIncidentOf,
@@ -32,12 +29,14 @@ const disabled: ComputeService = {
 	updatedAt: now - 5000,
 };
 const inService = { ...disabled, isForcedDown: false, isEnabled: true, disabledReason: null };
+const alive = { updated_at: now, flags: '', after: 0, received: 1, missed: 0, witnesses: {} };
 const moved = (status: string): Evacuation => ({ vm: 'vm-1', status, to: 'n2' });
 
 interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;
 	readonly evacuations?: readonly Evacuation[];
 	readonly on_maintenance?: boolean;
+	readonly beats?: Partial<typeof alive>;
 }
 const cases: readonly (readonly [name: string, given: CaseInput, expected: string | RegExp])[] = [
 	[
@@ -64,11 +63,11 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 			] as const,
 	),
 	[
-		'a host without a heartbeat since its return waits',
-		{ service: { updatedAt: now - 100_000 } },
+		'a host that has missed a heartbeat waits',
+		{ beats: { missed: 1 } },
 		`wait: ${reasons.noComputeHeartbeat}`,
 	],
-	['a host that never sent a heartbeat waits', { service: { updatedAt: null } }, /^wait/],
+	['a host that never sent a heartbeat waits', { beats: { received: 0 } }, /^wait/],
 	[
 		'a host that an operator has disabled is refused',
 		{ service: { disabledReason: 'bad memory' } },
@@ -92,7 +91,7 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 		'done',
 	],
 ];
-for (const [name, { service, evacuations = [], on_maintenance = true }, expected] of cases) {
+for (const [name, { service, evacuations = [], on_maintenance = true, beats }, expected] of cases) {
 	test(name, () => {
 		const host = { uuid: 'u', name: 'n1', on_maintenance, segment: 's', segment_enabled: true };
 		const listedService = service === null ? null : { ...disabled, ...service };
@@ -100,8 +99,7 @@ for (const [name, { service, evacuations = [], on_maintenance = true }, expected
 			host,
 			service: listedService,
 			evacuations,
-			backAt: now - 60_000,
-			now,
+			heartbeats: { ...alive, ...beats },
 		});
 		const actual = 'why' in step ? `${step.kind}: ${step.why}` : step.kind;
 		if (typeof expected === 'string') assert.equal(actual, expected);
@@ -144,10 +142,7 @@ for (const [name, isAllowed, kept] of [
 test('the return of a host that was disabled before its recovery is refused', () => {
 	const host = { uuid: 'u', name: 'n1', on_maintenance: true, segment: 's', segment_enabled: true };
 	const before = { version: 1, at: now, disabled: { reason: null } } as const;
-	assert.equal(
-		nextReturnStep({ host, service: disabled, before, evacuations: [], backAt: 0, now }).kind,
-		'refuse',
-	);
+	assert.equal(nextReturnStep({ host, service: disabled, before, evacuations: [] }).kind, 'refuse');
 });
 
 test("before a recovery, a reason that merely mentions Masakari counts as an operator's", () => {
@@ -170,7 +165,7 @@ test("nova-compute's own disabling is not an operator's, before or after a recov
 		segment: 's',
 		segment_enabled: true,
 	};
-	const returning = { host, evacuations: [], backAt: 0, now };
+	const returning = { host, evacuations: [], heartbeats: alive };
 	assert.equal(nextReturnStep({ ...returning, service: selfDisabled }).kind, 'enable');
 	// Compat 0.4.0: that release stores the reason in the baseline.
 	const before = { version: 1, at: now, disabled: { reason } } as const;

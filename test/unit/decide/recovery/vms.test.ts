@@ -4,7 +4,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Evacuation } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
 	countVms,
 	needsFollowUp,
@@ -13,7 +12,7 @@ import {
 } from '../../../../handlers/lib/decide/recovery/vms.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
-import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
+import type { Evacuation, Vm } from '../../../../handlers/lib/model/openstack.ts';
 import { notifiedIncidentOf, now } from '../../../fixtures/memory/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {

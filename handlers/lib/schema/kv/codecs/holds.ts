@@ -19,6 +19,7 @@ const renamedGates: readonly (readonly [gate: GateName, storedAs: GateName, mess
 	['heartbeat', 'alive', /^Nova still/],
 	['quorum', 'masakari', /^powering it off/],
 	['disks', 'masakari', /^an evacuation may erase/],
+	['nova', 'masakari', /^Nova could move no VM/],
 ];
 
 export const storedNameOf = (name: string): string =>

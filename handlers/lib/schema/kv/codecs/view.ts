@@ -117,18 +117,20 @@ function encodeState(state: HostState): StoredState {
 // Watches, gaps and flaps
 
 // Compat 0.2.0: that release accepts any name in `watches`, and discards those that it does not
-// know. So observation gaps and flapping hosts are stored there, too.
+// know. So observation gaps and flapping hosts are stored there, too. A network's latest
+// gap is `gap NETWORK`, and each earlier one has one more `'` at the end.
 const [gapPrefix, flapsPrefix] = ['gap ', 'flaps '];
 
 function decodeWatches(stored: StoredView['watches']): Pick<View, 'watches' | 'gaps' | 'flaps'> {
 	const watches: [string, WatchState][] = [];
-	const gaps: [string, ObservationGap][] = [];
+	const gaps = new Map<string, ObservationGap[]>();
 	const flaps = new Map<string, FlapSeries>();
 	for (const [name, entry] of Object.entries(stored)) {
 		const { saw, changed } = entry;
 		const kept = <T extends object>(plain: T) => keepingUnknown(entry, watchShape, plain);
+		const network = name.slice(gapPrefix.length).replace(/'+$/, '');
 		if (name.startsWith(gapPrefix))
-			gaps.push([name.slice(gapPrefix.length), kept({ began: saw, ended: changed })]);
+			gaps.set(network, [...(gaps.get(network) ?? []), kept({ began: saw, ended: changed })]);
 		else if (name.startsWith(flapsPrefix))
 			flaps.set(name.slice(flapsPrefix.length), kept({ failures: saw, lastStart: changed }));
 		else watches.push([name, kept({ fingerprint: saw, pendingSince: changed })]);
@@ -147,8 +149,10 @@ const encodeWatches = ({ watches, gaps, flaps }: View): StoredView['watches'] =>
 		...Object.entries(watches).map(([name, watch]) =>
 			watchEntry(name, watch, watch.fingerprint, watch.pendingSince),
 		),
-		...Object.entries(gaps).map(([network, gap]) =>
-			watchEntry(gapPrefix + network, gap, gap.began, gap.ended),
+		...Object.entries(gaps).flatMap(([network, all]) =>
+			all.map((gap, i) =>
+				watchEntry(gapPrefix + network + "'".repeat(all.length - 1 - i), gap, gap.began, gap.ended),
+			),
 		),
 		...[...flaps].map(([host, series]) => flapsEntry(host, series)),
 	]);

@@ -1,0 +1,77 @@
+/** The two gates that rest on Nova's list of compute services, and when a cycle reads that list. */
+
+import { isUpNowhere } from '../../model/health.ts';
+import type { Cause } from '../../model/hold.ts';
+import { isEvacuationOver } from '../../model/incident.ts';
+import type { HostFacts, World } from '../../model/world.ts';
+import {
+	hasMissedHeartbeats,
+	hasRecentHeartbeat,
+	receivesNoHeartbeats,
+	storedHeartbeats,
+} from '../host/heartbeats.ts';
+import { emptiedHosts } from '../host/out-of-service.ts';
+import { isPlannedOutage } from '../host/probes.ts';
+import { hasRecoverOverride } from '../host/recover-override.ts';
+import { phaseOf } from '../host/state.ts';
+import { isVerifyingForceDown } from '../recovery/compute-service.ts';
+
+/** Returns the hosts that Consul has up on no network, unless that is planned. */
+export const unreachableHosts = (hosts: ReadonlyMap<string, HostFacts>): string[] =>
+	[...hosts.values()].flatMap((facts) =>
+		isUpNowhere(facts.vector) && !isPlannedOutage(facts) ? [facts.host] : [],
+	);
+
+/** Whether any decision about these hosts depends on Nova's services. */
+export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: World): boolean {
+	const emptied = hosts.size > 0 ? emptiedHosts(world.stored) : null;
+	return [...hosts.values()].some((facts) => {
+		const { host, verdict, vector, incident } = facts;
+		// The check `masakari` watches the heartbeats of a host that stays down after its evacuation.
+		if (incident && isEvacuationOver(incident))
+			return (
+				!isUpNowhere(vector) ||
+				isVerifyingForceDown(incident, world.now) ||
+				phaseOf(facts.last) !== 'failed'
+			);
+		if (incident || hasRecoverOverride(world, host)) return true;
+		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
+		return isFailed && (!isPlannedOutage(facts) || emptied?.has(host) === true);
+	});
+}
+
+/** Whether Consul has the host up nowhere, and down on the network that carries its heartbeats. */
+const shouldBeSilent = ({ vector }: HostFacts, { settings }: World): boolean =>
+	vector[settings.heartbeatNetwork ?? ''] === 'down' && isUpNowhere(vector);
+
+/**
+ * The gate `heartbeat`. Gossip and probes both depend on Consul's agent and its ports, so a stalled
+ * agent or a firewall rule can make a healthy host look dead. A heartbeat shows that it runs.
+ */
+export const heartbeatHold = (facts: HostFacts, world: World): Cause | null =>
+	shouldBeSilent(facts, world) && hasRecentHeartbeat(facts.host, world)
+		? { kind: 'sends-heartbeats' }
+		: null;
+
+/**
+ * Whether it is too early to know that the gate `heartbeat` stays open. It takes two intervals,
+ * because after an outage of Nova's message bus the hosts reconnect one by one.
+ */
+export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
+	world.services?.ok === true &&
+	world.heartbeats.has(facts.host) &&
+	shouldBeSilent(facts, world) &&
+	!hasMissedHeartbeats(facts.host, world, 2);
+
+/**
+ * The gate `nova`. Masakari gives up after one retry, so a notification is wasted while Nova can move
+ * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host.
+ */
+export function novaHold(_: HostFacts, world: World): Cause | null {
+	const { services, stored } = world;
+	if (services === null) return null;
+	if (services.ok)
+		return receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
+	const isAway = services.reason === 'away' && storedHeartbeats(stored) !== undefined;
+	return isAway ? { kind: 'nova-away', error: services.error } : null;
+}

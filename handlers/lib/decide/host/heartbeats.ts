@@ -1,0 +1,171 @@
+/**
+ * Tracks the heartbeats of nova-compute, which are independent of Consul (I14).
+ *
+ * Nova shows only a service's `updated_at`. An edit moves that too, and it is dated by whichever
+ * conductor stores it. So a heartbeat is an `updated_at` that has moved between two of our readings,
+ * with no edit beside it. Silence is counted in the heartbeats that other hosts, the witnesses, send
+ * meanwhile. That needs no clock, fits any `report_interval`, and stops while Nova receives none.
+ *
+ * All controllers share the annotation `heartbeats`, so what one has seen counts for all.
+ */
+
+import type { Heartbeats, ServiceReading } from '../../model/annotations.ts';
+import type { ComputeService, ComputeServices } from '../../model/openstack.ts';
+import type { Stored, World } from '../../model/world.ts';
+
+/** A witness may die, so there are several. */
+const witnessCount = 3;
+/** The count of missed heartbeats ends here. */
+const maxMissed = 3;
+/** A witness's date must be this far after the host's, which allows for jitter and for rounding. */
+const marginMs = 2000;
+
+export const readingOf = (service: ComputeService): ServiceReading => ({
+	updated_at: service.updatedAt ?? 0,
+	flags: `${service.isForcedDown ? 'forced down' : 'not forced'}, ${service.isEnabled ? 'enabled' : `disabled: ${service.disabledReason?.slice(0, 100)}`}`,
+});
+
+/** Whether a service has sent a heartbeat between two readings. */
+export const isHeartbeat = (before: ServiceReading, after: ServiceReading): boolean =>
+	after.updated_at !== before.updated_at && after.flags === before.flags;
+
+// Questions
+
+type Tracked = Pick<World, 'heartbeats'>;
+
+/** Whether the host has sent a heartbeat, and Nova has not given it up since. */
+export const hasRecentHeartbeat = (host: string, { heartbeats }: Tracked): boolean =>
+	(heartbeats.get(host)?.received ?? 0) > 0;
+
+/**
+ * Whether the host's heartbeats go on, although we took it to be off. It takes two, because the
+ * first may have been sent before the power was cut.
+ */
+export function keepsSendingHeartbeats(host: string, { heartbeats }: Tracked): boolean {
+	const { received = 0, missed = 0 } = heartbeats.get(host) ?? {};
+	return received >= 2 && missed === 0;
+}
+
+/** Whether the host has missed this many heartbeats in a row, while Nova received those of others. */
+export const hasMissedHeartbeats = (host: string, { heartbeats }: Tracked, count = 1): boolean =>
+	(heartbeats.get(host)?.missed ?? 0) >= count;
+
+/** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
+export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
+	service.isUp || (beats !== undefined && beats.received > 0 && beats.missed === 0);
+
+/** Whether Nova has every host down that Consul has up, as it does without its message bus. */
+export function receivesNoHeartbeats(
+	services: ComputeServices,
+	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
+): boolean {
+	const up = stored.snapshots[settings.hub]?.value.up ?? {};
+	const expected = (services.ok ? [...services.byHost] : []).filter(
+		([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown,
+	);
+	return expected.length > 0 && expected.every(([, { isUp }]) => !isUp);
+}
+
+// Tracking
+
+type Services = readonly (readonly [host: string, service: ComputeService])[];
+
+/** Keeps the witnesses that Nova has up, and adds those that will show a missed heartbeat soonest. */
+function nextWitnesses(last: Heartbeats['witnesses'], own: ServiceReading, oldestFirst: Services) {
+	const isLater = ([, service]: Services[number]) =>
+		(service.updatedAt ?? 0) >= own.updated_at + marginMs;
+	const kept = oldestFirst.filter(([host]) => Object.hasOwn(last, host));
+	const others = oldestFirst.filter((other) => !kept.includes(other));
+	const chosen = [...kept, ...others.filter(isLater), ...others.filter((other) => !isLater(other))];
+	return chosen.slice(0, witnessCount).map((witness) => {
+		const [host, service] = witness;
+		const reading = readingOf(service);
+		const before = kept.includes(witness) ? last[host] : undefined;
+		if (!before) return [host, { ...reading, since: Number(isLater(witness)) }] as const;
+		const isTooClose = Math.abs(reading.updated_at - own.updated_at) < marginMs;
+		const since = before.since + Number(isHeartbeat(before, reading) && !isTooClose);
+		return [host, { ...reading, since }] as const;
+	});
+}
+
+/**
+ * `after` identifies our last action on the host: heartbeats from before it do not count.
+ * `candidates` are the possible witnesses, or null while Nova receives no heartbeats at all.
+ */
+function withReading(
+	last: Heartbeats | undefined,
+	service: ComputeService,
+	candidates: Services | null,
+	after: number,
+): Heartbeats {
+	const reading = readingOf(service);
+	const hasMoved = last !== undefined && isHeartbeat(last, reading);
+	const restarts = last === undefined || hasMoved;
+	const received = (last && last.after >= after ? last.received : 0) + Number(hasMoved);
+	if (candidates === null) return { ...reading, after, received, missed: 0, witnesses: {} };
+	const silent = { ...reading, after, received: 0, missed: maxMissed, witnesses: {} };
+	// If we have not seen the silence begin, or have no witness, Nova's own timeout decides.
+	const hasTimedOut = !service.isUp && !service.isForcedDown;
+	if (hasTimedOut && (restarts || candidates.length === 0)) return silent;
+	const isCounted = !restarts && last.missed >= maxMissed;
+	const witnesses = isCounted
+		? []
+		: nextWitnesses(restarts ? {} : last.witnesses, reading, candidates);
+	// Two heartbeats of a witness enclose a whole interval.
+	const missed = Math.max(
+		restarts ? 0 : last.missed,
+		...witnesses.map(([, { since }]) => since - 1),
+	);
+	if (missed >= maxMissed) return service.isUp ? { ...silent, received } : silent;
+	return { ...reading, after, received, missed, witnesses: Object.fromEntries(witnesses) };
+}
+
+/** Returns when we last proved the host off or powered it off again; 0 if we have not. */
+function lastActionAt(host: string, { incidents, annotations }: Stored): number {
+	const provenAt = incidents[host]?.value.fencing?.proven_at ?? 0;
+	return Math.max(provenAt, annotations['early-return'][host]?.value.off_at ?? 0);
+}
+
+/** The annotation's name in place of a host's. */
+export const heartbeatsKey = 'nova';
+
+export const storedHeartbeats = ({ annotations }: Stored) =>
+	annotations.heartbeats[heartbeatsKey]?.value.hosts;
+
+/**
+ * Returns the heartbeats of the hosts that are tracked: those with an incident, the `unreachable`
+ * ones until they are up on the hub, and those that are forced down. `stored` must have been read
+ * before Nova. A reading that has failed says nothing.
+ */
+export function trackHeartbeats(
+	unreachable: readonly string[],
+	services: ComputeServices | null,
+	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
+): World['heartbeats'] {
+	const last = new Map(Object.entries(storedHeartbeats(stored) ?? {}));
+	const all = services?.ok ? [...services.byHost] : [];
+	const isStillTracked = ([host, { flags }]: readonly [string, Heartbeats]) =>
+		stored.snapshots[settings.hub]?.value.down[host] !== undefined ||
+		(!services?.ok && flags.startsWith('forced down'));
+	const hosts = new Set([
+		...Object.keys(stored.incidents),
+		...unreachable,
+		...[...last].filter(isStillTracked).map(([host]) => host),
+		...all.flatMap(([host, { isForcedDown }]) => (isForcedDown ? [host] : [])),
+	]);
+	const others = all
+		.filter(([host, { isUp }]) => isUp && !hosts.has(host))
+		.sort(([, a], [, b]) => (a.updatedAt ?? 0) - (b.updatedAt ?? 0));
+	const candidates =
+		services && receivesNoHeartbeats(services, { stored, settings }) ? null : others;
+	return new Map(
+		[...hosts].flatMap((host) => {
+			const service = services?.ok ? services.byHost.get(host) : undefined;
+			const before = last.get(host);
+			const next = service
+				? withReading(before, service, candidates, lastActionAt(host, stored))
+				: before;
+			return next ? [[host, next] as const] : [];
+		}),
+	);
+}

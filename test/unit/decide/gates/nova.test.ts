@@ -1,0 +1,94 @@
+/** The gates `heartbeat` and `nova`: when Nova contradicts Consul (I1), or could move no VM (I17). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { storedHeartbeats } from '../../../../handlers/lib/decide/host/heartbeats.ts';
+import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import {
+	createFencingSandbox,
+	fencingIncidentOf,
+	upInNova,
+} from '../../../fixtures/memory/fencing.ts';
+import { incidentIn, putInKv, storedIn } from '../../../fixtures/memory/sandbox.ts';
+import {
+	closedGatesOf,
+	healthyExcept,
+	kvEntries,
+	overrideOf,
+	planAfter,
+	powerOffFencing,
+	viewOf,
+	type WorldSpec,
+} from '../../../fixtures/memory/world.ts';
+
+const unreachable = healthyExcept({ n1: 'down/down/down' });
+const sendsHeartbeats: WorldSpec = { ...unreachable, heartbeats: { n1: { received: 1 } } };
+
+test('an unreachable host whose heartbeats go on is held, and the check is critical', () => {
+	const findings = decidePipelineFindings(planAfter(30, sendsHeartbeats));
+	assert.deepEqual(
+		findings.map(({ code, level }) => [code, level]),
+		[['held-by-heartbeat', 2]],
+	);
+});
+
+const cases: readonly (readonly [string, WorldSpec])[] = [
+	['none was seen since its failure', { heartbeats: { n1: { received: 0 } } }],
+	['it has lost only its storage', healthyExcept({ n1: 'up/up/down' })],
+	['its health on the management network is unknown', healthyExcept({ n1: 'unknown/down/down' })],
+	['the management network is not monitored', { settings: { heartbeatNetwork: 'other' } }],
+	['an operator has run recover', { kv: { recover: { n1: overrideOf(900) } } }],
+	[
+		'we have just powered it off',
+		{
+			settings: { fencing: powerOffFencing },
+			kv: { incidents: { n1: fencingIncidentOf('n1', -1) } },
+		},
+	],
+];
+for (const [reason, spec] of cases) {
+	test(`heartbeats do not hold a host if ${reason}`, () => {
+		assert.deepEqual(closedGatesOf(planAfter(30, { ...sendsHeartbeats, ...spec })), []);
+	});
+}
+
+test('controllers that see heartbeats outvote one that cannot reach Nova', () => {
+	const view = viewOf(sendsHeartbeats);
+	assert.deepEqual(closedGatesOf(planAfter(30, unreachable, { c2: view, c3: view })), ['outvoted']);
+});
+
+test('the power-off waits until two heartbeats are missed', async () => {
+	const sandbox = createFencingSandbox('down/down/down', { confirmMs: 1000 });
+	putInKv(sandbox, 'heartbeats/nova/', { version: 1, hosts: {} });
+	for (let i = 0; i < 20 && !incidentIn(sandbox); i++) await sandbox.runCycles(1);
+	assert.equal(storedHeartbeats(storedIn(sandbox))?.['n1']?.missed, 2);
+});
+
+const failed = (reason: 'away' | 'slow' | 'refused') =>
+	({ ok: false, error: 'x', reason }) as const;
+for (const [what, services, hasAnswered, gates] of [
+	['is away', failed('away'), true, ['nova']],
+	['has never answered', failed('away'), false, []],
+	['is slow', failed('slow'), true, []],
+	['refuses our credentials', failed('refused'), true, []],
+	[
+		'has the healthy hosts down',
+		{ ok: true, byHost: new Map([['n2', { ...upInNova, isUp: false }]]) },
+		true,
+		['nova'],
+	],
+	['has a healthy host up', { ok: true, byHost: new Map([['n2', upInNova]]) }, true, []],
+] as const) {
+	test(`a Nova that ${what} holds ${gates.length > 0 ? 'a' : 'no'} failed host`, () => {
+		const { world } = planAfter(30, { ...unreachable, services });
+		const { stored, snapshots } = world;
+		const heartbeats = kvEntries(hasAnswered ? { nova: { version: 1 as const, hosts: {} } } : {});
+		const annotations = { ...stored.annotations, heartbeats };
+		const result = plan({
+			...world,
+			stored: { ...stored, annotations, snapshots: kvEntries(snapshots) },
+		});
+		assert.deepEqual(closedGatesOf(result), gates);
+	});
+}
