@@ -104,6 +104,8 @@ function withReading(
 	const received = (last && last.after >= after ? last.received : 0) + Number(hasMoved);
 	if (candidates === null) return { ...reading, after, received, missed: 0, witnesses: {} };
 	const silent = { ...reading, after, received: 0, missed: maxMissed, witnesses: {} };
+	// A service that has never sent a heartbeat has none to wait for.
+	if (service.updatedAt === null) return silent;
 	// If we have not seen the silence begin, or have no witness, Nova's own timeout decides.
 	const hasTimedOut = !service.isUp && !service.isForcedDown;
 	if (hasTimedOut && (restarts || candidates.length === 0)) return silent;

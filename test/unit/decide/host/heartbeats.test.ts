@@ -141,5 +141,8 @@ const cases: readonly (readonly [string, Reading[], [received: number, missed: n
 	],
 	['a host that Nova has down at the first reading is silent', [[0, 95, down]], [0, 3]],
 ];
+test('a service without a date is silent', () =>
+	assert.deepEqual(countsAfter([[0, 5, { updatedAt: null }]]), [0, 3]));
+
 for (const [title, readings, expected] of cases)
 	test(title, () => assert.deepEqual(countsAfter(readings), expected));
