@@ -14,7 +14,7 @@ import { openMasakari } from '../../handlers/lib/io/openstack/masakari-client.ts
 import { openTokenFile } from '../../handlers/lib/io/openstack/token-file.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
-import { heldBy } from '../fixtures/clusters/holds.ts';
+import { heldBy, runCli } from '../fixtures/clusters/holds.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { send } from '../fixtures/servers/raw-request.ts';
@@ -150,16 +150,27 @@ describe('the client of the real Masakari', () => {
 		for (const token of await queryFromAll()) assert.ok(!revoked.includes(token), 'a new token');
 	});
 
+	/** Kills a host. Once Nova has lost all heartbeats with its broker, only `recover` has it reported. */
+	async function killAndRecover(host: string): Promise<void> {
+		await testbed.cloud.host(host).kill();
+		const { incidents } = await testbed.until(
+			'held for Nova, or reported',
+			(stored) => (stored.incidents[host] || heldBy(host, 'nova')(stored)) && stored,
+		);
+		if (!incidents[host])
+			await runCli(testbed.cloud, 'recover', host, '--reason', 'no broker', '--yes');
+	}
+
 	test('without a broker the POST hangs, and its row is found and adopted (I2)', async () => {
 		await testbed.openstack.service('rabbitmq').stop();
-		await testbed.cloud.host(brokerDownHost).kill();
+		await killAndRecover(brokerDownHost);
 		const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(brokerDownHost));
 		assert.deepEqual([await uuidsOf(brokerDownHost), attempt.number], [[uuid], 1]);
 	});
 
 	test('if the API dies after storing the row but before responding, the row is found and adopted (I2)', async () => {
-		const { cloud, openstack } = testbed;
-		await cloud.host(apiCrashHost).kill();
+		const { openstack } = testbed;
+		await killAndRecover(apiCrashHost);
 		const hasRow = async () => (await uuidsOf(apiCrashHost)).length > 0;
 		await eventually(hasRow, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
 		await openstack.service('masakari-api').kill();
