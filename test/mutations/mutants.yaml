@@ -182,7 +182,7 @@
   breaks: "A BMC that reported off while its host was up may still cut some host's power."
   find: "if (earlyReturn.doubt) return reasons.bmcForeign;"
   replace: ""
-  test: "a fenced host that boots during its evacuation pages, and keeps its power, if its BMC has reported off while it was up"
+  test: "a fenced host that boots during its evacuation pages, and keeps its power, if its BMC has reported off for a minute while it was up"
 
 - name: refence-unbounded
   breaks: "A host that somebody keeps switching on is powered off for ever."
@@ -1106,7 +1106,7 @@
   breaks: "A host is powered off while Nova receives its heartbeats."
   find: "check: heartbeatHold,"
   replace: "check: () => null,"
-  test: "Nova is asked before the power-off, which waits"
+  test: "the power-off waits until two heartbeats are missed"
 
 - name: edit-is-a-heartbeat
   breaks: "An edit of its service passes for a heartbeat, and holds a dead host."
