@@ -387,8 +387,8 @@
 
 - name: answered-probe-ignored
   breaks: "A host is failed although its agent answers a probe."
-  find: "probe === 'answered' ||"
-  replace: "probe === 'refused' ||"
+  find: "if (passes || probe === 'answered')"
+  replace: "if (passes)"
   test: "a host whose storage is down is not failed if the probe result is answered"
   attack:
     - "a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes"
@@ -429,8 +429,8 @@
 
 - name: refused-is-dead
   breaks: "A host whose kernel answers, and whose agent is dead, is recovered."
-  find: "|| probe === 'refused';"
-  replace: ";"
+  find: "probe === 'refused' && !hasFailed"
+  replace: "false"
   test: "a host whose storage is down is not failed if the probe result is refused"
 
 - name: declared-off-for-ever
@@ -1106,7 +1106,7 @@
   breaks: "A host is powered off while Nova receives its heartbeats."
   find: "check: heartbeatHold,"
   replace: "check: () => null,"
-  test: "the power-off waits until two heartbeats are missed"
+  test: "an unreachable host whose heartbeats go on is held"
 
 - name: edit-is-a-heartbeat
   breaks: "An edit of its service passes for a heartbeat, and holds a dead host."
@@ -1339,10 +1339,10 @@
   test: "a crash kernel is no proof if the message has expired"
 
 - name: kdump-ignores-probes
-  breaks: "A message counts although the host's agent answers."
+  breaks: "A message counts although the host's kernel accepts a connection."
   find: "isSameOutage && (probe === 'silent' || (probe === 'refused' && mayRefuse))"
   replace: "isSameOutage"
-  test: "a crash kernel is no proof if an agent answers a probe"
+  test: "a crash kernel is no proof if a kernel accepts a probe"
 
 - name: kdump-refusal-anywhere
   breaks: "Without Nova, a kernel with several interfaces passes for a crash kernel."

@@ -73,7 +73,11 @@ for (const [what, given] of Object.entries<Case>({
 		probes: { 'n1/tenant': 'refused' },
 	},
 	'no heartbeat is overdue yet': { heartbeats: { n1: { missed: 0 } } },
-	'a heartbeat came after the failure': { heartbeats: { n1: { received: 1, missed: 1 } } },
+	'a heartbeat came after the failure': {
+		heartbeats: { n1: { received: 1, missed: 1 } },
+		// Otherwise the gate `heartbeat` would hold the host, too.
+		settings: { ...panicked.settings, heartbeatNetwork: 'other' },
+	},
 	'Nova cannot be read': { services: { ok: false, error: 'slow', reason: 'slow' }, heartbeats: {} },
 })) {
 	test(`a crash kernel is no proof if ${what}`, () => assert.ok(!isReported(given)));
