@@ -144,6 +144,13 @@ function cephCapsReason(host: string, { settings, stored }: World): UnprotectedF
 	return user ? { reason: 'ceph', ...finding('ceph-caps-missing', 2, { name: host, user }) } : null;
 }
 
+/** A host on which only a kernel answers has lost its VMs already, and is not being evacuated (I15). */
+function onlyKernelReason(host: string, { hosts }: Plan): UnprotectedFinding | null {
+	const { name = host, onlyKernelOn: networks = [] } = hosts.get(host) ?? {};
+	if (networks.length === 0) return null;
+	return { reason: 'dead', ...finding('only-kernel-runs', 1, { name, networks }) };
+}
+
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
 function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const facts = plan.hosts.get(host);
@@ -184,6 +191,7 @@ export function decideProtection(
 				failedHostReason(host, plan) ??
 				cloudWide ??
 				runningHostReason(host, unreadable, context) ??
+				onlyKernelReason(host, plan) ??
 				cephCapsReason(host, world);
 			return [host, unprotected];
 		}),

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
 import {
 	healthyExcept,
 	planAfter,
@@ -44,3 +45,9 @@ for (const [what, spec, seconds, expected] of cases) {
 		assert.equal(`${result.hosts.get('n1')?.verdict} ${found?.code} ${found?.level}`, expected);
 	});
 }
+
+test('a host on which only the kernel answers is not protected', () => {
+	const first = planAfter(200, refusing);
+	const protection = decideProtection(plan(withViews(first.world, { c1: first.view })), []);
+	assert.deepEqual([protection.get('n1')?.code, protection.get('n2')], ['only-kernel-runs', null]);
+});
