@@ -9,7 +9,7 @@
  * - While hosts are down it checks that Masakari has their notifications, because an incident in KV
  *   may be forged or restored from a backup.
  * - With `return_to_service: auto` it returns recovered hosts to service once they are back.
- * - It asks Nova about hosts whose return to service may have been interrupted.
+ * - It compares Nova with our records, and does what the cycles cannot while Nova is slow.
  *
  * It reads Masakari, every network and KV, and writes `right-to-notify` and
  * `notifiers/<controller>`.

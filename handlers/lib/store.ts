@@ -5,7 +5,7 @@
  */
 
 import type { Context } from './context.ts';
-import { heartbeatsKey, storedHeartbeats } from './decide/host/heartbeats.ts';
+import { controllersWithoutNova, heartbeatsKey } from './decide/host/heartbeats.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
@@ -306,14 +306,16 @@ const maxHostsWithHeartbeats = 100;
  * another process has stored its own meanwhile, because that reading may be the later one.
  */
 export async function putHeartbeats(
-	context: Pick<Context, 'kv'>,
+	context: Pick<Context, 'kv' | 'self'>,
 	{ stored, services, heartbeats }: Pick<World, 'stored' | 'services' | 'heartbeats'>,
 ): Promise<void> {
-	const last = storedHeartbeats(stored);
+	const last = stored.annotations.heartbeats[heartbeatsKey]?.value;
 	const kept = [...heartbeats].slice(0, maxHostsWithHeartbeats);
 	const hosts = Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)));
-	if ((last !== undefined || services?.ok) && !isSameJson(hosts, last))
-		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, { version: 1, hosts });
+	const away_for = controllersWithoutNova({ self: context.self, stored, services });
+	const next = { version: 1, hosts, ...(away_for.length > 0 && { away_for }) } as const;
+	if ((last !== undefined || services?.ok) && !isSameJson(next, last))
+		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, next);
 }
 
 /** Updates an annotation as `updateKey` does. */

@@ -1590,6 +1590,6 @@
 
 - name: all-clear-despite-alarm
   breaks: "An all-clear is sent for a host whose VMs may run twice."
-  find: "level !== 'critical' && host !== null &&"
-  replace: "false &&"
+  find: "if (level === 'critical' || host === null) return false;"
+  replace: "if (level || host === null) return false;"
   test: "a fenced host that boots during its evacuation is powered off again, and pages"

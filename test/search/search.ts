@@ -2,21 +2,19 @@
  * Searches for stories in which the product harms somebody, on all cores.
  *
  *     npm run search -- [--seed N] [--stories N]   plays new stories, and shrinks those that fail
- *         --known                                  also prints those whose harm is known
  *     npm run search -- FILE…                      replays stories. With one file it prints the log
  *     npm run search -- --kept                     replays those of test/search/stories/
  *         --exact                                  skips no idle cycle, to confirm a finding
  *
- * It ends with `N passed, N failed`. A new story fails if it shows a harm that no kept story explains,
- * and a story from a file if its harms are not exactly its `known` ones.
+ * It ends with `N passed, N failed`. A story fails if it shows any harm that has no excuse.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { isDeepStrictEqual, parseArgs } from 'node:util';
+import { parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { type Case, explains, kindOf } from './causes.ts';
+import { type Case, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
-import { keptFiles, knownCases, readStory } from './kept.ts';
+import { keptFiles, readStory } from './kept.ts';
 import { type Excuse, excuses } from './oracles/excuses.ts';
 import type { Violation } from './oracles/verdicts.ts';
 import { play } from './play.ts';
@@ -32,7 +30,7 @@ const violationLine = ({ harm, at, text }: Violation) => `=> ${harm} at ${at} s:
 function printCounts<Name extends string>(
 	title: string,
 	names: readonly Name[],
-	noteOf: (name: Name) => string,
+	noteOf: (name: Name) => string = () => '',
 ): void {
 	const countOf = (name: Name) => String(names.filter((other) => other === name).length);
 	console.log(title);
@@ -59,29 +57,25 @@ function printKinds(seed: number, found: readonly Found[]): void {
 }
 
 /** Returns whether each story has passed. */
-async function search(seed: number, count: number, printsKnown: boolean): Promise<boolean[]> {
-	const [known, workers, startMs] = [knownCases(), new Workers(), performance.now()];
-	const isKnown = (one: Case) => known.some((cause) => explains(cause, one));
+async function search(seed: number, count: number): Promise<boolean[]> {
+	const [workers, startMs] = [new Workers(), performance.now()];
 	const [excused, failed]: [Excuse[], (Case & { index: number })[]] = [[], []];
 	const results: boolean[] = [];
 	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
 		excused.push(...played.excused);
 		failed.push(...played.violations.map(({ harm }) => ({ story, harm, index: results.length })));
-		results.push(true);
+		results.push(played.violations.length === 0);
 	}
 	const perSecond = (1000 * count) / (performance.now() - startMs);
 	const found = await Promise.all(
 		failed.map(async (one) => ({ ...one, ...(await workers.run(one.story, one.harm)) })),
 	);
 	await workers.close();
-	const unknown = found.filter((one) => !isKnown(one));
-	for (const { index } of unknown) results[index] = false;
-	printKinds(seed, printsKnown ? found : unknown);
+	printKinds(seed, found);
 	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
 	printCounts(
 		'Stories by harm:',
 		found.map(({ harm }) => harm),
-		(harm) => `${unknown.filter((one) => one.harm === harm).length} not known`,
 	);
 	console.log(`${perSecond.toFixed(1)} stories a second`);
 	return results;
@@ -90,19 +84,13 @@ async function search(seed: number, count: number, printsKnown: boolean): Promis
 async function replay(files: readonly string[], isExact: boolean): Promise<boolean[]> {
 	const results: boolean[] = [];
 	for (const file of files) {
-		const { known = [], ...story } = readStory(file);
+		const story = readStory(file);
 		const { violations, log } = await play(story, { isExact });
-		const isAsKnown = isDeepStrictEqual(
-			violations.map(({ harm }) => harm).sort(),
-			known.toSorted(),
-		);
-		console.log(
-			`${isAsKnown ? '✔' : '✖'} ${file}${known.length > 0 ? `, known: ${known.join(', ')}` : ''}`,
-		);
+		const isHarmless = violations.length === 0;
+		console.log(`${isHarmless ? '✔' : '✖'} ${file}`);
 		if (files.length === 1) print([...storyLines(story), '', ...log, '']);
-		if (files.length === 1 || !isAsKnown)
-			print(violations.length > 0 ? violations.map(violationLine) : ['no harm']);
-		results.push(isAsKnown);
+		print(violations.map(violationLine));
+		results.push(isHarmless);
 	}
 	return results;
 }
@@ -114,14 +102,14 @@ function parseCount(option: string, text: string): number {
 
 async function main(): Promise<void> {
 	const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-	const options = { seed: text, stories: text, known: flag, kept: flag, exact: flag };
+	const options = { seed: text, stories: text, kept: flag, exact: flag };
 	const { values, positionals } = parseArgs({ options, allowPositionals: true });
-	const { seed = '1', stories = '1000', known = false, exact = false } = values;
+	const { seed = '1', stories = '1000', exact = false } = values;
 	const files = [...(values.kept ? keptFiles() : []), ...positionals];
 	const results =
 		files.length > 0
 			? await replay(files, exact)
-			: await search(parseCount('seed', seed), parseCount('stories', stories), known);
+			: await search(parseCount('seed', seed), parseCount('stories', stories));
 	const passed = results.filter(Boolean).length;
 	console.log(`${passed} passed, ${results.length - passed} failed`);
 	if (passed < results.length) process.exitCode = 1;

@@ -26,8 +26,6 @@ export interface Verb {
 	/** The choices for the step's fields of these names. */
 	readonly networks?: readonly (readonly string[])[];
 	readonly seconds?: readonly number[];
-	/** What it has in common with other verbs, for `causes.ts`. By default it stands for itself. */
-	readonly countsAs?: readonly string[];
 	readonly isPossibleIn?: (setup: Setup) => boolean;
 }
 
@@ -39,9 +37,8 @@ const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
 const verbs = {
 	// Hosts
-	crash: { countsAs: [], on: 'host', lasts: [5, 600, 0.75], needs: 'powered', opens: true },
+	crash: { on: 'host', lasts: [5, 600, 0.75], needs: 'powered', opens: true },
 	panic: {
-		countsAs: [],
 		on: 'host',
 		lasts: [60, 900, 0],
 		needs: 'running',
@@ -49,7 +46,6 @@ const verbs = {
 		isPossibleIn: ({ features }) => features.includes('kdump'),
 	},
 	'power-loss': {
-		countsAs: [],
 		on: 'host',
 		rack: 0.12,
 		lasts: [5, 600, 0.35],
@@ -57,7 +53,6 @@ const verbs = {
 		opens: true,
 	},
 	'power-loss-with-bmc': {
-		countsAs: ['bmc-silent'],
 		on: 'host',
 		rack: 0.12,
 		lasts: [5, 600, 0.5],
@@ -65,7 +60,6 @@ const verbs = {
 		isPossibleIn: isFenced,
 	},
 	'link-down': {
-		countsAs: [],
 		on: 'host',
 		rack: 0.4,
 		lasts: [10, 600, 0.2],
@@ -73,14 +67,12 @@ const verbs = {
 		networks: [networks, networks, networks, storage, storage, management],
 	},
 	'core-switch-down': {
-		countsAs: [],
 		on: 'host',
 		lasts: [30, 300, 0],
 		opens: true,
 		seconds: [0, 50, 120],
 	},
 	firewall: {
-		countsAs: ['agents-hang'],
 		on: 'host',
 		rack: 0.1,
 		lasts: [30, 900, 0.6],
@@ -93,8 +85,8 @@ const verbs = {
 		opens: true,
 		networks: [networks, storage, management],
 	},
-	'clean-reboot': { countsAs: [], on: 'host', needs: 'running' },
-	'shut-down': { countsAs: [], on: 'host', needs: 'running' },
+	'clean-reboot': { on: 'host', needs: 'running' },
+	'shut-down': { on: 'host', needs: 'running' },
 	'ceph-route-changes': { on: 'host', needs: 'running', isPossibleIn: blocks },
 	'bmc-ignores': { on: 'host', lasts: [60, 900, 0.7], isPossibleIn: isFenced },
 	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], isPossibleIn: isFenced },
@@ -102,7 +94,7 @@ const verbs = {
 
 	// Services
 	'nova-away': outage,
-	'nova-slow': { countsAs: ['nova-away'], ...outage, seconds: [2, 6, 13] },
+	'nova-slow': { ...outage, seconds: [2, 6, 13] },
 	'nova-clock-wrong': { on: 'cloud', lasts: [60, 900, 0.7], seconds: clockErrors },
 	'rabbitmq-away': outage,
 	'masakari-away': outage,
@@ -116,31 +108,30 @@ const verbs = {
 	},
 	'kv-lost': { on: 'cloud' },
 	// A backup is taken at the beginning, and restored at the end.
-	'kv-restored': { countsAs: ['kv-lost'], on: 'cloud', lasts: [30, 900, 0] },
+	'kv-restored': { on: 'cloud', lasts: [30, 900, 0] },
 
 	// Controllers
-	'controller-reboot': { countsAs: ['consul-stalls'], on: 'controller' },
-	'controller-crash': { countsAs: ['consul-stalls'], on: 'controller', lasts: [5, 600, 0.3] },
+	'controller-reboot': { on: 'controller' },
+	'controller-crash': { on: 'controller', lasts: [5, 600, 0.3] },
 	'controller-link-down': {
-		countsAs: ['consul-stalls'],
 		on: 'controller',
 		lasts: [10, 600, 0.2],
 		networks: [networks, management, storage],
 	},
 	// The next process that acts on the host is killed before it gets the answer.
 	'action-is-cut-short': { on: 'host' },
-	'controller-loses-nova': { countsAs: ['nova-away'], on: 'controller', lasts: [15, 900, 0.5] },
+	'controller-loses-nova': { on: 'controller', lasts: [15, 900, 0.5] },
 	'clock-wrong': { on: 'controller', lasts: [60, 900, 0.7], seconds: clockErrors },
 
 	// People
 	maintenance: { on: 'host', lasts: [30, 900, 0.5] },
-	'maintenance-that-expires': { countsAs: ['maintenance'], on: 'host', lasts: [120, 1800, 0] },
+	'maintenance-that-expires': { on: 'host', lasts: [120, 1800, 0] },
 	pause: { on: 'cloud', lasts: [30, 900, 0.2] },
 	recover: { on: 'host', needs: 'down-with-vms' },
 	acknowledge: { on: 'host', needs: 'paged' },
 	return: { on: 'host', needs: 'out-of-service' },
-	'power-on': { countsAs: [], on: 'host', needs: 'dead' },
-	'power-off-by-hand': { countsAs: [], on: 'host', needs: 'paged' },
+	'power-on': { on: 'host', needs: 'dead' },
+	'power-off-by-hand': { on: 'host', needs: 'paged' },
 	'start-vms': { on: 'host', needs: 'has-stopped-vms' },
 	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },
 	'disable-in-nova': { on: 'host' },

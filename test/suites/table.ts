@@ -7,6 +7,8 @@ const nodeTest = (files: string, concurrency = 1) =>
 	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=2700000 ${files}`;
 const inNamespaces = (command: string) => `sh scripts/partition ${command}`;
 const onOpenStack = (file: string) => `sh scripts/openstack ${nodeTest(`test/openstack/${file}`)}`;
+const search = (stories: string) =>
+	`${tsx} test/search/run.ts --seed \${SEED:-1} --stories ${stories}`;
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
 
 const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
@@ -316,7 +318,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	stories: {
-		proves: 'Each story that the search has found shows only its known harms',
+		proves: 'Each story that the search has found is harmless now',
 		tier: 'default',
 		setup: [],
 		command: `${tsx} test/search/run.ts --kept`,
@@ -365,10 +367,11 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	search: {
-		proves: 'New random stories show no harm but the known ones',
-		tier: 'nightly',
+		proves: 'New random stories harm nobody: 45,000, or 2,000 in CI',
+		tier: 'ci',
 		setup: [],
-		command: `${tsx} test/search/run.ts --seed \${SEED:-1} --stories \${STORIES:-5000}`,
+		command: search(`\${STORIES:-45000}`),
+		commandInCi: search('2000'),
 		covers: [...simulator, 'scripts/lib/', 'test/search/'],
 		cores: 2,
 	},

@@ -13,6 +13,7 @@ import {
 	isEachVmAccountedFor,
 	liftingObjection,
 	newBlock,
+	wasMasakariNeverNotified,
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
 import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
@@ -113,6 +114,7 @@ async function unaccountedVmObjection(
 	evacuations: readonly Evacuation[],
 	{ ceph = withoutCeph, nova }: Context,
 ) {
+	if (wasMasakariNeverNotified(host, block, stored)) return null;
 	const name = incidentsUnderBlock(host, block, stored).at(-1)?.[1].name ?? host;
 	const vms = await nova?.readVms(name);
 	const inNova = { vms: vms?.ok ? vms.value : [], evacuations };
@@ -158,8 +160,11 @@ export async function liftBlock(host: string, stored: Stored, context: Context) 
 
 	// The service is read to verify the host's name. For an unknown name Nova lists no evacuations,
 	// which would look as if no old copy were left.
-	const service = await nova?.readService(record?.name ?? host);
-	const evacuations = await nova?.readEvacuations(record?.name ?? host);
+	const name = record?.name ?? host;
+	const [service, evacuations] = await Promise.all([
+		nova?.readService(name),
+		nova?.readEvacuations(name),
+	]);
 	if (service && !service.ok) return wait(service.error);
 	if (evacuations && !evacuations.ok) return wait(evacuations.error);
 	const oldCopies = service?.value && evacuations ? countOldCopies(evacuations.value) : null;

@@ -114,21 +114,31 @@ function isStillFailed(job: FencingJob, current: Plan): boolean {
 	return evaluateGates(facts, contextOf(current), { hasCommittedPowerOff: false }).length === 0;
 }
 
-/** Powers the host off. Returns whether this round goes on to read the BMC. */
-async function powerOff(context: Context, job: FencingJob, name: string): Promise<boolean> {
-	const { fence, log } = context;
-	const { host, vector } = job;
-	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
-	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
-	// The callback below runs only after a device has answered a reading.
+/** Sends a power-off if `isAllowed`, which is asked only after a device has answered a reading. */
+export async function sendPowerOff(
+	{ fence }: Context,
+	host: string,
+	isAllowed: () => Promise<boolean>,
+) {
 	let [hasAnswered, isSent] = [false, false];
-	const call = fence.powerOff(host, async () => {
+	const result = await fence.powerOff(host, async () => {
 		hasAnswered = true;
 		const maySend = await isAllowed();
 		isSent ||= maySend;
 		return maySend;
 	});
-	const result = await whileLeased(context, makeLeaseRenewer(context, job, 'off'), call);
+	return { result, hasAnswered, isSent };
+}
+
+/** Powers the host off. Returns whether this round goes on to read the BMC. */
+async function powerOff(context: Context, job: FencingJob, name: string): Promise<boolean> {
+	const { log } = context;
+	const { host, vector } = job;
+	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
+	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
+	const call = sendPowerOff(context, host, isAllowed);
+	const renew = makeLeaseRenewer(context, job, 'off');
+	const { result, hasAnswered, isSent } = await whileLeased(context, renew, call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {

@@ -10,11 +10,11 @@ import {
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
-import { watchedVms } from '../decide/recovery/vm-watch.ts';
 import {
 	countVms,
 	statusWith,
 	successfulEvacuations,
+	vmsStoppedEarlier,
 	withMasakariStatus,
 } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
@@ -46,7 +46,7 @@ export async function recordBaseline(
 		vms.ok ? vms.value : null,
 		stored.annotations.before[host]?.value,
 		now,
-		watchedVms(stored.annotations['vm-watch'][host]?.value),
+		vmsStoppedEarlier(host, world),
 	);
 	await putAnnotation(context, stored, 'before', host, baseline);
 }

@@ -106,7 +106,7 @@ export async function runForceDownRound(job: FencingJob, context: Context): Prom
 	if (!incident || !awaitsForceDown(incident, job.openedAt)) return;
 
 	const patient = withPatientNova(context);
-	const call = refreshHeartbeats(patient).then((observed) =>
+	const call = refreshHeartbeats(context).then((observed) =>
 		requestForceDown(job, incident, observed, patient, guardOf(job, context)),
 	);
 	const outcome = await whileLeased(context, () => renewLease(context, job), call);

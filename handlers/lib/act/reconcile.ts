@@ -6,7 +6,7 @@
 import type { Context } from '../context.ts';
 import { isComputeAlive } from '../decide/host/heartbeats.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
-import { awaitsReturnToService, lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import type { Finding } from '../model/finding.ts';
 import type { ComputeService } from '../model/openstack.ts';
 import type { World } from '../model/world.ts';
@@ -21,19 +21,12 @@ const maxQueriedHosts = 16;
 
 const servicesOf = ({ services }: Observed) => (services?.ok ? [...services.byHost] : []);
 
-/** Returns the incident that has taken the host out of service, unless it has returned since. */
-function unreturnedIncident(host: string, { stored }: Observed) {
-	const closed = lastClosedIncident(host, stored)?.record;
-	const awaitsReturn = closed !== undefined && awaitsReturnToService(closed);
-	return stored.incidents[host]?.value ?? (awaitsReturn ? closed : undefined);
-}
-
 /** Whether nova-compute runs on a host whose VMs may have been evacuated, and no alert says so. */
 function mayRunOldCopies(host: string, service: ComputeService, observed: Observed): boolean {
 	const { stored } = observed;
 	if (!isComputeAlive(service, observed.heartbeats.get(host))) return false;
 	if (stored.annotations.blocked[host]) return false;
-	const incident = unreturnedIncident(host, observed);
+	const incident = unreturnedIncident(host, stored);
 	if (incident === undefined) return service.isForcedDown;
 	return incident.state === 'notified' && !earlyReturnOf(host, incident, stored);
 }
@@ -51,7 +44,7 @@ export async function findOldCopies(observed: Observed, context: Context): Promi
 	const findings = suspects.slice(0, maxQueriedHosts).map(async ([host, { host: name }]) => {
 		const evacuations = await context.nova?.readEvacuations(name);
 		if (!evacuations?.ok || evacuations.value.every(({ status }) => status !== 'done')) return [];
-		const incident = unreturnedIncident(host, observed);
+		const incident = unreturnedIncident(host, stored);
 		if (incident === undefined) return [{ ...finding('vms-run-twice', 2, { name }), host }];
 		await putAnnotation(context, stored, 'early-return', host, newEarlyReturn(incident, now));
 		context.log('warn', journalTexts.returnedEarly(name), { host });

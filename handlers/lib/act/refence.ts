@@ -36,7 +36,7 @@ import type { FencingJob } from '../schema/fencing-job.ts';
 import { putAnnotation, readStored, updateAnnotation } from '../store.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
-import { makeRequestGuard, whileLeased } from './fencing-round.ts';
+import { makeRequestGuard, sendPowerOff, whileLeased } from './fencing-round.ts';
 
 /** Returns the evacuation's current status, or null if Masakari does not provide it. */
 async function readStatus({ uuid, name }: Incident, { masakari, nova }: Context) {
@@ -114,13 +114,8 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 			service = found?.ok ? found.value : null;
 		},
 	);
-	let isSent = false;
-	const call = fence.powerOff(host, async () => {
-		const maySend = await isAllowed();
-		isSent ||= maySend;
-		return maySend;
-	});
-	const result = await whileLeased(context, renew, call);
+	const call = sendPowerOff(context, host, isAllowed);
+	const { result, isSent } = await whileLeased(context, renew, call);
 	// A busy device or a slow Nova must not use up the three power-offs.
 	const counted = (current: EarlyReturn) =>
 		isSent ? current : { ...current, offs: current.offs - 1 };

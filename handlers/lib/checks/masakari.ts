@@ -1,12 +1,14 @@
 /** The work of `checks/masakari`, whose header lists its steps. */
 
+import { liftBlock } from '../act/block.ts';
 import { refreshPermissionIfDue } from '../act/permission.ts';
 import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
 import { watchVms } from '../act/watch-vms.ts';
 import type { Context } from '../context.ts';
 import { withPatientNova } from '../context.ts';
-import { plan } from '../decide/plan.ts';
+import { type Plan, plan } from '../decide/plan.ts';
+import { stepsOf } from '../decide/steps.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
 import type { MasakariFacts, SegmentHost } from '../model/openstack.ts';
@@ -43,13 +45,15 @@ async function readNotificationStatuses(
 }
 
 /** Does what needs Nova's answer. The cycles do some of it too, but do not wait for a busy Nova. */
-async function compareWithNova(world: World, context: Context) {
+async function compareWithNova(current: Plan, context: Context) {
+	const { world, steps } = current;
 	const patient = { ...withPatientNova(context), latestRequestStart: context.clock.uptime() + 1 };
 	const findOld = async () => {
-		const observed = { ...(await refreshHeartbeats(patient)), now: world.now };
+		const observed = { ...(await refreshHeartbeats(context)), now: world.now };
 		return { observed, oldCopies: await findOldCopies(observed, patient) };
 	};
-	const [found] = await Promise.all([findOld(), watchVms(plan(world), patient)]);
+	const lifts = stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, world.stored, patient));
+	const [found] = await Promise.all([findOld(), watchVms(current, patient), ...lifts]);
 	return found;
 }
 
@@ -92,9 +96,10 @@ export async function checkMasakari(
 	loadIdentity: () => MasakariIdentity | null,
 ): Promise<CheckResult> {
 	const world = await observeWithMasakari(context);
+	const current = plan(world);
 	const [inMasakari, { observed, oldCopies }] = await Promise.all([
 		compareWithMasakari(world, context, config, loadIdentity),
-		compareWithNova(world, context),
+		compareWithNova(current, context),
 	]);
 	const { masakari, settings } = world;
 	const hosts = masakari.ok ? masakari.hosts : new Map<string, SegmentHost>();
@@ -105,7 +110,6 @@ export async function checkMasakari(
 	return {
 		findings,
 		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),
-		metrics: () =>
-			masakariMetrics(masakari, decideProtection(plan(world), inMasakari.notifyFaults)),
+		metrics: () => masakariMetrics(masakari, decideProtection(current, inMasakari.notifyFaults)),
 	};
 }

@@ -17,7 +17,7 @@ import {
 	reasonToClose,
 } from './recovery/closing.ts';
 import type { Proof } from './recovery/proof.ts';
-import { needsFollowUp, recoveriesOfReturnedHosts } from './recovery/vms.ts';
+import { followedRecoveries, needsFollowUp } from './recovery/vms.ts';
 
 /** One action that may be taken now. The first six kinds need the lock. */
 export type Step =
@@ -123,8 +123,6 @@ export const startedNotificationSteps = (world: World): Step[] =>
  * recovery, and Nova may then refuse it.
  */
 export const returnedHostSteps = (world: World): Step[] =>
-	recoveriesOfReturnedHosts(world).flatMap(({ host, key, record }) =>
-		record.uuid && needsFollowUp(record, world.now, vmsRunningBefore(host, record, world.stored))
-			? [{ kind: 'follow', host, uuid: record.uuid, key }]
-			: [],
+	followedRecoveries(world).flatMap(({ host, key, record: { uuid } }) =>
+		uuid ? [{ kind: 'follow', host, uuid, key }] : [],
 	);

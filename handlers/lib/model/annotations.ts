@@ -31,7 +31,10 @@ const heartbeatsShape = shape.object({
 	...serviceReadingShape.properties,
 	/** When we last proved it off, or powered it off again; 0 if we have not. */
 	after: shape.time,
-	/** The heartbeats that were seen after that. It is 0 again once they have ended for good. */
+	/** The hub had it down at the last reading. */
+	is_lost: shape.optional(shape.boolean),
+	is_forced_down: shape.optional(shape.boolean),
+	/** The heartbeats that were seen after that, and in this outage. It is 0 again once they have ended for good. */
 	received: shape.count,
 	/** The heartbeats that it has missed since its last. */
 	missed: shape.count,
@@ -164,8 +167,12 @@ export const annotationShapes = {
 	'ceph-clients': cephClientsShape,
 	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,
-	/** KV `heartbeats/nova/`, by host. It exists once Nova has listed its services. */
-	heartbeats: shape.kvValue({ hosts: shape.recordOf(heartbeatsShape) }),
+	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */
+	heartbeats: shape.kvValue({
+		hosts: shape.recordOf(heartbeatsShape),
+		/** The controllers that have found Nova away, and have had no answer since. */
+		away_for: shape.optional(shape.listOf(shape.name)),
+	}),
 	'vm-watch': vmWatchShape,
 };
 

@@ -174,6 +174,10 @@ export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed
 export const isEvacuationOver = ({ state, masakari_status = 'new' }: Incident): boolean =>
 	state === 'notified' && finalStatuses.includes(masakari_status);
 
+/** Whether the evacuation has finished, and no VM is known to be left. */
+export const hasMovedAllVms = ({ masakari_status, vms }: Incident): boolean =>
+	masakari_status === 'finished' && vms?.running === vms?.total;
+
 /** An operator's command: who ran it, why and when. */
 export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;
 export const commandRecordShape = shape.object({

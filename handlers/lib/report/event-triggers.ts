@@ -5,17 +5,20 @@
 
 import { evaluateHost } from '../decide/host/evaluate.ts';
 import { gracePeriodMs } from '../decide/host/outage.ts';
+import { isUpInCatalog } from '../decide/host/signs-of-life.ts';
 import { liveViews, phaseOf, returnedAt } from '../decide/host/state.ts';
 import { controllersWithoutView } from '../decide/host/vote.ts';
 import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
+import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
 import { recoveredMessage, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import {
 	type ClosedIncident,
 	finalStatuses,
+	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
 } from '../model/incident.ts';
@@ -95,10 +98,9 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 }
 
 function recoveredTriggers(host: string, incident: Incident, { stored }: World): EventTrigger[] {
-	const { name, masakari_status: status, uuid = null, vms = null, opened_at, attempt } = incident;
-	if (status !== 'finished' || vms?.running !== vms?.total || stillSendsHeartbeats(incident))
-		return [];
-	const found = finding('host-reported', 1, { name, uuid, status, vms });
+	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
+	if (!hasMovedAllVms(incident) || stillSendsHeartbeats(incident)) return [];
+	const found = finding('host-reported', 1, { name, uuid, status: 'finished', vms });
 	const trigger = triggerOf('host-recovered', [host, opened_at], found);
 	const recovery = withRefences(host, incident, stored);
 	const summary = { ...recoveredMessage(recovery), wasPoweredOff: wasPoweredOff(recovery) };
@@ -239,6 +241,8 @@ export interface EventObservation {
 	readonly triggers: readonly EventTrigger[];
 	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
 	readonly isBack: (host: string, observer: string) => boolean;
+	/** Whether a host has failed, so that an event about an earlier return would mislead. */
+	readonly isFailed?: (host: string) => boolean;
 	/** Whether a host's VMs need an operator, also if the event about that is not due yet. */
 	readonly hasAlarm?: (host: string) => boolean;
 	/**
@@ -256,9 +260,10 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
+		const isLatest = !stored.incidents[host] && lastClosedIncident(host, stored)?.key === key;
 		return [
 			...recoveredTriggers(host, value, world),
-			hostBackTriggerOfIncident(host, value, findings),
+			...(isLatest ? [hostBackTriggerOfIncident(host, value, findings)] : []),
 		];
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
@@ -283,10 +288,13 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			// A host that may be flapping has to complete its cooldown.
 			if (hasFailedRepeatedly(host, plan)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
+			// A crash kernel refuses probes too (I15).
+			if (!isUpInCatalog(host, world)) return false;
 			return (
 				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
 			);
 		},
+		isFailed: (host) => plan.hosts.get(host)?.verdict === 'recovery',
 		hasAlarm: (host) => hasVmAlert(host, vmAlerts),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,

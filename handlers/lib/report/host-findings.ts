@@ -235,6 +235,16 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	return finding('not-reported-yet', level || 1, details);
 }
 
+/** Whether Consul has forgotten the host on a network that it needs, and it cannot reach that either. */
+function failsDecidingReachCheck({ host, vector }: HostFacts, world: World): boolean {
+	const { settings, reads, reachChecks } = world;
+	const isLost = (network: string) =>
+		vector[network] === 'unknown' &&
+		reads[network]?.ok &&
+		decideVerdict(settings.matrix, { ...vector, [network]: 'down' }) === 'recovery';
+	return Object.values(reachChecks).some((all) => all?.has(host)) && settings.networks.some(isLost);
+}
+
 /**
  * Returns the level for a host whose verdict is `undecided`; 0 means no finding yet. A host that
  * had failed before keeps its level.
@@ -263,6 +273,7 @@ function undecidedHostLevel(
 	// Reach checks cannot be read, so the host may have lost its storage network.
 	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
 		return 2;
+	if (failsDecidingReachCheck(facts, world) && unknownForMs >= 2 * settings.confirmMs) return 2;
 	// For some seconds after a crash, catalog and gossip disagree, and the snapshot has the host up.
 	const isRecent = unknownForMs < 2 * settings.confirmMs;
 	const isUpNowhere = Object.entries(vector).every(([network, health]) => {
@@ -339,8 +350,10 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 
 function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
-	const { host, name, vector, verdict, upDespiteConsul, maintenance } = facts;
+	const { host, name, vector, verdict, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;
+	// On a network that this controller cannot read, the agent may be fine.
+	const upDespiteConsul = facts.upDespiteConsul.filter((network) => world.reads[network]?.ok);
 	const hostState = view.hosts.get(host);
 	const affectedNetworks = affectedNetworksOf(vector);
 	if (verdict === 'recovery') {

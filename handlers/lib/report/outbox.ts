@@ -202,15 +202,17 @@ function staysQueued(
 }
 
 /**
- * Returns a test for milder events about a host that has an alarm (I19). Such a one is neither queued
- * nor sent. It follows when the alarm is over, if its own trigger lasts.
+ * Returns a test for milder events about a host that has an alarm, or is no longer back (I19). Such
+ * a one is neither queued nor sent. It follows when the alarm is over, if its own trigger lasts.
  */
-function outdatedTestOf({ triggers, hasAlarm }: EventObservation) {
+function outdatedTestOf({ triggers, hasAlarm, isFailed }: EventObservation) {
 	const alarmed = new Set(
 		triggers.filter(({ level }) => level === 'critical').flatMap(hostsOfTrigger),
 	);
-	return ({ level, host }: Pick<QueuedEvent, 'level' | 'host'>): boolean =>
-		level !== 'critical' && host !== null && (alarmed.has(host) || hasAlarm?.(host) === true);
+	return ({ kind, level, host }: Pick<QueuedEvent, 'kind' | 'level' | 'host'>): boolean => {
+		if (level === 'critical' || host === null) return false;
+		return alarmed.has(host) || !!hasAlarm?.(host) || (kind === 'host-back' && !!isFailed?.(host));
+	};
 }
 
 /**

@@ -152,7 +152,10 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 	for (const [host, { value }] of Object.entries(incidents)) {
 		findings.push({ ...incidentFinding(host, value, plan), host });
 	}
-	for (const { host, record } of problemsOfReturnedHosts(world)) {
+	const problems = problemsOfReturnedHosts(world).map(
+		({ host, record }) => [host, record] as const,
+	);
+	for (const [host, record] of new Map(problems)) {
 		findings.push({ ...recoveryFinding(record, { isBack: true }, world.now), host });
 	}
 	for (const facts of hosts.values()) {

@@ -42,6 +42,7 @@ export const excuses = {
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,
+	'port-stays-down': `${failures}#known-limits`,
 	'switch-fails-port-by-port': `${failures}#known-limits`,
 
 	// Proofs

@@ -40,6 +40,8 @@ export function judgeAction(
 		verdicts.judge('needless/dump-lost', `${what} while its crash kernel announces a dump`, {
 			...always,
 			'kdump-needs-nova': () => wasNovaAway(world, 60),
+			'forgotten-by-consul': () =>
+				world.controllers.some((name) => history('boot', name).was(history('stopped', host).age)),
 			'outage-began-before-the-panic': () =>
 				history('agent-unreachable', host).was(200) ||
 				networks.some((network) => history('link-down', host, network).was(200)),
@@ -134,9 +136,8 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 		return 'endless-power-offs';
 	const { beganAt: enabledAt } = history('enabled-by-hand', host);
 	const { isEnabled, isForcedDown } = world.nova.serviceOf(host).flags;
-	return enabledAt > reportedAt && enabledAt < now - 20 && isEnabled && !isForcedDown
-		? 'in-service'
-		: null;
+	const isInService = enabledAt > reportedAt && enabledAt < now - 20 && isEnabled && !isForcedDown;
+	return isInService && !isStopped ? 'in-service' : null;
 }
 
 /** A failed switch can only be told from a failed host by the other hosts behind it. */
@@ -160,6 +161,10 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	return {
 		'alone-behind-its-switch': () => witnesses.length === 0,
 		'planned-outages-are-no-witnesses': () => witnesses.every(isPlanned),
+		'port-stays-down': () =>
+			witnesses.some((other) =>
+				history('switch-down', other).periods.some(({ to }) => cutAt < to && to < now - 300),
+			),
 		'switch-fails-port-by-port': () =>
 			witnesses.every((other) => isPlanned(other) || failedEarlier(other)),
 	};

@@ -10,6 +10,8 @@ import type { Verdicts } from './verdicts.ts';
 
 const [maxSilenceSeconds, maxWaitSeconds] = [600, 660];
 
+const neverEnds = { from: 0, to: Infinity };
+
 /** One of the VMs that went down on a host at the same time. */
 interface Outage {
 	readonly vm: VirtualVm;
@@ -37,7 +39,11 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 	const { history, nova, controllers, now } = world;
 	if (isPaged(world, host) || isPaged(world, vm.host)) return;
 	const age = now - since;
-	const { isTrue: isRunning, beganAt: bootedAt } = history('running', host);
+	const isRunning = history('running', host).isTrue;
+	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
+	// Its host has been back since, and has not started it.
+	const isOnlyStopped =
+		stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && nova.canWrite(host)));
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
 	const report = world.lastReportOf(host);
 	const seconds = verdicts.countTick(`silent ${host} ${since}`, {
@@ -54,15 +60,10 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => history('kv-lost').was(age),
 		'outage-not-observed': () =>
-			isRunning &&
-			bootedAt > since &&
-			history('stopped', host).periods.every(
-				({ from, to }) => to < since || history('quorum').longestBetween(from, to) < 40,
-			),
+			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
-			isRunning &&
-			nova.canWrite(host) &&
-			(history('nova-away').was(age) || !history('heard', host).isTrue),
+			isOnlyStopped &&
+			(history('nova-away').was(age) || (isRunning && !history('heard', host).isTrue)),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) && history('maintenance', host).was(age),
 	});
@@ -131,6 +132,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		);
 		return;
 	}
+	const isDown = (one: string) => outagesOf(world, one).some(({ to }) => to > now - 330);
 	const countsInHour = (other: string) =>
 		other !== host &&
 		(history('report', other).was(3700) || history('power-off-sent', other).was(3700));
@@ -145,7 +147,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			) ||
 			world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
 		'history-lost-with-kv': () =>
-			history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue),
+			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
+			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
 		'all-clocks-wrong': () =>
 			world
 				.workingControllers(['management', 'storage'])

@@ -5,6 +5,7 @@ import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import {
+	controllersWithoutNova,
 	hasMissedHeartbeats,
 	hasRecentHeartbeat,
 	receivesNoHeartbeats,
@@ -65,13 +66,15 @@ export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
 
 /**
  * The gate `nova`. Masakari gives up after one retry, so a notification is wasted while Nova can move
- * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host.
+ * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host. One
+ * that was away stays so until it answers, if only to the patient check `masakari`.
  */
 export function novaHold(_: HostFacts, world: World): Cause | null {
 	const { services, stored } = world;
 	if (services === null) return null;
 	if (services.ok)
 		return receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
-	const isAway = services.reason === 'away' && storedHeartbeats(stored) !== undefined;
+	const isAway =
+		controllersWithoutNova(world).includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;
 }

@@ -137,22 +137,23 @@ export const storedHeartbeats = ({ annotations }: Stored) =>
 /**
  * Returns the heartbeats of the hosts that are tracked: those with an incident, the `unreachable`
  * ones until they are up on the hub, and those that are forced down. `stored` must have been read
- * before Nova. A reading that has failed says nothing.
+ * before Nova. A reading that has failed says nothing, and neither does one from before the outage.
  */
 export function trackHeartbeats(
 	unreachable: readonly string[],
 	services: ComputeServices | null,
-	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
+	{ stored, settings, snapshots }: Pick<World, 'stored' | 'settings'> & Partial<World>,
 ): World['heartbeats'] {
-	const last = new Map(Object.entries(storedHeartbeats(stored) ?? {}));
+	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
+	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
+	const last = Object.entries(storedHeartbeats(stored) ?? {});
 	const all = services?.ok ? [...services.byHost] : [];
-	const isStillTracked = ([host, { flags }]: readonly [string, Heartbeats]) =>
-		stored.snapshots[settings.hub]?.value.down[host] !== undefined ||
-		(!services?.ok && flags.startsWith('forced down'));
 	const hosts = new Set([
 		...Object.keys(stored.incidents),
 		...unreachable,
-		...[...last].filter(isStillTracked).map(([host]) => host),
+		...last.flatMap(([host, { is_forced_down }]) =>
+			isDownOnHub(host) || (is_forced_down && !services?.ok) ? [host] : [],
+		),
 		...all.flatMap(([host, { isForcedDown }]) => (isForcedDown ? [host] : [])),
 	]);
 	const others = all
@@ -160,14 +161,29 @@ export function trackHeartbeats(
 		.sort(([, a], [, b]) => (a.updatedAt ?? 0) - (b.updatedAt ?? 0));
 	const candidates =
 		services && receivesNoHeartbeats(services, { stored, settings }) ? null : others;
+	const ofThisOutage = new Map(
+		last.filter(([host, { is_lost }]) => is_lost !== false || !isDownOnHub(host)),
+	);
 	return new Map(
-		[...hosts].flatMap((host) => {
+		[...hosts].flatMap((host): [string, Heartbeats][] => {
 			const service = services?.ok ? services.byHost.get(host) : undefined;
-			const before = last.get(host);
-			const next = service
-				? withReading(before, service, candidates, lastActionAt(host, stored))
-				: before;
-			return next ? [[host, next] as const] : [];
+			const before = ofThisOutage.get(host);
+			const is_lost = isDownOnHub(host);
+			if (!service) return before ? [[host, { ...before, is_lost }]] : [];
+			const next = withReading(before, service, candidates, lastActionAt(host, stored));
+			return [[host, { ...next, is_lost, is_forced_down: service.isForcedDown }]];
 		}),
 	);
+}
+
+/** Returns the controllers for which Nova is away, after this one's reading. */
+export function controllersWithoutNova({
+	self,
+	stored,
+	services,
+}: Pick<World, 'self' | 'stored' | 'services'>): readonly string[] {
+	const last = stored.annotations.heartbeats[heartbeatsKey]?.value.away_for ?? [];
+	if (services === null || (!services.ok && services.reason === 'slow')) return last;
+	const others = last.filter((name) => name !== self);
+	return !services.ok && services.reason === 'away' ? [...others, self].sort() : others;
 }

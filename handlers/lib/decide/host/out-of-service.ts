@@ -4,7 +4,12 @@
  * another host only if both fail at the same moment.
  */
 
-import { type ClosedIncident, hostOfRecord, type Incident } from '../../model/incident.ts';
+import {
+	type ClosedIncident,
+	hasMovedAllVms,
+	hostOfRecord,
+	type Incident,
+} from '../../model/incident.ts';
 import type { Stored, World } from '../../model/world.ts';
 
 /**
@@ -21,8 +26,7 @@ export function emptiedHosts({ history, incidents }: Stored): ReadonlySet<string
 	}
 	for (const [host, { value }] of Object.entries(incidents)) lastRecoveries.set(host, value);
 	const emptied = [...lastRecoveries].filter(
-		([, { masakari_status, served_at, vms }]) =>
-			masakari_status === 'finished' && vms?.running === vms?.total && served_at === undefined,
+		([, recovery]) => hasMovedAllVms(recovery) && recovery.served_at === undefined,
 	);
 	return new Set(emptied.map(([host]) => host));
 }

@@ -216,9 +216,9 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 	last && isFailedOrCoolingDown(last, uptime) ? markAllRegained(last.outages) : {};
 
 /**
- * Returns for each network that the host left or lost since when it has been up on
- * another, or has run only a kernel. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host then goes
- * down.
+ * Returns for each network that the host left or lost since when it has been up on another, or has
+ * run only a kernel. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host
+ * then goes down.
  */
 function lostNetworksSince(facts: HostFacts, world: World) {
 	const { host, vector, upDespiteConsul, onlyKernelOn, last } = facts;

@@ -210,7 +210,6 @@ export function isEachVmAccountedFor(
 	stored: Stored,
 	inNova: { readonly vms: readonly Vm[]; readonly evacuations: readonly Evacuation[] },
 ): boolean {
-	if (wasMasakariNeverNotified(host, block, stored)) return true;
 	const [first, ...later] = incidentsUnderBlock(host, block, stored);
 	// The baseline is only that of the latest incident.
 	const isOnlyIncident = first?.[1].opened_at === block.since && later.length === 0;

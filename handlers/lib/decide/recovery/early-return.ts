@@ -24,7 +24,7 @@ import type { Stored, World } from '../../model/world.ts';
 import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
 import type { PowerOffResult, PowerReading } from './fencing.ts';
-import { lastClosedIncident } from './return-to-service.ts';
+import { unreturnedIncident } from './return-to-service.ts';
 
 /** Whether the host was proven off, and Masakari may still move its VMs. That has no time limit. */
 export function mustStayOff(incident: Incident): boolean {
@@ -79,9 +79,7 @@ export function keepsIncidentOpen(host: string, incident: Incident, stored: Stor
  */
 export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 	return Object.keys(stored.annotations['early-return']).flatMap((host) => {
-		const closed = lastClosedIncident(host, stored)?.record;
-		const awaitsReturn = closed?.reason === 'returned' && closed.served_at === undefined;
-		const incident = stored.incidents[host]?.value ?? (awaitsReturn ? closed : undefined);
+		const incident = unreturnedIncident(host, stored);
 		const earlyReturn = incident && earlyReturnOf(host, incident, stored);
 		return incident && earlyReturn ? [{ host, incident, earlyReturn }] : [];
 	});

@@ -220,7 +220,6 @@ export function bmcsToReadEarly(
  *
  * - `is-off`: this controller has read the host as off since it failed.
  * - `needless`: it has another result, the host is not failed, or Masakari is already notified.
- 
  * - `now`: this controller reads too, so that it can take over if the other one cannot notify.
  */
 export function decideReadingAfterWait(

@@ -7,7 +7,12 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Baseline, Heartbeats } from '../../model/annotations.ts';
-import { type ClosedIncident, closedIncidentsOf, hostOfRecord } from '../../model/incident.ts';
+import {
+	type ClosedIncident,
+	closedIncidentsOf,
+	hostOfRecord,
+	type Incident,
+} from '../../model/incident.ts';
 import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
@@ -81,6 +86,14 @@ export const awaitsReturnToService = ({
 export function lastClosedIncident(host: string, { history }: Pick<Stored, 'history'>) {
 	const [last] = closedIncidentsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
 	return last ? { key: last[0], record: last[1] } : null;
+}
+
+/** Returns the incident that has taken the host out of service, unless it has returned since. */
+export function unreturnedIncident(host: string, stored: Stored): Incident | undefined {
+	const closed = lastClosedIncident(host, stored)?.record;
+	return (
+		stored.incidents[host]?.value ?? (closed && awaitsReturnToService(closed) ? closed : undefined)
+	);
 }
 
 /**

@@ -9,18 +9,21 @@ import { shorten } from '../../messages/text.ts';
 import {
 	type CommandRecord,
 	finalStatuses,
+	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
+	isEvacuationOver,
 	type NotificationStatus,
 	nonPowerProofOf,
 	type VmCount,
 	wasPowerOffSent,
 } from '../../model/incident.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
-import { type World, zeroIfFarAhead } from '../../model/world.ts';
+import { type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
 import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
 import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
+import { watchedVms } from './vm-watch.ts';
 
 /** VMs are counted for this long after Masakari's last change of status. */
 const maxFollowMs = 7_200_000;
@@ -54,28 +57,54 @@ export function needsFollowUp(
 /** A recovery is followed for this long after its host came back. */
 export const followAfterReturnMs = 86_400_000;
 
-/**
- * Returns the last recovery of each host that came back recently, if it is still followed or has a
- * problem.
- */
-export function recoveriesOfReturnedHosts({ stored, now }: Pick<World, 'stored' | 'now'>) {
-	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
+/** Returns the recoveries of the hosts that came back recently. */
+const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+	Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, closed_at } = record;
-		if (state !== 'notified' || reason !== 'returned') return [];
-		if (now - closed_at >= followAfterReturnMs) return [];
-		const host = hostOfRecord(key, record);
-		const runningBefore = vmsRunningBefore(host, record, stored);
-		if (!needsFollowUp(record, now, runningBefore) && !recoveryProblem(record, now)) return [];
-		const isLast = !stored.incidents[host] && lastClosedIncident(host, stored)?.key === key;
-		return isLast ? [{ host, key, record }] : [];
+		const isRecent = reason === 'returned' && now - closed_at < followAfterReturnMs;
+		return isRecent && state === 'notified'
+			? [{ host: hostOfRecord(key, record), key, record }]
+			: [];
 	});
-}
 
-/** Returns those of `recoveriesOfReturnedHosts` that have a problem which is not acknowledged. */
-export const problemsOfReturnedHosts = (world: Pick<World, 'stored' | 'now'>) =>
-	recoveriesOfReturnedHosts(world).filter(
-		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
+type Recovery = ReturnType<typeof recentRecoveries>[number];
+
+/** Whether a recovery still matters: it is unfinished, or its host has had no outage since. */
+const isCurrent = ({ host, key, record }: Recovery, stored: Stored): boolean =>
+	!isEvacuationOver(record) ||
+	(!stored.incidents[host] && lastClosedIncident(host, stored)?.key === key);
+
+/** Returns those of them that are still followed. */
+export const followedRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+	recentRecoveries({ stored, now }).filter(
+		(one) =>
+			needsFollowUp(one.record, now, vmsRunningBefore(one.host, one.record, stored)) &&
+			isCurrent(one, stored),
 	);
+
+/** Returns those that have a problem which is not acknowledged, unless the host is down again. */
+export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+	recentRecoveries({ stored, now }).filter(
+		(one) =>
+			!one.record.acknowledged &&
+			recoveryProblem(one.record, now) &&
+			!stored.incidents[one.host] &&
+			isCurrent(one, stored),
+	);
+
+/**
+ * Returns the VMs that an earlier outage may have stopped, with or without an evacuation. They have
+ * to run again, whatever their status is now (I17).
+ */
+export function vmsStoppedEarlier(host: string, world: Pick<World, 'stored' | 'now'>): string[] {
+	const { annotations } = world.stored;
+	const [last] = recentRecoveries(world)
+		.filter((recovery) => recovery.host === host)
+		.sort((a, b) => b.record.closed_at - a.record.closed_at);
+	const isSettled = !last || last.record.acknowledged || hasMovedAllVms(last.record);
+	const notMoved = isSettled ? [] : (annotations.before[host]?.value.running ?? []);
+	return [...watchedVms(annotations['vm-watch'][host]?.value), ...notMoved];
+}
 
 /** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
 export const automaticAcknowledgement = (at: number): CommandRecord => ({
@@ -88,7 +117,7 @@ export const automaticAcknowledgement = (at: number): CommandRecord => ({
  * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
  * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
  * was running there or the incident was closed by `forget`. A host is left out once Nova has shown
- * that its VMs run again.
+ * that its VMs run again, or a later evacuation counts them.
  */
 export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
@@ -99,6 +128,8 @@ export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'store
 		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
 		if (acknowledged?.who === automaticAcknowledgement(now).who) return [];
 		const host = hostOfRecord(key, record);
+		const later = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
+		if (later?.state === 'notified' && later.vms) return [];
 		// A baseline taken after the power-off may list the VMs as stopped.
 		const baseline = baselineOf(host, record, stored);
 		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? 0);
