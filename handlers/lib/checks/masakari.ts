@@ -1,6 +1,7 @@
 /** The work of `checks/masakari`, whose header lists its steps. */
 
 import { liftBlock } from '../act/block.ts';
+import { followRecovery } from '../act/follow.ts';
 import { refreshPermissionIfDue } from '../act/permission.ts';
 import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
@@ -8,6 +9,7 @@ import { watchVms } from '../act/watch-vms.ts';
 import type { Context } from '../context.ts';
 import { withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
+import { lacksVmCount } from '../decide/recovery/vms.ts';
 import { stepsOf } from '../decide/steps.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
@@ -44,16 +46,41 @@ async function readNotificationStatuses(
 	return new Map(await Promise.all(requests));
 }
 
+/** Steps that wait for Nova are given up after this time, which leaves the check time to end. */
+const maxStepsMs = 35_000;
+
+/** Lifts the blocks and counts the VMs that the cycles could not, because Nova is slow. */
+async function takeStepsPatiently({ world, steps }: Plan, patient: Context): Promise<void> {
+	const { stored, now } = world;
+	const uncounted = Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+		value.uuid && lacksVmCount(value, now)
+			? [{ kind: 'follow', host, uuid: value.uuid } as const]
+			: [],
+	);
+	const work = [
+		...stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, stored, patient)),
+		...(patient.nova ? uncounted : []).map((step) => followRecovery(step, world, patient)),
+	];
+	if (work.length === 0) return;
+	let stop = () => {};
+	const timeout = new Promise<void>((resolve) => {
+		stop = patient.clock.every(maxStepsMs, resolve);
+	});
+	await Promise.race([Promise.allSettled(work), timeout]).finally(stop);
+}
+
 /** Does what needs Nova's answer. The cycles do some of it too, but do not wait for a busy Nova. */
 async function compareWithNova(current: Plan, context: Context) {
-	const { world, steps } = current;
 	const patient = { ...withPatientNova(context), latestRequestStart: context.clock.uptime() + 1 };
 	const findOld = async () => {
-		const observed = { ...(await refreshHeartbeats(context)), now: world.now };
+		const observed = { ...(await refreshHeartbeats(context)), now: current.world.now };
 		return { observed, oldCopies: await findOldCopies(observed, patient) };
 	};
-	const lifts = stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, world.stored, patient));
-	const [found] = await Promise.all([findOld(), watchVms(current, patient), ...lifts]);
+	const [found] = await Promise.all([
+		findOld(),
+		watchVms(current, patient),
+		takeStepsPatiently(current, patient),
+	]);
 	return found;
 }
 

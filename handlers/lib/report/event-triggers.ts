@@ -294,7 +294,11 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
 			);
 		},
-		isFailed: (host) => plan.hosts.get(host)?.verdict === 'recovery',
+		isFailed: (host) => {
+			const { verdict = 'none' } = plan.hosts.get(host) ?? {};
+			const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
+			return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
+		},
 		hasAlarm: (host) => hasVmAlert(host, vmAlerts),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,

@@ -14,6 +14,7 @@ import {
 	lastOutageStart,
 	returnedAt,
 } from '../decide/host/state.ts';
+import { otherViews } from '../decide/host/vote.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
 import { hasConfirmedBlock } from '../decide/recovery/block.ts';
@@ -87,9 +88,12 @@ function failedHostLevel(
 				? 1
 				: 0;
 	}
-	// A host that no gate holds is only waiting for its grace period.
-	const { settings } = world;
-	const isUnheld = holds.length === 0;
+	// A host that no gate holds is only waiting for its grace period. So is one that only this
+	// controller's clock holds, if another controller can report it (I18).
+	const { settings, stored } = world;
+	const canPeerNotify = () =>
+		otherViews(world).some(([name]) => !stored.notifiers[name]?.value.faults.length);
+	const isUnheld = holds.every(({ gate }) => gate === 'clock' && canPeerNotify());
 	const waitMs = Math.max(
 		settings.confirmMs,
 		isUnheld ? gracePeriodMs(mayBeFenced && incident ? incident.vector : vector, settings) : 0,
@@ -195,6 +199,15 @@ function progressOf(incident: Incident): IncidentProgress {
 	return { kind: 'attempt', number, outcome, error };
 }
 
+/** Returns the wall time. Without Masakari's clock, the outage's length limits a clock that jumps (I18). */
+function trustedTime(incident: Incident, state: HostState | undefined, world: World): number {
+	const { failed_at, opened_at } = incident;
+	const lengthMs = (world.uptime - (lastOutageStart(state) ?? -Infinity)) * 1000;
+	return world.masakari?.ok === false
+		? Math.min(world.now, (failed_at ?? opened_at) + lengthMs)
+		: world.now;
+}
+
 /** Returns the finding for an open incident: its progress, and what blocks it. */
 export function incidentFinding(host: string, incident: Incident, plan: Plan): Finding {
 	const { hosts, view, world } = plan;
@@ -209,7 +222,8 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
-		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, world.now);
+		const now = trustedTime(incident, hostState, world);
+		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, now);
 	}
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.

@@ -40,6 +40,7 @@ export function judgeAction(
 		verdicts.judge('needless/dump-lost', `${what} while its crash kernel announces a dump`, {
 			...always,
 			'kdump-needs-nova': () => wasNovaAway(world, 60),
+			'no-quorum': () => history('quorum').age < 30,
 			'forgotten-by-consul': () =>
 				world.controllers.some((name) => history('boot', name).was(history('stopped', host).age)),
 			'outage-began-before-the-panic': () =>
@@ -156,16 +157,22 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	);
 	const isPlanned = (other: string) =>
 		history('maintenance', other).was() || history('shut-down', other).was(now - cutAt + 30);
-	const failedEarlier = (other: string) =>
-		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt);
+	const failedApart = (other: string) =>
+		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt) ||
+		outagesOf(world, other).every(({ from, to }) => to < cutAt || from > cutAt + 125);
+	// Gossip does not notice a link that is up for a few seconds.
+	const downSince = history('switch-down', host).periods.reduceRight(
+		(since, { from, to }) => (since - to < 15 ? from : since),
+		cutAt,
+	);
 	return {
 		'alone-behind-its-switch': () => witnesses.length === 0,
 		'planned-outages-are-no-witnesses': () => witnesses.every(isPlanned),
 		'port-stays-down': () =>
 			witnesses.some((other) =>
-				history('switch-down', other).periods.some(({ to }) => cutAt < to && to < now - 300),
+				history('switch-down', other).periods.some(({ to }) => downSince < to && to < now - 300),
 			),
 		'switch-fails-port-by-port': () =>
-			witnesses.every((other) => isPlanned(other) || failedEarlier(other)),
+			witnesses.every((other) => isPlanned(other) || failedApart(other)),
 	};
 }

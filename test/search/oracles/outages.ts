@@ -56,14 +56,27 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'clean-shutdown': () =>
 			history('shut-down', host).isTrue ||
-			history('shut-down', host).longestBetween(since - 1, since + 1) > 0,
+			[since, ...(isOnlyStopped ? [stop.from] : [])].some(
+				(at) => history('shut-down', host).longestBetween(at - 1, at + 1) > 0,
+			),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => history('kv-lost').was(age),
 		'outage-not-observed': () =>
 			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
-			isOnlyStopped &&
-			(history('nova-away').was(age) || (isRunning && !history('heard', host).isTrue)),
+			(isOnlyStopped &&
+				(history('nova-away').was(age) || (isRunning && !history('heard', host).isTrue))) ||
+			(report?.status === 'finished' && nova.answerSeconds > 10),
+		'joins-a-paged-outage': () =>
+			isRunning &&
+			!nova.canWrite(host) &&
+			world.events.some(
+				({ at, kind, hosts }) =>
+					kind === 'host-waits' &&
+					hosts.length > 1 &&
+					at > since - 600 &&
+					hosts.some((other) => isPaged(world, other) && !nova.canWrite(other)),
+			),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) && history('maintenance', host).was(age),
 	});
@@ -162,7 +175,9 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			history('heard', host).isTrue &&
 			!history('blocked', host).isTrue,
 		'no-proof': () => !canBeProven(world, { vm, host, since }),
-		'local-disks': () => nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk),
+		'local-disks': () =>
+			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
+			(world.has('local-disks') && history('nova-slow').isTrue),
 		'failed-together': () => hasFailedTogether(world, host),
 		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,
 		'masakari-has-it-on-maintenance': () => cloud.masakari.isOnMaintenance(host),

@@ -54,6 +54,12 @@ export function needsFollowUp(
 	return hasPendingVms && now - status_at < maxFollowMs;
 }
 
+/** Whether a recent recovery has ended, and Nova has not shown that all its VMs run. */
+export const lacksVmCount = (incident: Incident, now: number): boolean =>
+	isEvacuationOver(incident) &&
+	now - (incident.status_at ?? 0) < maxFollowMs &&
+	(!incident.vms || incident.vms.running < incident.vms.total);
+
 /** A recovery is followed for this long after its host came back. */
 export const followAfterReturnMs = 86_400_000;
 
