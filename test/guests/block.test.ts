@@ -70,23 +70,23 @@ story(
 );
 
 story(
-	'a block alone stops the old guest of a disk without an exclusive lock',
+	'a block alone stops the old guest of a disk without an exclusive lock, and outlasts the deletion of its VM',
 	{ monitoring },
 	async (story) => {
-		const { t, lab, guest } = story;
+		const { lab, host, guest } = story;
 		await guest.removeExclusiveLock();
 		await blockAndReconnect(story);
 		// Lost writes are not judged: on such a disk, librbd's cache acknowledges some that Ceph refuses.
 		const { copies, sawOtherWriter, lateWrites } = await story.readDisk();
 		assert.deepEqual([copies, sawOtherWriter, lateWrites], [2, 0, 0]);
 
-		const todo =
-			'a limit of docs/ceph-block.md: Nova deletes the record of an evacuation with its VM';
-		await t.test('the block stays if the owner deletes the evacuated VM', { todo }, async () => {
-			await guest.delete();
-			await lab.tryToReturn();
-			assert.ok(await lab.isBlocked());
-		});
+		// Nova deletes the record of an evacuation with its VM, so only Ceph shows the old copy (I16).
+		await guest.delete();
+		assert.ok(await host.hasDomains());
+		assert.ok(await host.hasCephSession());
+		assert.equal(await lab.tryToReturn(), false);
+		assert.ok(await lab.isBlocked());
+
 		await story.repair();
 		assert.equal(await lab.isBlocked(), false);
 	},

@@ -31,6 +31,8 @@ export interface LabHost extends Pick<ComputeHost, 'name' | 'boot' | 'hang' | 'l
 	restartNovaCompute(): Promise<void>;
 	/** Whether libvirt has any VM, running or not. */
 	hasDomains(): Promise<boolean>;
+	/** Whether a monitor of Ceph has a session of a client on the host. */
+	hasCephSession(): Promise<boolean>;
 }
 
 export interface LabGuest extends Pick<Guest, 'untilWrite'> {

@@ -18,7 +18,7 @@ story(
 );
 
 story(
-	'the control: a host that is cut off, and gets its storage back, makes two writers',
+	'the control: a host that is cut off, and gets its storage back, makes two writers, which is critical',
 	setting,
 	async (story) => {
 		const { lab, host, guest } = story;
@@ -35,6 +35,21 @@ story(
 			'the old copy beside the new one',
 			(write) => isStored(write) && write.host === host.name && write.at > at + 5000,
 		);
+
+		// With its other networks the host looks healthy again, and both copies still write (I17).
+		await host.reconnect();
+		const { level, host: named } = await story.untilFinding('vms-run-twice');
+		assert.deepEqual([level, named], [2, host.name]);
+		const foundAt = lab.now();
+		for (const isOld of [true, false]) {
+			await guest.untilWrite(
+				`the ${isOld ? 'old' : 'new'} copy after the finding`,
+				(write) => isStored(write) && (write.host === host.name) === isOld && write.at > foundAt,
+			);
+		}
+		await story.untilNotified('finished');
+		assert.equal((await story.untilFinding('vms-run-twice')).level, 2);
+
 		await story.repair();
 		const { copies, sawOtherWriter, lateWrites } = await story.readDisk();
 		assert.equal(copies, 2);

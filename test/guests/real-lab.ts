@@ -22,7 +22,7 @@ const [currentCaps, oldCaps] = [
 	['mon', 'allow r', 'osd', 'allow class-read object_prefix rbd_children, allow rwx pool=vms'],
 ];
 
-function openHost({ nets }: RealCloud, host: ComputeHost): LabHost {
+function openHost({ nets, ceph }: RealCloud, host: ComputeHost): LabHost {
 	const { name, boot, hang, losePower, bmc, machine, libvirtd, novaCompute } = host;
 	const earlierPowerOffs = bmc.powerOffCount();
 	return {
@@ -38,6 +38,11 @@ function openHost({ nets }: RealCloud, host: ComputeHost): LabHost {
 			await novaCompute.start();
 		},
 		hasDomains: async () => (await machine.run('virsh', 'list', '--all', '--name')).trim() !== '',
+		hasCephSession: async () => {
+			const readSessions = (mon: string) => ceph.run('ceph', 'tell', `mon.${mon}`, 'sessions');
+			const sessions = await Promise.all(['a', 'b', 'c'].map(readSessions));
+			return sessions.join().includes(`"${host.storageAddress}:`);
+		},
 	};
 }
 

@@ -6,6 +6,7 @@ import type { QueuedEvent } from '../../handlers/lib/model/event.ts';
 import { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
 import { returnHost } from '../../scripts/lib/operate/return.ts';
 import { status } from '../../scripts/lib/operate/status.ts';
+import { addressOn } from '../../scripts/lib/simulator/agent.ts';
 import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { Programs } from '../../scripts/lib/simulator/programs.ts';
 import { type DiskRecord, judgeDisk } from '../harness/guests/disk.ts';
@@ -38,7 +39,7 @@ async function finish<T>({ time }: Cloud, work: Promise<T>): Promise<T> {
 }
 
 function openHost(cloud: Cloud): LabHost {
-	const { nova, networks, power, time, journal } = cloud;
+	const { nova, ceph, networks, power, time, journal } = cloud;
 	const machine = cloud.machine(name);
 	let powerOffs = 0;
 	// A fence agent sends nothing to a host that is off.
@@ -73,6 +74,7 @@ function openHost(cloud: Cloud): LabHost {
 		killLibvirt: async () => nova.loseLibvirt(name),
 		restartNovaCompute: async () => nova.startCompute(name),
 		hasDomains: async () => nova.copiesOn(name).length > 0,
+		hasCephSession: async () => ceph.clientsOn().includes(addressOn(ceph.network, name)),
 	};
 }
 

@@ -9,12 +9,14 @@ import type { Ini } from '../openstack/backends.ts';
 import { createComputeService } from '../openstack/real-nova.ts';
 import { createService, type Service, type Site } from '../openstack/service.ts';
 import { withParentDeathSignal } from '../processes.ts';
-import { createAgents } from './agents.ts';
+import { createAgents, networks } from './agents.ts';
 import type { Machine } from './machine.ts';
 
 /** A compute host, and the ways in which it fails. */
 export interface ComputeHost {
 	readonly name: string;
+	/** Where Ceph sees its clients. */
+	readonly storageAddress: string;
 	readonly machine: Machine;
 	readonly bmc: Bmc;
 	readonly agents: readonly Service[];
@@ -119,6 +121,7 @@ export async function createComputeHost(
 	};
 	return {
 		...{ name, machine, bmc, agents, libvirtd, novaCompute, hang },
+		storageAddress: nets.address(networks.indexOf('storage'), number),
 		boot: async ({ resumesGuests = false } = {}) => {
 			await hang();
 			configureNova(resumesGuests);
