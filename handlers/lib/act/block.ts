@@ -14,6 +14,7 @@ import {
 	liftingObjection,
 	newBlock,
 	wasMasakariNeverNotified,
+	wouldCephShowClients,
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
 import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
@@ -106,19 +107,21 @@ export async function forgetRemovedBlock(host: string, stored: Stored, context: 
 	return deleteAnnotation(kv, 'blocked', host, entry.index);
 }
 
-/** Asks Ceph if Nova cannot account for a VM. A blocked client keeps its session while it runs. */
+/** Asks Ceph if Nova cannot account for a VM. */
 async function unaccountedVmObjection(
 	host: string,
 	block: Block,
 	stored: Stored,
 	evacuations: readonly Evacuation[],
-	{ ceph = withoutCeph, nova }: Context,
+	{ ceph = withoutCeph, nova, settings }: Context,
 ) {
 	if (wasMasakariNeverNotified(host, block, stored)) return null;
 	const name = incidentsUnderBlock(host, block, stored).at(-1)?.[1].name ?? host;
 	const vms = await nova?.readVms(name);
 	const inNova = { vms: vms?.ok ? vms.value : [], evacuations };
 	if (isEachVmAccountedFor(host, block, stored, inNova)) return null;
+	if (!wouldCephShowClients(host, stored, settings))
+		return { kind: 'wait', why: reasons.clientsUnseen } as const;
 	const clients = await ceph('clients');
 	if (clients.ok && !clients.addresses.includes(block.address)) return null;
 	const why = clients.ok ? reasons.oldCopiesPossible : reasons.notUnblocked(clients.error);

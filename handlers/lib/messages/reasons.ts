@@ -50,6 +50,8 @@ export const reasons = {
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',
 	oldCopiesUnknown: (address: string) =>
 		`Ceph blocks it, and without Nova it is unknown whether old copies of its VMs still run. Only if virsh list there shows none, run this and repeat the command: ${fixes.unblock({ address })}`,
+	clientsUnseen:
+		'it stays blocked until it is up on the network of the block: without that link, Ceph cannot show the old copy of a deleted VM.',
 	oldCopiesPossible:
 		'it stays blocked while Ceph has a client at its address, which may be the old copy of a deleted VM. Reboot it.',
 	blockDisabled:

@@ -384,3 +384,17 @@ test('a block stays while Ceph has a client that may be the old copy of a delete
 	assert.deepEqual(await tryReturn(sandbox), { kind: 'wait', why: reasons.oldCopiesPossible });
 	assert.equal(sandbox.cluster.blocked.size, 1);
 });
+
+test('a missing client lifts a block only if the host is up on the network of the block (I16)', async () => {
+	const sandbox = await evacuatedSandbox();
+	Object.assign(sandbox.nova, { evacuations: [], vms: {} });
+	sandbox.cluster.clients = [];
+	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
+	await sandbox.runCephCycles(1);
+	assert.deepEqual(await tryReturn(sandbox), { kind: 'wait', why: reasons.clientsUnseen });
+	assert.equal(sandbox.cluster.blocked.size, 1);
+	sandbox.hosts = fourHealthyHosts;
+	await sandbox.runCephCycles(1);
+	await tryReturn(sandbox);
+	assert.equal(sandbox.cluster.blocked.size, 0);
+});

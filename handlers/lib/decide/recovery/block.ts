@@ -219,3 +219,11 @@ export function isEachVmAccountedFor(
 		inNova.evacuations.find(({ vm }) => vm === id)?.status === 'completed';
 	return running?.every(isAccountedFor) === true;
 }
+
+/**
+ * Whether an old copy on the host would have a session in Ceph. A blocked client keeps its session,
+ * but one without a link loses it after `mon_session_timeout`, and writes again when the link is back.
+ * A custom matrix lets such a host count as back.
+ */
+export const wouldCephShowClients = (host: string, { snapshots }: Stored, { fencing }: Settings) =>
+	snapshots[fencing.block ?? '']?.value.up[host] !== undefined;
