@@ -318,11 +318,12 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'host-blocked': {
 		fix: (facts) => (facts.meant_for ? fixes.unblock(facts) : fixes.return(facts)),
-		text: ({ name, address, meant_for, unreported, down }, fix) => {
+		text: ({ name, address, meant_for, unreported, down, unconfirmed }, fix) => {
+			const blocks = unconfirmed ? 'may block' : 'blocks';
 			if (down)
-				return `${name} is down, and Ceph blocks its address ${address}. No VM there will reach its disks. Once it is back on all networks, run: ${fix}`;
+				return `${name} is down, and Ceph ${blocks} its address ${address}. No VM there will reach its disks. Once it is back on all networks, run: ${fix}`;
 			if (unreported)
-				return `${name} is running, and Ceph blocks its address ${address}. Its VMs were not evacuated, and cannot use their disks. The block is lifted once it is back on all networks: then hard-reboot its VMs. If the block stays, run: ${fix}`;
+				return `${name} is running, and Ceph ${blocks} its address ${address}. Its VMs were not evacuated, and cannot use their disks. The block is lifted once it is back on all networks: then hard-reboot its VMs. If the block stays, run: ${fix}`;
 			return meant_for
 				? `${name} has the address ${address}, which Ceph blocks because of ${meant_for}. No VM on ${name} can use its disks. Give ${name} another address or, only if ${meant_for} will never run its old VMs again, run: ${fix}`
 				: `${name} is running, and Ceph blocks its address ${address}. Its old VMs cannot write, but may still use the IP addresses of their new copies. Reboot it. When it is back on all networks, run: ${fix}`;

@@ -121,6 +121,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		address: string;
 		meant_for?: string;
 		unreported?: true;
+		/** Ceph did not answer the request, and has not been read since. */
+		unconfirmed?: true;
 		down?: true;
 	}>;
 	/**

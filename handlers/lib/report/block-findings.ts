@@ -29,7 +29,13 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 			return isLostFromBlocklist(value) && !isNeverNotified
 				? [finding('block-missing', 2, { name, address })]
 				: [];
-		const facts = { name, address, ...(isNeverNotified && { unreported: true as const }) };
+		const isUnconfirmed = value.listed === undefined && value.confirmed_at === undefined;
+		const facts = {
+			name,
+			address,
+			...(isNeverNotified && { unreported: true as const }),
+			...(isUnconfirmed && { unconfirmed: true as const }),
+		};
 		const all = Object.values(snapshots);
 		const { vector, verdict, incident } = hosts.get(name) ?? {};
 		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);

@@ -36,6 +36,8 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 		return (
 			world.lastReportOf(host)?.status !== 'finished' ||
 			moves.some(({ status }) => status === 'error') ||
+			// It may have been deleted after it was counted.
+			world.nova.vms.some(({ status }) => status === 'DELETED') ||
 			[...world.downVms].some(
 				([vm, down]) =>
 					vm.status !== 'REBUILD' && (down.host === host || moves.some((move) => move.vm === vm)),
@@ -53,7 +55,8 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'recovery-stalled': ({ cloud, now }, host) =>
 		cloud.masakari.rows.some((row) => row.host === host && now - row.createdAt > 240),
 	'host-blocked': ({ history }, host, seconds) =>
-		history('blocked', host).was(seconds) && history('running', host).was(seconds),
+		(history('blocked', host).was(seconds) || history('ceph-monitors-away').was(seconds)) &&
+		history('running', host).was(seconds),
 	'block-missing': ({ history }, host) => !history('blocked', host).isTrue,
 };
 

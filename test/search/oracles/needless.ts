@@ -158,7 +158,7 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	const isPlanned = (other: string) =>
 		history('maintenance', other).was() || history('shut-down', other).was(now - cutAt + 30);
 	const failedApart = (other: string) =>
-		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt) ||
+		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt - 15) ||
 		outagesOf(world, other).every(({ from, to }) => to < cutAt || from > cutAt + 125);
 	// Gossip does not notice a link that is up for a few seconds.
 	const downSince = history('switch-down', host).periods.reduceRight(

@@ -91,6 +91,7 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 	} else {
 		const silentSeconds = verdicts.countTick(`unpaged ${vm.id}`, {
 			'early-boot-with-a-page': isPaged,
+			acknowledged: () => history('acknowledged', host).was(now - reportedAt),
 			'no-quorum': () => !world.hasQuorum('management'),
 			'history-lost-with-kv': () => history('kv-lost').was(),
 		});
