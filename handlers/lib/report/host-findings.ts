@@ -6,6 +6,7 @@ import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import { isPlannedOutage } from '../decide/host/probes.ts';
+import { isUnhealthyAfterOwnShutdown } from '../decide/host/shutdown.ts';
 import { isStuckInKernel } from '../decide/host/signs-of-life.ts';
 import {
 	graceStartOf,
@@ -355,6 +356,7 @@ export function addressChangeFinding(
  */
 export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Finding | null {
 	const current = hostFinding(facts, plan);
+	if (current && isUnhealthyAfterOwnShutdown(facts, plan.world)) return { ...current, level: 2 };
 	const found = current?.level === 2 ? current : (flappingFinding(facts, plan) ?? current);
 	// No VM is at risk on a host that is out of service.
 	return found?.level === 2 && isOutOfService(facts.host, plan.world)

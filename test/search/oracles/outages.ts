@@ -37,7 +37,9 @@ function isPaged({ events, history }: World, host: string): boolean {
 
 function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
 	const { history, nova, controllers, now } = world;
-	if (isPaged(world, host) || isPaged(world, vm.host)) return;
+	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
+	const isBroken = vm.status === 'ERROR';
+	if ([host, vm.host, ...(isBroken ? sources : [])].some((one) => isPaged(world, one))) return;
 	const age = now - since;
 	const isRunning = history('running', host).isTrue;
 	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
@@ -139,8 +141,9 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			{
 				'operator-ran-recover': () => history('recover', host).was(age),
 				'failed-evacuation-needs-an-operator': () =>
-					// Nova shows the loss of its broker only after its own timeout.
-					!wasAway('nova-away', 10) && !wasAway('rabbitmq-away', nova.downSeconds + 10),
+					// A Nova that hangs, or has lost its broker, shows that only after a timeout.
+					!wasAway('nova-away', history('nova-slow').was(age) ? 90 : 10) &&
+					!wasAway('rabbitmq-away', nova.downSeconds + 10),
 			},
 		);
 		return;
@@ -155,9 +158,11 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'clean-shutdown': () => history('shut-down', host).was(age + 60),
 		'no-quorum': () => !world.hasQuorum('management') || !world.hasQuorum('storage'),
 		'openstack-is-away': () =>
-			(['nova-away', 'rabbitmq-away', 'masakari-away', 'masakari-refuses'] as const).some(
+			(['nova-away', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
+			// The pause after a refusal grows to 5 min.
+			history('masakari-refuses').was(300) ||
 			world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
 		'history-lost-with-kv': () =>
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||

@@ -5,8 +5,8 @@
  */
 
 import type { HostOverride } from '../../model/kv.ts';
-import { timersMs } from '../../model/timers.ts';
-import { isInForce, type World } from '../../model/world.ts';
+import { timers, timersMs } from '../../model/timers.ts';
+import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { awaitsNotification } from './state.ts';
 
@@ -43,4 +43,12 @@ export function isOwnShutdownOver(world: World): boolean {
 	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)
 		return false;
 	return !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
+}
+
+/** Whether this controller has long booted after its shutdown, and its maintenance hides a fault. */
+export function isUnhealthyAfterOwnShutdown({ host, verdict }: HostFacts, world: World): boolean {
+	const { who, at = Infinity } = world.stored.maintenance[host]?.value ?? {};
+	const hasBooted =
+		world.uptime >= timers.upElsewhereThreshold && world.now - at > world.uptime * 1000;
+	return host === world.self && who === shutdownAuthor && hasBooted && verdict !== 'none';
 }

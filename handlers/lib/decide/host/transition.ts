@@ -15,6 +15,7 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { hasRecentHeartbeat } from './heartbeats.ts';
 import { emptiedHosts, isOutOfService } from './out-of-service.ts';
 import {
 	isNewOutage,
@@ -146,10 +147,11 @@ function failedState(facts: HostFacts, world: World): HostState {
 			!isPowerOffCommitted(incident);
 		// A host that was held for its heartbeats, and regains one network, gets time for the others.
 		const isRejoining = isHeldBy(last, 'heartbeat') && !isUpNowhere(vector);
-		return {
-			...state,
-			status: hasBecomeUnreachable || isRejoining ? { ...ongoing, since: world.uptime } : ongoing,
-		};
+		const since = hasBecomeUnreachable || isRejoining ? world.uptime : ongoing.since;
+		// It has run for as long as it sent heartbeats, so for the storm gates it fails only now.
+		const hasFallenSilent = isHeldBy(last, 'heartbeat') && !hasRecentHeartbeat(facts.host, world);
+		const starts = hasFallenSilent ? { first: world.uptime, latest: world.uptime } : ongoing.starts;
+		return { ...state, status: { ...ongoing, since, starts } };
 	}
 
 	// The outage is new, or this controller has rebooted. The grace period starts in both cases.
