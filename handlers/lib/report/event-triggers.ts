@@ -268,6 +268,11 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
+	const isFailed = (host: string) => {
+		const { verdict = 'none' } = plan.hosts.get(host) ?? {};
+		const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
+		return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
+	};
 	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
 	return {
 		triggers: [
@@ -276,7 +281,10 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),
 			...endedOutageTriggers,
-			...stoppedVmTriggers(findings, plan),
+			...stoppedVmTriggers(
+				findings.filter(({ host }) => !isFailed(host ?? '')),
+				plan,
+			),
 			...failedRecoveryTriggers(findings, plan),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value, world),
@@ -294,11 +302,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
 			);
 		},
-		isFailed: (host) => {
-			const { verdict = 'none' } = plan.hosts.get(host) ?? {};
-			const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
-			return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
-		},
+		isFailed,
 		hasAlarm: (host) => hasVmAlert(host, vmAlerts),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,

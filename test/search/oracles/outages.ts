@@ -53,7 +53,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		'a-running-evacuation-gets-15-min': () =>
 			report !== undefined &&
 			report.status !== 'new' &&
-			world.isEvacuating(host) &&
+			(world.isEvacuating(host) || history('masakari-away').isTrue) &&
 			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'clean-shutdown': () =>
@@ -115,7 +115,8 @@ function hasFailedTogether(world: World, host: string): boolean {
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
 		const hadVmsAt = (at: number) =>
-			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to);
+			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to) ||
+			world.nova.evacuations.some(({ from, vm }) => from === other && world.downVms.has(vm));
 		const isSimultaneous = (at: number) =>
 			own.some(({ from }) => Math.abs(seenAt(from) - seenAt(at)) < (hadVmsAt(at) ? 140 : 25));
 		return (
@@ -140,6 +141,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			`${host} was reported while Nova could move no VM, and its evacuation has failed`,
 			{
 				'operator-ran-recover': () => history('recover', host).was(age),
+				'history-lost-with-kv': () =>
+					history('kv-lost').was(now - history('nova-away').beganAt + 60),
 				'failed-evacuation-needs-an-operator': () =>
 					// A Nova that hangs, or has lost its broker, shows that only after a timeout.
 					!wasAway('nova-away', history('nova-slow').was(age) ? 90 : 10) &&

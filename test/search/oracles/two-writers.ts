@@ -62,7 +62,7 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			controllers.includes(host),
 		'host-boots-unseen': () =>
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
-			history('heard', host).age < 30,
+			history('heard', host).age < (world.has('rare-heartbeats') ? 130 : 30),
 		'refences-are-limited': () =>
 			history('power-off-sent', host).periods.length > 3 ||
 			now - (world.lastReportOf(host)?.createdAt ?? now) > 7200,

@@ -15,6 +15,7 @@ import { emptiedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { phaseOf } from '../host/state.ts';
+import { vectorWithUpFromPeers } from '../host/vote.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 
 /** Returns the hosts that Consul has up on no network, unless that is planned. */
@@ -41,9 +42,9 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 	});
 }
 
-/** Whether Consul has the host up nowhere, and down on the network that carries its heartbeats. */
-const shouldBeSilent = ({ vector }: HostFacts, { settings }: World): boolean =>
-	vector[settings.heartbeatNetwork ?? ''] === 'down' && isUpNowhere(vector);
+/** Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere. */
+const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
+	world.settings.heartbeatNetwork !== undefined && isUpNowhere(vectorWithUpFromPeers(facts, world));
 
 /**
  * The gate `heartbeat`. Gossip and probes both depend on Consul's agent and its ports, so a stalled
