@@ -20,7 +20,7 @@ import {
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { vmRecoveryText } from '../messages/text.ts';
-import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
+import { finalStatuses, type Incident, isEvacuationOver, type VmCount } from '../model/incident.ts';
 import type { Evacuation } from '../model/openstack.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
@@ -56,26 +56,29 @@ export async function recordBaseline(
  * error.
  */
 async function readVmCount(
-	{ name, vms: previousCount }: Incident,
+	incident: Incident,
 	runningBefore: readonly string[] | undefined,
 	{ nova }: Context,
 	now: () => number,
 ): Promise<{ vms: VmCount; evacuations: readonly Evacuation[] } | null> {
+	const { name, vms: previousCount } = incident;
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.
 	const onSource = nova && (await readVmsCheckingCell(name, nova));
 	if (!nova || !onSource?.ok) return null;
 	const evacuations = await readEvacuationsCheckingCell(name, nova);
 	if (!evacuations.ok) return null;
-	const targets = successfulEvacuations(evacuations.value, runningBefore).flatMap(({ to }) =>
-		to && to !== name ? [to] : [],
-	);
+	const moves = successfulEvacuations(evacuations.value, runningBefore);
+	const targets = moves.flatMap(({ to }) => (to && to !== name ? [to] : []));
 	const targetLists = await Promise.all(
 		[...new Set(targets)].map((host) => readVmsCheckingCell(host, nova)),
 	);
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
 	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
+	// A VM that has moved on from its new host may still be stopped, so the last count stays.
+	const hasMovedOn = moves.some(({ vm }) => !onTargets.some(({ id }) => id === vm));
+	if (hasMovedOn && previousCount && isEvacuationOver(incident)) return null;
 	const vms = countVms(previousCount, evacuations.value, stayed, onTargets, now(), runningBefore);
 	return { vms, evacuations: evacuations.value };
 }

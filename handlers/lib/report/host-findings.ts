@@ -202,11 +202,10 @@ function progressOf(incident: Incident): IncidentProgress {
 
 /** Returns the wall time. Without Masakari's clock, the outage's length limits a clock that jumps (I18). */
 function trustedTime(incident: Incident, state: HostState | undefined, world: World): number {
-	const { failed_at, opened_at } = incident;
+	const { opened_at, failed_at = opened_at, notified_at = opened_at } = incident;
 	const lengthMs = (world.uptime - (lastOutageStart(state) ?? -Infinity)) * 1000;
-	return world.masakari?.ok === false
-		? Math.min(world.now, (failed_at ?? opened_at) + lengthMs)
-		: world.now;
+	const latest = Math.max(failed_at + lengthMs, notified_at, incident.vms?.last_at ?? 0);
+	return world.masakari?.ok === false ? Math.min(world.now, latest) : world.now;
 }
 
 /** Returns the finding for an open incident: its progress, and what blocks it. */
