@@ -9,7 +9,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { resolve } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, before, type TestContext, test } from 'node:test';
+import type { Finding } from '../../handlers/lib/model/finding.ts';
+import { timersMs } from '../../handlers/lib/model/timers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { bridgeAddress, type Cloud, isKept, startCloud } from './cloud.ts';
 import { emulationTimeoutMs } from './virtual-machine.ts';
@@ -47,11 +49,50 @@ function assertUntouched(): void {
 	assert.equal(cloud.bmc.powerOffCount(), 0);
 }
 
-/** Sets `confirm` on the controllers that survive, or restores its default. */
-async function setGracePeriod(time: string | null): Promise<void> {
-	const config = '/etc/hostmonitor/hostmonitor.yaml';
-	const edit = `sed -i /^confirm:/d ${config}${time ? `; echo confirm: ${time} >>${config}` : ''}`;
+/** Edits the settings of the controllers that survive. Throws if that changes nothing. */
+async function editSettings(sedScript: string): Promise<void> {
+	const file = '/etc/hostmonitor/hostmonitor.yaml';
+	const edit = `old=$(cat ${file}); sed -i '${sedScript}' ${file}; [ "$old" != "$(cat ${file})" ]`;
 	for (const host of ['h1', 'h2']) await cloud.hosts.sh(host, edit);
+}
+
+/** Sets `confirm`, or restores its default. */
+const setGracePeriod = (time: string | null) =>
+	editSettings(time ? `$a confirm: ${time}` : '/^confirm:/d');
+
+const setFencingMode = (mode: 'none' | 'power-off') =>
+	editSettings(`/^fencing:/,/ mode:/s/ mode: .*/ mode: ${mode}/`);
+
+/**
+ * Makes the machine panic. As on a large host, its dump outlasts the recovery: it begins only when
+ * the returned function is called.
+ */
+async function panicWithSlowDump(t: TestContext): Promise<() => Promise<unknown>> {
+	const dumpGate = { port: 7000, server: createServer((socket) => socket.destroy()) };
+	t.after(() => dumpGate.server.close());
+	const waitForGate = `bash -c "until : </dev/tcp/${bridgeAddress}/${dumpGate.port}; do sleep 1; done"`;
+	await cloud.machine.sh(`set -e; rm -rf /var/crash/2*; cd /etc/systemd/system
+		mkdir -p kdump-tools-dump.service.d
+		printf '[Service]\\nExecStartPre=%s\\n' '${waitForGate}' >kdump-tools-dump.service.d/gate.conf`);
+	// A server's crash kernel has its network within the default grace period. An emulated one may not.
+	await setGracePeriod('10m');
+	await cloud.machine.panic();
+	cloud.novaCompute.isRunning = false;
+	return () => once(dumpGate.server.listen(dumpGate.port, bridgeAddress), 'listening');
+}
+
+/** Leaves only these of hostmonitor's units enabled for the crash kernel. */
+const enableKdumpUnits = (...names: readonly string[]) =>
+	cloud.machine.sh(`set -e; cd /etc/systemd/system
+		rm -f kdump-tools-dump.service.wants/hostmonitor-*
+		for name in ${names.join(' ')}; do systemctl --no-reload enable hostmonitor-kdump-$name; done`);
+
+/** Whether the machine refuses connections to its gossip ports, on both networks. */
+async function refusesProbes(): Promise<boolean> {
+	const connect = (endpoint: string) => `timeout 10 bash -c ': </dev/tcp/${endpoint}' 2>&1 || true`;
+	const endpoints = ['10.77.0.5/8301', '10.79.0.5/8311'];
+	const errors = await Promise.all(endpoints.map((endpoint) => onController(connect(endpoint))));
+	return errors.every((error) => error.includes('Connection refused'));
 }
 
 before(async () => {
@@ -128,20 +169,12 @@ test('after its power button it stays in maintenance, although its BMC reads off
 	assertUntouched();
 });
 
-test('after a panic it is reported, keeps its power, and finishes its dump', async (t) => {
-	// As on a large host, the dump outlasts the recovery: it waits until this port opens.
-	const dumpGate = { port: 7000, server: createServer((socket) => socket.destroy()) };
-	t.after(() => dumpGate.server.close());
-	const waitForGate = `bash -c "until : </dev/tcp/${bridgeAddress}/${dumpGate.port}; do sleep 1; done"`;
-	await cloud.machine.sh(`set -e; rm -rf /var/crash/2*; cd /etc/systemd/system
-		mkdir -p kdump-tools-dump.service.d
-		printf '[Service]\\nExecStartPre=%s\\n' '${waitForGate}' >kdump-tools-dump.service.d/gate.conf`);
-	// A server's crash kernel has its network within the default grace period. An emulated one may not.
-	await setGracePeriod('10m');
-	await cloud.machine.panic();
-	cloud.novaCompute.isRunning = false;
+test('after a panic it is reported on the messages of the sender alone, keeps its power, and finishes its dump', async (t) => {
+	await enableKdumpUnits('send');
+	const beginDump = await panicWithSlowDump(t);
 	await until('the report', () => reports.length > 0);
-	await once(dumpGate.server.listen(dumpGate.port, bridgeAddress), 'listening');
+	assert.ok(await refusesProbes());
+	await beginDump();
 	await untilBooted();
 	assert.deepEqual(reports.splice(0), ['h4, power on']);
 	assert.equal(cloud.bmc.powerOffCount(), 0);
@@ -151,6 +184,48 @@ test('after a panic it is reported, keeps its power, and finishes its dump', asy
 
 test('after the reboot that ends the dump, it returns to service', async () => {
 	await setGracePeriod(null);
+	await until('the return of h4', () => onController('hostmonitor return h4'));
+	await untilProtected();
+});
+
+test('after a panic without messages it is not protected, and critical once a boot would be over (I15)', async (t) => {
+	await enableKdumpUnits();
+	await setFencingMode('none');
+	const panickedAt = performance.now();
+	await panicWithSlowDump(t);
+	await until('the network of the crash kernel', refusesProbes);
+	const untilOnlyKernelRuns = (level: number) =>
+		until(`only-kernel-runs at level ${level}`, async () => {
+			const status = await readStatus();
+			const findings: readonly Finding[] = status.findings;
+			const isIt = (one: Finding) => one.code === 'only-kernel-runs' && one.level === level;
+			return findings.some(isIt) && { findings, protection: status.protection };
+		});
+	const warned = await untilOnlyKernelRuns(1);
+	await setGracePeriod(null);
+	const paged = await untilOnlyKernelRuns(2);
+	assert.ok(performance.now() - panickedAt >= timersMs.upElsewhereThreshold);
+	for (const { findings, protection } of [warned, paged]) {
+		assert.ok(protection.h4, 'h4 counts as protected');
+		assert.ok(!findings.some(({ code }) => code === 'agent-dead'), 'h4 is called running');
+	}
+	assertUntouched();
+});
+
+test('with power-off fencing, that crash kernel is powered off, and then reported', async () => {
+	await setFencingMode('power-off');
+	await until('the report', () => reports.length > 0);
+	assert.deepEqual(reports.splice(0), ['h4, power off']);
+	await until('the end of QEMU', () => !cloud.machine.hasPower());
+});
+
+test('after a cold boot it returns to service', async () => {
+	// Without its evacuation's end, the host would be powered off again as one that is back too early.
+	await until('the end of the evacuation', () =>
+		cloud.openstack.masakari.notifications.every(({ status }) => status === 'finished'),
+	);
+	cloud.machine.powerOn();
+	await untilBooted();
 	await until('the return of h4', () => onController('hostmonitor return h4'));
 	await untilProtected();
 });
