@@ -9,6 +9,10 @@ import { nameInNova } from '../decide/gates/disks.ts';
 import { rekeyMasakariHosts } from '../decide/network/host-match.ts';
 import type { Plan } from '../decide/plan.ts';
 import {
+	automaticAcknowledgement,
+	powerOffsWithoutNotification,
+} from '../decide/recovery/problems.ts';
+import {
 	beginVmWatch,
 	dueVmWatchTasks,
 	isVmWatchOver,
@@ -16,7 +20,6 @@ import {
 	watchedVms,
 	withVmCheck,
 } from '../decide/recovery/vm-watch.ts';
-import { automaticAcknowledgement, powerOffsWithoutNotification } from '../decide/recovery/vms.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { VmWatch } from '../model/annotations.ts';
 import { nonPowerProofOf } from '../model/incident.ts';

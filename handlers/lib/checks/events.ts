@@ -11,7 +11,7 @@ import { LaterReleaseError, messageOf, ValueError } from '../errors.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
-import { correctedWallTime, type World } from '../model/world.ts';
+import { trustedWallTime, type World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/check-output.ts';
 import {
@@ -52,7 +52,13 @@ interface ObservedContext {
 function senderOf(machine: EventCheckMachine, observed?: ObservedContext): Sender {
 	return {
 		self: observed?.context.self ?? machine.hostname,
-		now: () => Math.round(correctedWallTime(machine.now(), observed?.world.masakari ?? null)),
+		now: () => {
+			if (!observed) return Math.round(machine.now());
+			const { context, world } = observed;
+			return Math.round(
+				trustedWallTime(machine.now(), { ...world, uptime: context.clock.uptime() }),
+			);
+		},
 		hasTimeToSend: machine.hasTimeToSend,
 		send: async (event) => {
 			const vms = observed && (await readEventVms(event, observed.world, observed.context.nova));

@@ -14,6 +14,7 @@ import { stepsOf } from '../decide/steps.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
 import type { MasakariFacts, SegmentHost } from '../model/openstack.ts';
+import { timersMs } from '../model/timers.ts';
 import type { Stored, World } from '../model/world.ts';
 import { observeWithMasakari, refreshHeartbeats } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/check-output.ts';
@@ -29,7 +30,7 @@ import { masakariMetrics } from '../report/metrics.ts';
 import { decideProtection } from '../report/protection.ts';
 import type { CheckResult } from '../run.ts';
 import type { Config } from '../schema/files/config.ts';
-import { putNotifierFaults } from '../store.ts';
+import { putAnnotation, putNotifierFaults } from '../store.ts';
 
 type CheckConfig = Pick<Config, 'kvPrefix' | 'autoReturnToService'>;
 
@@ -84,6 +85,18 @@ async function compareWithNova(current: Plan, context: Context) {
 	return found;
 }
 
+/** Stores when this controller has booted, so that it can tell a jump of its clock without Masakari. */
+async function recordClock({ masakari, stored, self, bootId }: World, context: Context) {
+	if (!masakari?.ok || masakari.offsetMs === null) return;
+	const uptime = context.clock.uptime();
+	const booted_at = Math.round(context.clock.now() - masakari.offsetMs - uptime * 1000);
+	const last = stored.annotations.clock[self]?.value;
+	if (last?.boot_id === bootId && Math.abs(last.booted_at - booted_at) < timersMs.maxClockBehind)
+		return;
+	const value = { version: 1, boot_id: bootId, booted_at, uptime: Math.floor(uptime) } as const;
+	await putAnnotation(context, stored, 'clock', self, value);
+}
+
 /** Returns the findings about Masakari, and about hosts that are back from their evacuation. */
 async function compareWithMasakari(
 	world: World & { readonly masakari: MasakariFacts },
@@ -127,6 +140,7 @@ export async function checkMasakari(
 	const [inMasakari, { observed, oldCopies }] = await Promise.all([
 		compareWithMasakari(world, context, config, loadIdentity),
 		compareWithNova(current, context),
+		recordClock(world, context),
 	]);
 	const { masakari, settings } = world;
 	const hosts = masakari.ok ? masakari.hosts : new Map<string, SegmentHost>();

@@ -165,6 +165,8 @@ export const annotationShapes = {
 	blocked: blockShape,
 	'bmcs-read': bmcProgressShape,
 	'ceph-clients': cephClientsShape,
+	/** KV `clock/<controller>/`: its boot by Masakari's clock, as found `uptime` seconds later. */
+	clock: shape.kvValue({ boot_id: shape.name, booted_at: shape.time, uptime: shape.count }),
 	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */

@@ -206,3 +206,22 @@ export function correctedWallTime(now: number, masakari: MasakariFacts | null): 
 	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);
 }
+
+/** The same for an observation. If Masakari was not read, its time follows from our uptime (I18). */
+export function trustedWallTime(
+	now: number,
+	{
+		masakari,
+		stored,
+		self,
+		bootId,
+		uptime,
+	}: Pick<World, 'masakari' | 'stored' | 'self' | 'bootId' | 'uptime'>,
+): number {
+	const known = stored.annotations.clock[self]?.value;
+	if (masakari?.ok || known?.boot_id !== bootId) return correctedWallTime(now, masakari);
+	const expected = Math.round(known.booted_at + uptime * 1000);
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
+	const hasJumped = Math.abs(now - expected) > timersMs.clockSkew && uptime >= known.uptime;
+	return hasJumped ? expected : now;
+}

@@ -24,6 +24,7 @@ import {
 } from '../model/incident.ts';
 import type { View } from '../model/view.ts';
 import type { World } from '../model/world.ts';
+import { isInForce } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
 import {
@@ -61,6 +62,11 @@ function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
 	return gates.includes('paused') || gates.includes('mode');
 }
 
+/** Whether recoveries are paused, and one of the hosts is not in maintenance. */
+const isOnlyPaused = (members: Members, { hosts, world }: Plan): boolean =>
+	Object.values(world.stored.paused?.value.pauses ?? {}).some((one) => isInForce(one, world.now)) &&
+	members.some(({ host }) => hosts.get(host ?? '')?.maintenance === null);
+
 /**
  * Returns how long the finding of hosts that are not recovered must last for an event. Hosts that
  * failed together get the rest of their grace period, because a single host would outlast such an
@@ -81,8 +87,10 @@ function unrecoveredDelayMs(found: Finding, [{ host }]: Members, { hosts, world 
 function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	const found = groupFinding(members, plan);
 	const { host, level } = found;
-	if (level === 1 && !isHeldByPauseOrMode(found)) return [];
 	const isUnreachable = isAboutUnreachableHost(found, plan);
+	const isLostInPause =
+		isUnreachable && found.code === 'host-undecided' && isOnlyPaused(members, plan);
+	if (level === 1 && !isHeldByPauseOrMode(found) && !isLostInPause) return [];
 	const details = { isUnreachable, minDurationMs: unrecoveredDelayMs(found, members, plan) };
 	if (host === null) {
 		const group = {

@@ -28,10 +28,10 @@ import {
 	unacknowledgedEarlyReturns,
 } from '../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../decide/recovery/fencing.ts';
+import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/problems.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { needsPowerOff } from '../decide/recovery/still-in-use.ts';
 import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
-import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/vms.ts';
 import { reasonNotToRefence } from '../decide/refence.ts';
 import type {
 	EarlyReturnFacts,
@@ -200,14 +200,6 @@ function progressOf(incident: Incident): IncidentProgress {
 	return { kind: 'attempt', number, outcome, error };
 }
 
-/** Returns the wall time. Without Masakari's clock, the outage's length limits a clock that jumps (I18). */
-function trustedTime(incident: Incident, state: HostState | undefined, world: World): number {
-	const { opened_at, failed_at = opened_at, notified_at = opened_at } = incident;
-	const lengthMs = (world.uptime - (lastOutageStart(state) ?? -Infinity)) * 1000;
-	const latest = Math.max(failed_at + lengthMs, notified_at, incident.vms?.last_at ?? 0);
-	return world.masakari?.ok === false ? Math.min(world.now, latest) : world.now;
-}
-
 /** Returns the finding for an open incident: its progress, and what blocks it. */
 export function incidentFinding(host: string, incident: Incident, plan: Plan): Finding {
 	const { hosts, view, world } = plan;
@@ -222,8 +214,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
-		const now = trustedTime(incident, hostState, world);
-		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, now);
+		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, world.now);
 	}
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.

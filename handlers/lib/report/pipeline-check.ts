@@ -10,7 +10,7 @@ import { otherViews } from '../decide/host/vote.ts';
 import { faultyHostEntries } from '../decide/network/host-entries.ts';
 import { hostsOfConsul } from '../decide/network/host-match.ts';
 import type { Plan } from '../decide/plan.ts';
-import { problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
+import { problemsOfReturnedHosts } from '../decide/recovery/problems.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';

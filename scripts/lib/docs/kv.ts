@@ -165,6 +165,15 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			outage: { management: 812, tenant: 407, storage: 411 },
 		},
 	},
+	'clock/NAME/': {
+		summary: "When that controller has booted, by Masakari's clock.",
+		details:
+			'While Masakari is unavailable, the controller notices by it that its own clock has jumped.',
+		writer: 'The check `hostmonitor-masakari` of that controller.',
+		deletion: 'Any time. It is written again within a minute.',
+		example: 'clock/ctl-1/',
+		value: { version: 1, boot_id: 'b0f6c1de', booted_at: exampleTime, uptime: 60 },
+	},
 	'heartbeats/nova/': {
 		summary: 'The heartbeats of hosts that are unreachable, have an incident or are forced down.',
 		details:

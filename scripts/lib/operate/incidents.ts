@@ -11,13 +11,13 @@ import {
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
-import { needsPowerOff } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
-import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import {
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
-} from '../../../handlers/lib/decide/recovery/vms.ts';
+} from '../../../handlers/lib/decide/recovery/problems.ts';
+import { needsPowerOff } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
+import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { fixes, networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';

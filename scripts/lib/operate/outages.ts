@@ -7,7 +7,7 @@ import { failedAtMs, liveViews } from '../../../handlers/lib/decide/host/state.t
 import {
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
-} from '../../../handlers/lib/decide/recovery/vms.ts';
+} from '../../../handlers/lib/decide/recovery/problems.ts';
 import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
 import { masakariWaitAdvice, proofTexts } from '../../../handlers/lib/messages/hosts.ts';
 import { healthText, timeText, vmRecoveryText } from '../../../handlers/lib/messages/text.ts';

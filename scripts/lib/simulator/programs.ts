@@ -170,7 +170,7 @@ export class Programs {
 		const runsOutOfService = (host: string) =>
 			nova.sendsHeartbeats(host) &&
 			(nova.serviceOf(host).flags.isForcedDown || nova.awaitsCleanUp(host));
-		let lastChanges = '';
+		let [lastChanges, lastBoot] = ['', controller.bootedAt];
 		const isIdle = () => {
 			const { name, reachesMasakari, clockOffsetMs } = controller;
 			const [before, historyIndex] = [lastChanges, kv.highestIndexIn('history/')];
@@ -179,6 +179,9 @@ export class Programs {
 				return false;
 			const isTracking =
 				nova.answerSeconds > 0 || kv.read(annotationKey('heartbeats', heartbeatsKey)) === null;
+			const hasBooted = lastBoot !== controller.bootedAt;
+			lastBoot = controller.bootedAt;
+			if (hasBooted || kv.read(annotationKey('clock', name)) === null) return false;
 			if (isTracking || hosts.some(runsOutOfService)) return false;
 			const canNotify =
 				reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000;

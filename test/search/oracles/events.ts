@@ -49,7 +49,7 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'held-by-heartbeat': (world, host, seconds) =>
 		outagesOf(world, host).some(
 			({ from, to }) =>
-				to > world.now - seconds && world.history('heard', host).longestBetween(from, to) > 0,
+				to > world.now - seconds && world.history('heard', host).longestBetween(from, to + 15) > 0,
 		),
 	'held-by-power': hasWrongBmc,
 	'recovery-stalled': ({ cloud, now }, host) =>

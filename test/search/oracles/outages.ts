@@ -39,7 +39,11 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 	const { history, nova, controllers, now } = world;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
 	const isBroken = vm.status === 'ERROR';
-	if ([host, vm.host, ...(isBroken ? sources : [])].some((one) => isPaged(world, one))) return;
+	const key = `silent ${host} ${since}`;
+	if ([host, vm.host, ...(isBroken ? sources : [])].some((one) => isPaged(world, one))) {
+		verdicts.restart(key);
+		return;
+	}
 	const age = now - since;
 	const isRunning = history('running', host).isTrue;
 	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
@@ -48,7 +52,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && nova.canWrite(host)));
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
 	const report = world.lastReportOf(host);
-	const seconds = verdicts.countTick(`silent ${host} ${since}`, {
+	const seconds = verdicts.countTick(key, {
 		'no-quorum': () => !world.hasQuorum('management') || (isRunning && !world.hasQuorum('storage')),
 		'a-running-evacuation-gets-15-min': () =>
 			report !== undefined &&

@@ -54,6 +54,11 @@ export class Verdicts {
 		return this.secondsOf(key);
 	}
 
+	/** Ends a lasting harm. If it recurs, it is counted anew. */
+	restart(key: string): void {
+		this.#seconds.delete(key);
+	}
+
 	secondsOf(key: string): number {
 		return this.#seconds.get(key) ?? 0;
 	}

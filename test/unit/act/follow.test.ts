@@ -93,7 +93,8 @@ test('only VMs that ran before, and still exist, have to run again', async () =>
 	];
 	sandbox.nova.vms = { n1: originalVms };
 	await sandbox.runCycles(5);
-	sandbox.nova.evacuations = originalVms.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+	// Nova lists no evacuation of a deleted VM.
+	sandbox.nova.evacuations = ['a', 'b', 'c'].map((id) => ({ vm: id, status: 'done', to: 'n2' }));
 	sandbox.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
 	await sandbox.runCycles(1);
 	const { total, running, failed } = incidentIn(sandbox)?.vms ?? assert.fail('a count');

@@ -44,7 +44,8 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 
 /** Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere. */
 const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
-	world.settings.heartbeatNetwork !== undefined && isUpNowhere(vectorWithUpFromPeers(facts, world));
+	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') &&
+	isUpNowhere(vectorWithUpFromPeers(facts, world));
 
 /**
  * The gate `heartbeat`. Gossip and probes both depend on Consul's agent and its ports, so a stalled

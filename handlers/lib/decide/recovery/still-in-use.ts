@@ -9,7 +9,7 @@ import { finalStatuses } from '../../model/incident.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { vmsRunningBefore } from './baseline.ts';
-import { recoveryProblem } from './vms.ts';
+import { recoveryProblem } from './problems.ts';
 
 /**
  * Whether a host with this health goes on sending heartbeats. If the management network is not

@@ -1,26 +1,22 @@
 /**
- * Tracks the VMs of a failed host through its recovery, and decides whether the recovery needs an
- * operator. The counts come from Nova, because Masakari can report a recovery as finished although
- * VMs do not run.
+ * Tracks the VMs of a failed host through its recovery. The counts come from Nova, because Masakari
+ * can report a recovery as finished although VMs do not run.
  */
 
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import {
-	type CommandRecord,
 	finalStatuses,
 	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
 	isEvacuationOver,
 	type NotificationStatus,
-	nonPowerProofOf,
 	type VmCount,
-	wasPowerOffSent,
 } from '../../model/incident.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
-import { type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
+import type { Stored, World } from '../../model/world.ts';
+import { vmsRunningBefore, wasRunning } from './baseline.ts';
 import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 import { watchedVms } from './vm-watch.ts';
@@ -64,7 +60,7 @@ export const lacksVmCount = (incident: Incident, now: number): boolean =>
 export const followAfterReturnMs = 86_400_000;
 
 /** Returns the recoveries of the hosts that came back recently. */
-const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+export const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 	Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, closed_at } = record;
 		const isRecent = reason === 'returned' && now - closed_at < followAfterReturnMs;
@@ -76,7 +72,7 @@ const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 type Recovery = ReturnType<typeof recentRecoveries>[number];
 
 /** Whether a recovery still matters: it is unfinished, or its host has had no outage since. */
-const isCurrent = ({ host, key, record }: Recovery, stored: Stored): boolean =>
+export const isCurrent = ({ host, key, record }: Recovery, stored: Stored): boolean =>
 	!isEvacuationOver(record) ||
 	(!stored.incidents[host] && lastClosedIncident(host, stored)?.key === key);
 
@@ -85,16 +81,6 @@ export const followedRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'
 	recentRecoveries({ stored, now }).filter(
 		(one) =>
 			needsFollowUp(one.record, now, vmsRunningBefore(one.host, one.record, stored)) &&
-			isCurrent(one, stored),
-	);
-
-/** Returns those that have a problem which is not acknowledged, unless the host is down again. */
-export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
-	recentRecoveries({ stored, now }).filter(
-		(one) =>
-			!one.record.acknowledged &&
-			recoveryProblem(one.record, now) &&
-			!stored.incidents[one.host] &&
 			isCurrent(one, stored),
 	);
 
@@ -110,39 +96,6 @@ export function vmsStoppedEarlier(host: string, world: Pick<World, 'stored' | 'n
 	const isSettled = !last || last.record.acknowledged || hasMovedAllVms(last.record);
 	const notMoved = isSettled ? [] : (annotations.before[host]?.value.running ?? []);
 	return [...watchedVms(annotations['vm-watch'][host]?.value), ...notMoved];
-}
-
-/** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
-export const automaticAcknowledgement = (at: number): CommandRecord => ({
-	who: 'hostmonitor',
-	why: 'its VMs are ACTIVE in Nova',
-	at,
-});
-
-/**
- * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
- * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
- * was running there or the incident was closed by `forget`. A host is left out once Nova has shown
- * that its VMs run again, or a later evacuation counts them.
- */
-export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
-	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
-		const { state, reason, fencing, closed_at, acknowledged } = record;
-		const wasPoweredOff =
-			fencing?.proven_at !== undefined &&
-			(wasPowerOffSent(record) || nonPowerProofOf(record) === 'block');
-		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
-		if (acknowledged?.who === automaticAcknowledgement(now).who) return [];
-		const host = hostOfRecord(key, record);
-		const later = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
-		if (later?.state === 'notified' && later.vms) return [];
-		// A baseline taken after the power-off may list the VMs as stopped.
-		const baseline = baselineOf(host, record, stored);
-		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? 0);
-		return [
-			{ host, key, record, needsOperator: reason === 'returned' && !acknowledged && !wasEmpty },
-		];
-	});
 }
 
 /**
@@ -229,57 +182,4 @@ export function countVms(
 		...(firstAt !== undefined && { first_at: firstAt }),
 		...(lastAt !== undefined && { last_at: lastAt }),
 	};
-}
-
-/**
- * How long a notification may stay `new`, how long a recovery may move no VM, and how long VMs may
- * take to start after it has finished.
- */
-const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_000];
-
-/**
- * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
- * has ended it and will not retry. `stalled` means that it makes no progress.
- */
-export function recoveryProblem(incident: Incident, now: number): 'failed' | 'stalled' | null {
-	const {
-		state,
-		masakari_status: status = 'new',
-		notified_at = now,
-		status_at = notified_at,
-		vms,
-	} = incident;
-	if (state !== 'notified') return null;
-	if (status === 'failed' || status === 'ignored') return 'failed';
-	if (status === 'finished') {
-		if (vms === undefined || vms.running === vms.total) return null;
-		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
-	}
-	const idleMs =
-		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
-	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
-}
-
-/**
- * Moving and starting a VM can take this long, so a shorter delay is not blamed on Masakari's wait.
- */
-const maxMoveMs = 90_000;
-
-/**
- * Returns the wait between notification and evacuation that would be enough for Masakari. Returns
- * null unless its current wait took most of the time between the failure and the first running VM.
- */
-export function suggestedMasakariWaitSeconds({
-	failed_at,
-	opened_at,
-	notified_at,
-	vms,
-	nova,
-}: Incident): number | null {
-	const firstAt = vms?.first_at;
-	if (firstAt === undefined || notified_at === undefined) return null;
-	const waitedMs = firstAt - notified_at;
-	if (waitedMs < maxMoveMs || waitedMs < notified_at - (failed_at ?? opened_at)) return null;
-	// Without `forced_down`, Masakari has to wait for Nova's own `service_down_time`.
-	return nova?.down_at === undefined ? 60 : 0;
 }

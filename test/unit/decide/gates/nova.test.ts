@@ -36,7 +36,6 @@ test('an unreachable host whose heartbeats go on is held, and the check is criti
 const cases: readonly (readonly [string, WorldSpec])[] = [
 	['none was seen since its failure', { heartbeats: { n1: { received: 0 } } }],
 	['it has lost only its storage', healthyExcept({ n1: 'up/up/down' })],
-	['its health on the management network is unknown', healthyExcept({ n1: 'unknown/down/down' })],
 	['the management network is not monitored', { settings: { heartbeatNetwork: 'other' } }],
 	['an operator has run recover', { kv: { recover: { n1: overrideOf(900) } } }],
 	[

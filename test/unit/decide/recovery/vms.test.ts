@@ -5,11 +5,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-	countVms,
-	needsFollowUp,
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
-} from '../../../../handlers/lib/decide/recovery/vms.ts';
+} from '../../../../handlers/lib/decide/recovery/problems.ts';
+import { countVms, needsFollowUp } from '../../../../handlers/lib/decide/recovery/vms.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
 import type { Evacuation, Vm } from '../../../../handlers/lib/model/openstack.ts';
