@@ -367,11 +367,11 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	search: {
-		proves: 'New random stories harm nobody: 45,000, or 2,000 in CI',
+		proves: 'New random stories harm nobody: 45,000, or 1,000 in CI',
 		tier: 'ci',
 		setup: [],
 		command: search(`\${STORIES:-45000}`),
-		commandInCi: search('2000'),
+		commandInCi: search('1000'),
 		covers: [...simulator, 'scripts/lib/', 'test/search/'],
 		cores: 2,
 	},

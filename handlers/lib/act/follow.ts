@@ -20,7 +20,13 @@ import {
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { vmRecoveryText } from '../messages/text.ts';
-import { finalStatuses, type Incident, isEvacuationOver, type VmCount } from '../model/incident.ts';
+import {
+	finalStatuses,
+	hasMovedAllVms,
+	type Incident,
+	isEvacuationOver,
+	type VmCount,
+} from '../model/incident.ts';
 import type { Evacuation } from '../model/openstack.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
@@ -62,6 +68,8 @@ async function readVmCount(
 	now: () => number,
 ): Promise<{ vms: VmCount; evacuations: readonly Evacuation[] } | null> {
 	const { name, vms: previousCount } = incident;
+	// What happens to VMs after all have run again is not part of this recovery.
+	if (previousCount?.total && hasMovedAllVms(incident)) return null;
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.
 	const onSource = nova && (await readVmsCheckingCell(name, nova));

@@ -264,7 +264,15 @@ export interface EventObservation {
 export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
 	const { world, view } = plan;
 	const { stored, self, settings, uptime, now } = world;
-	const findings = decidePipelineFindings(plan, kvPrefix);
+	const isFailed = (host: string) => {
+		const { verdict = 'none' } = plan.hosts.get(host) ?? {};
+		const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
+		return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
+	};
+	// The VMs that an earlier outage has stopped cannot be started while their host is down again.
+	const findings = decidePipelineFindings(plan, kvPrefix).filter(
+		({ code, host }) => code !== 'vms-stopped' || !isFailed(host ?? ''),
+	);
 	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
@@ -276,11 +284,6 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
-	const isFailed = (host: string) => {
-		const { verdict = 'none' } = plan.hosts.get(host) ?? {};
-		const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
-		return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
-	};
 	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
 	return {
 		triggers: [
@@ -289,10 +292,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),
 			...endedOutageTriggers,
-			...stoppedVmTriggers(
-				findings.filter(({ host }) => !isFailed(host ?? '')),
-				plan,
-			),
+			...stoppedVmTriggers(findings, plan),
 			...failedRecoveryTriggers(findings, plan),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value, world),

@@ -54,8 +54,12 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'held-by-power': hasWrongBmc,
 	'recovery-stalled': ({ cloud, now }, host) =>
 		cloud.masakari.rows.some((row) => row.host === host && now - row.createdAt > 240),
-	'host-blocked': ({ history }, host, seconds) =>
-		(history('blocked', host).was(seconds) || history('ceph-monitors-away').was(seconds)) &&
+	// Its text says "may" if the answer of Ceph is missing, or could not be stored.
+	'host-blocked': ({ history, controllers }, host, seconds) =>
+		(history('blocked', host).was(seconds) ||
+			history('ceph-monitors-away').was(seconds) ||
+			history('quorum').age < seconds ||
+			controllers.some((name) => history('stopped', name).age > 0)) &&
 		history('running', host).was(seconds),
 	'block-missing': ({ history }, host) => !history('blocked', host).isTrue,
 };
@@ -89,6 +93,8 @@ export function judgeEvent(
 		if (!isTrue || isTrue(world, host, maxAgeSeconds + unsendableSeconds)) continue;
 		verdicts.judge(`false-event/${name}`, text.slice(0, 230), {
 			'history-lost-with-kv': () => history('kv-lost').was(),
+			'no-quorum': () =>
+				name === 'power-off-claimed' && history('quorum').age < history('stopped', host).age,
 			'wrong-bmc': () => name.startsWith('power-off') && hasWrongBmc(world, host),
 		});
 	}

@@ -49,7 +49,10 @@ export function judgeAction(
 		});
 	}
 	const runsOwnVms = nova.copiesOn(host).some((vm) => vm.host === host);
-	const wasReported = action !== 'report' && world.isEvacuating(host);
+	const isMoving = nova.evacuations.some(
+		({ from, vm }) => from === host && vm.status === 'REBUILD',
+	);
+	const wasReported = action !== 'report' && (world.isEvacuating(host) || isMoving);
 	if (!runsOwnVms || wasReported || history('blocked', host).isTrue) return;
 	const outages = history('without-disks', host).periods.filter(
 		({ to }) => to > sentAt - lagSeconds,
@@ -107,7 +110,9 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 			history('quorum').age > now - stoppedAt + 30;
 		if (isSeenLeaving && history('agent-unreachable', host).periods.length === 0)
 			return 'clean-shutdown';
-		if (history('maintenance-expires', host).beganAt > stoppedAt + 30) return 'maintenance-expired';
+		const renewedAt = history('maintenance', host).beganAt;
+		if (history('maintenance-expires', host).beganAt > Math.max(stoppedAt + 30, renewedAt))
+			return 'maintenance-expired';
 	}
 	// A rack without power does not count, nor in mode `verify` any host that is off.
 	const counts = (one: string) =>

@@ -75,9 +75,13 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'crash-kernel',
 			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,
 		),
-		...outdatedOfKind('early-return', (_, host) =>
-			currentEarlyReturns(world).some((other) => other.host === host),
-		),
+		// An event that sums up the recovery may still follow, and names its power-offs.
+		...outdatedOfKind('early-return', ({ opened_at }, host) => {
+			const closed = lastClosedIncident(host, stored)?.record;
+			const isRecent =
+				closed?.opened_at === opened_at && now - closed.closed_at < followAfterReturnMs;
+			return isRecent || currentEarlyReturns(world).some((other) => other.host === host);
+		}),
 		...outdatedOfKind('vm-watch', (watch, host) => isVmWatchNeeded(watch, host, world)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
