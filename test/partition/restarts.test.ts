@@ -53,9 +53,7 @@ test(
 		const [deadHost, ...returningHosts] = computes.map(({ name }) => name);
 		for (const name of returningHosts) await cloud.powerOn(name);
 		for (const name of returningHosts) await cloud.untilListed(name, 'up');
-		await cloud.untilAllChecksMatch(
-			findingLinePattern('host-lost', 2, `hostmonitor recover ${deadHost}`),
-		);
+		await cloud.untilAllChecksMatch(findingLinePattern('host-lost', 2, deadHost));
 		cloud.assertNoneReported();
 		await runCli(cloud, 'recover', `${deadHost}`, '--reason', 'it does not boot');
 		await cloud.untilReportedOnce(`${deadHost}`);

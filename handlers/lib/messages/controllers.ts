@@ -2,24 +2,15 @@
 
 import { maxExpandedNames } from '../limits.ts';
 import type { ControllerFindingFacts, EntryFault } from '../model/finding.ts';
-import {
-	countText,
-	fixes,
-	type MessageTemplates,
-	nameListText,
-	networksText,
-	pauseText,
-	shellQuote,
-	shellQuotePath,
-	unreadableKeyAdvice,
-} from './text.ts';
+import { onlyIf, run, type Templates } from './parts.ts';
+import { countText, fixes, nameListText, pauseText, shellQuote, shellQuotePath } from './text.ts';
 
 const expiryText = (days: number): string =>
 	days < 0
 		? 'has expired'
 		: `expires in ${days === 0 ? 'less than a day' : countText(days, 'day')}`;
 
-const reinstall = 'run the Ansible playbook or the installer again';
+const reinstall = 'run the Ansible playbook or the installer again.';
 
 const characterNames: readonly (readonly [RegExp, string])[] = [
 	[/[“”„‘’‚«»]/, 'a typographic quote'],
@@ -41,204 +32,251 @@ export function entryFaultText(fault: EntryFault): string {
 		: 'It is not a valid range. Write it as n[01:12] or n{1,3}, with the lower bound first';
 }
 
-const showStatus = () => 'hostmonitor status';
-const showAgents = () => "systemctl status 'consul@*'";
-const showJournal = () => 'journalctl -t hostmonitor';
+const showAgents = run('on each controller', "systemctl status 'consul@*'");
+const showPolicy = run('for the policy that its token needs', 'hostmonitor render --acl');
+const showJournal = 'journalctl -t hostmonitor';
+
+const othersAct = 'Failed hosts are evacuated only if another controller works.';
+const noneActs = 'A host that fails now would not be evacuated.';
+
+const whoText = (controller?: string): string =>
+	controller ? `Controller ${controller}` : 'This controller';
+
+const missedEntryText = (list: string): string =>
+	`A host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored.`;
 
 /** By finding code. */
-export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
-	'no-controller-works': {
-		fix: showStatus,
-		text: (_, fix) =>
-			`No controller is running its checks. A host that fails now would not be evacuated. On each controller, run: ${fix}`,
-	},
-	'controller-silent': {
-		fix: showStatus,
-		text: ({ controller }, fix) =>
-			`Controller ${controller} is not running its checks, or cannot write to Consul's KV. The other controllers decide without it. On ${controller}, run: ${fix}`,
-	},
-	'controller-cannot-notify': {
-		fix: showStatus,
-		text: ({ controller, error }, fix) =>
-			`Controller ${controller} cannot notify Masakari: ${error}. Failed hosts are evacuated only if another controller can. On ${controller}, run: ${fix}`,
-	},
-	// A controller yields: after an error, it leaves recoveries to the others for a while.
-	'stands-back': {
-		text: ({ controller, error }) =>
-			`${controller ? `Controller ${controller}` : 'This controller'} could not complete a recovery step (${error}). It lets the other controllers try first for up to 90 s, so the evacuation is delayed only if they fail too. If this repeats, fix that error.`,
-	},
-	'configuration-differs': {
-		fix: () => 'hostmonitor validate',
-		text: ({ controller }, fix) =>
-			`Controller ${controller} has a different configuration from this one. They vote against each other, which can block an evacuation. To compare their digests, on both run: ${fix}`,
-	},
-	'hub-silent': {
-		fix: showAgents,
-		text: (_, fix) =>
-			`The Consul cluster that stores the KV (usually management) is unreachable, has no quorum, or refuses requests. This controller cannot report failed hosts; if all controllers say so, none can. On each controller, run: ${fix}`,
-	},
-	'hub-unreadable': {
-		fix: showAgents,
-		text: ({ error }, fix) =>
-			`Cannot use Consul's KV (${error}). This controller cannot report failed hosts without it; if all controllers say so, none can. On each controller, run: ${fix}`,
-	},
-	'network-unreadable': {
-		fix: ({ network }) => `systemctl status consul@${shellQuote(network)}`,
-		text: ({ network, controller, error }, fix) =>
-			`${controller ? `Controller ${controller}` : 'This controller'} cannot query the Consul cluster on the ${network} network (${error}). It cannot tell which hosts have lost that network. Check its link to that network, then on ${controller || 'this controller'} run: ${fix}`,
-	},
-	'networks-lost': {
-		fix: showAgents,
-		text: ({ networks }, fix) =>
-			`No controller can query Consul on ${networksText(networks)}. A host that fails now would not be evacuated. Check the switches, then on each controller run: ${fix}`,
-	},
-	'key-unreadable': {
-		fix: ({ prefix, key }) => `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`,
-		text: ({ key, error }, fix) =>
-			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. Save the output of ${fix} first. ${unreadableKeyAdvice(key)}`,
-	},
-	'key-too-new': {
-		text: ({ key, error }) =>
-			`A newer release wrote the KV key ${key} (${error}). This controller takes no action that depends on it, but one with that release still does. Do not delete the key. Upgrade this controller.`,
-	},
-	'lock-stuck': {
-		fix: fixes.deleteKey,
-		text: (_, fix) =>
-			`The lock in KV has been held for over 2 min, longer than any controller needs it. No host can be evacuated. Once it is deleted, failed hosts may be powered off or evacuated at once. Unless somebody took it on purpose, run: ${fix}`,
-	},
-	paused: {
-		fix: fixes.resume,
-		text: (facts, fix) =>
-			`Recoveries are paused (${pauseText(facts)}). No failed host is evacuated. When the pause ends, such hosts may be powered off or evacuated at once. If that work is done, run: ${fix}`,
-	},
-	'recover-ignored': {
-		fix: fixes.deleteKey,
-		text: ({ name }, fix) =>
-			`The KV key recover/${name} does not expire within 15 min, or is dated in the future, so it was probably written by hand or with a wrong clock. It has no effect. To remove it, run: ${fix}`,
-	},
-	'watch-dead': {
-		fix: () => "systemctl reload 'consul@*'",
-		text: ({ watch }, fix) =>
-			`The Consul watch handler ${watch} did not complete after a change. Failed hosts are still reported, some seconds later. To restart the watches on this controller, run: ${fix}`,
-	},
-	'step-failed': {
-		fix: showJournal,
-		text: ({ error }, fix) =>
-			`A step of this controller's check failed (${error}). It is retried within 10 s. If this lasts for minutes, run: ${fix}`,
-	},
-	'check-failed': {
-		fix: () => 'hostmonitor validate',
-		text: ({ check }, fix) =>
-			`The check hostmonitor-${check} ended with an error, so it did not do its work on this controller. To check the configuration, run: ${fix}`,
-	},
-	'check-late': {
-		fix: showJournal,
-		text: ({ check }, fix) =>
-			`The check hostmonitor-${check} timed out, so it did not finish its work on this controller. Check this controller's load and disks, then run: ${fix}`,
-	},
-	'no-metrics': {
-		text: ({ error }) =>
-			`Cannot write the metrics (${error}). Prometheus gets no current values from this controller. Let the user consul write to metrics_dir.`,
-	},
-	'ca-ends': {
-		fix: () => 'hostmonitor rotate ca --keys DIR',
-		text: ({ network, days }, fix) =>
-			`The CA certificate of the ${network} network ${expiryText(days)}. Without it the Consul agents cannot connect, and failed hosts may not be evacuated. Read docs/key-rotation.md, then run: ${fix}`,
-	},
-	'certificate-ends': {
-		text: ({ network, days }) =>
-			`The certificate of this controller's Consul agent on the ${network} network ${expiryText(days)}. Without it the agent cannot connect. To renew it, ${reinstall}.`,
-	},
-	'certificate-unreadable': {
-		text: ({ network, error }) =>
-			`Cannot read the certificate of this controller's Consul agent on the ${network} network (${error}). Its expiry is not monitored. To restore it, ${reinstall}.`,
-	},
-	'no-tls': {
-		text: () =>
-			'The Consul agents do not use TLS. Anyone who can reach a Consul server can take over its cluster. Enable TLS: see .github/SECURITY.md.',
-	},
-	'agent-port-open': {
-		text: ({ network }) =>
-			`The Consul agent of the ${network} network is reached over an unverified TCP port. A local user could take that port and steal hostmonitor's token. Set http_addr to a unix socket, or to https with ca_file.`,
-	},
-	'consul-vulnerable': {
-		text: ({ network, version }) =>
-			`Consul ${version} on the ${network} network has CVE-2021-37219. Any compute host can take over that cluster. Upgrade Consul.`,
-	},
-	'agent-names-differ': {
-		text: ({ agents }) => {
-			const names = Object.entries(agents).map(([network, name]) => `${name} on ${network}`);
-			return `This controller's Consul agents have different node names (${names.join(', ')}). One machine would count as several hosts. Check each network's http_addr, then give the agents one node_name, or set networks.NAME.node_names.`;
-		},
-	},
-	'datacenter-shared': {
-		text: ({ networks, datacenter }) =>
-			`The Consul clusters of ${networksText(networks)} have the same datacenter name, ${datacenter}. Swapped agent addresses would go unnoticed. Give each cluster its own name.`,
-	},
-	'keys-unknown': {
-		text: ({ keys }) =>
-			`This release ignores ${countText(keys.length, 'unknown KV key')} (${nameListText(keys)}). Hosts are evacuated regardless of such a key. If it was meant to hold a host, use hostmonitor maintenance.`,
-	},
-	'entry-fits-nobody': {
-		text: ({ list, entry }) =>
-			`The entry ${entry} in hosts.${list} matches no host, so it has no effect. A host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored. Check its spelling on every controller: entries are names, patterns with * and ?, or ranges such as n[1:4].`,
-	},
-	'entry-invalid': {
-		text: ({ list, entry, fault }) =>
-			`The entry ${entry} in hosts.${list} can match no host, so a host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored. ${entryFaultText(fault)}, on every controller.`,
-	},
-	'entry-ambiguous': {
-		text: ({ list, entry, hosts }) =>
-			`The entry ${entry} in hosts.${list} matches several hosts (${nameListText(hosts)}), so it ${list === 'exclude' ? 'excludes all' : 'includes none'} of them. Write the host's full name, on every controller.`,
-	},
-	'session-refused': {
-		fix: () => 'hostmonitor render --acl',
-		text: ({ error }, fix) =>
-			`Consul refused to create a session (${error}). This controller cannot take the lock, so it cannot report failed hosts. For the policy that its token needs, run: ${fix}`,
-	},
-	'write-refused': {
-		fix: () => 'hostmonitor render --acl',
-		text: ({ keys, error }, fix) =>
-			`This controller cannot write to Consul's KV (keys: ${nameListText(keys)}; ${error}). It may be unable to report failed hosts. For the policy that its token needs, run: ${fix}`,
-	},
-	'address-stray': {
-		text: ({ name, network, address, expected, found }) =>
-			`The ${network} agent of ${name} has the address ${address}, which belongs to the network of ${found}, not of ${expected}. A failure of its ${network} link would go unnoticed. Correct the interface in the Ansible inventory or in hostmonitor.yaml, then ${reinstall}. Only if you manage the agent yourself, correct its bind_addr.`,
-	},
-	'interface-missing': {
-		text: ({ network, expected }) =>
-			`This controller has no interface ${expected} with an address, so the Consul agent of the ${network} network cannot bind to it. Correct the interface in the Ansible inventory, or under agents.networks in hostmonitor.yaml.`,
-	},
-	// Healthy hosts do not answer TCP probes of their gossip port.
-	'doors-silent': {
-		text: ({ network, names }) =>
-			`TCP probes of the gossip port get no answer on the ${network} network from ${nameListText(names)}, although Consul lists each as up. A false alarm of gossip could cause an evacuation. In the firewall, open TCP to the port that consul members shows for them on that network.`,
-	},
-	'reaches-missing': {
-		text: ({ network, names, lacks }) =>
-			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, which test the host's other networks from the host itself. Without them, an agent's changed address could look like a lost network, and a running host could be evacuated. To add them, ${lacks ? "list the controllers' addresses in agents.networks.NETWORK.join, and follow docs/existing-consul.md#add-the-reachability-checks" : reinstall}.`,
-	},
-	'event-unsent': {
-		fix: () => 'hostmonitor events --test',
-		text: ({ id, controller, error, lost }, fix) =>
-			`The event ${id} could not be delivered (${error}), and ${lost ? 'is no longer retried' : 'will be retried'}. You may have missed an alert. On ${controller}, run: ${fix}`,
-	},
-	'events-not-loaded': {
-		text: () =>
-			`Events are configured, but this controller's Consul agent lacks the check hostmonitor-events, so it sends none. To add the check, ${reinstall}.`,
-	},
-	'raft-refused': {
-		text: ({ network }) =>
-			`The token of the ${network} network may not list Consul's Raft peers. A compute host could claim to be a server, and escape monitoring. Add operator = "read" to the token's policy.`,
-	},
-	'autopilot-cleans': {
-		fix: () => 'consul operator autopilot set-config -cleanup-dead-servers=false',
-		text: ({ network }, fix) =>
-			`Consul's autopilot removes dead servers on the ${network} network. A crashed server then looks cleanly shut down, and is not evacuated. With CONSUL_HTTP_ADDR set to an agent of that network, run: ${fix}`,
-	},
-	'autopilot-unknown': {
-		fix: () => 'consul operator autopilot get-config',
-		text: ({ network, error }, fix) =>
-			`Cannot read Consul's autopilot settings on the ${network} network (${error}). If CleanupDeadServers is true, a crashed server is not evacuated. With CONSUL_HTTP_ADDR set to an agent of that network, run: ${fix}`,
-	},
+export const controllerMessages: Templates<ControllerFindingFacts> = {
+	'no-controller-works': () => ({
+		summary: 'No controller is running its checks',
+		outlook: noneActs,
+		...run('on each controller', 'hostmonitor status'),
+	}),
+	'controller-silent': ({ controller }) => ({
+		summary: `Controller ${controller} is not running its checks, or cannot write to KV`,
+		outlook: 'The other controllers decide without it.',
+		...run(`on ${controller}`, 'hostmonitor status'),
+	}),
+	'controller-cannot-notify': ({ controller }) => ({
+		summary: `Controller ${controller} cannot notify Masakari`,
+		outlook: othersAct,
+		...run(`on ${controller}`, 'hostmonitor status'),
+	}),
+	'stands-back': ({ controller }) => ({
+		summary: `${whoText(controller)} could not complete a recovery step`,
+		outlook: 'It lets the other controllers try first, for up to 90 s.',
+		next: 'if this repeats, fix that error.',
+	}),
+	'configuration-differs': ({ controller }) => ({
+		summary: `Controller ${controller} has a different configuration from this one`,
+		outlook: 'They vote against each other, which can block an evacuation.',
+		...run('to compare their digests, on both', 'hostmonitor validate'),
+	}),
+	'hub-silent': () => ({
+		summary: "This controller gets no answer from Consul's KV, which may have no quorum",
+		outlook: othersAct,
+		...showAgents,
+	}),
+	'hub-unreadable': () => ({
+		summary: "This controller cannot use Consul's KV",
+		outlook: othersAct,
+		...showAgents,
+	}),
+	'network-unreadable': ({ network, controller }) => ({
+		summary: `${whoText(controller)} cannot query Consul on the ${network} network`,
+		outlook: 'It cannot tell which hosts have lost that network.',
+		...run(
+			`on ${controller || 'this controller'}`,
+			`systemctl status consul@${shellQuote(network)}`,
+		),
+	}),
+	'networks-lost': ({ networks }) => ({
+		summary: `No controller can query Consul on ${networks.join(', ')}`,
+		outlook: noneActs,
+		...run('check the switches. Then, on each controller', showAgents.fix),
+	}),
+	'key-unreadable': ({ prefix, key }) => ({
+		summary: `The KV key ${key} cannot be parsed`,
+		outlook: 'Evacuations that depend on it are blocked, and may start at once if you delete it.',
+		...run('to save its value', `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`),
+	}),
+	'key-too-new': ({ key }) => ({
+		summary: `A newer release wrote the KV key ${key}`,
+		outlook: 'Only controllers with that release act on it.',
+		next: 'upgrade this controller. Do not delete the key.',
+	}),
+	'lock-stuck': (facts) => ({
+		summary: 'The lock in KV has been held for over 2 min',
+		outlook: 'No host is evacuated until it is released.',
+		next: `to see who holds it, run: consul kv get -detailed ${shellQuotePath(facts.key)}`,
+		...onlyIf(
+			'Without the lock, failed hosts may be powered off or evacuated at once. Unless somebody took it on purpose',
+			fixes.deleteKey(facts),
+		),
+	}),
+	paused: (facts) => ({
+		summary: 'Recoveries are paused',
+		evidence: pauseText(facts),
+		outlook: 'No failed host is evacuated until the pause ends. Then that may begin at once.',
+		...run(`ask ${facts.said.who}. If the work is done`, fixes.resume(facts)),
+	}),
+	'recover-ignored': (facts) => ({
+		summary: `The KV key recover/${facts.name} was written by hand, or with a wrong clock`,
+		outlook: 'It has no effect.',
+		next: `to see who wrote it, run: consul kv get ${shellQuotePath(facts.key)}`,
+		...onlyIf('To remove it', fixes.deleteKey(facts)),
+	}),
+	'watch-dead': ({ watch }) => ({
+		summary: `The Consul watch handler ${watch} did not complete`,
+		outlook: 'Failed hosts are still evacuated, some seconds later.',
+		...run('on this controller', "systemctl reload 'consul@*'"),
+	}),
+	'step-failed': () => ({
+		summary: "A step of this controller's check failed",
+		outlook: 'It is retried within 10 s.',
+		...run('if this lasts for minutes', showJournal),
+	}),
+	'check-failed': ({ check }) => ({
+		summary: `The check hostmonitor-${check} ended with an error`,
+		outlook: 'This controller did not do its work. Consul runs it again.',
+		...run('to check the configuration', 'hostmonitor validate'),
+	}),
+	'check-late': ({ check }) => ({
+		summary: `The check hostmonitor-${check} timed out`,
+		outlook: 'This controller did not finish its work. Consul runs it again.',
+		...run("check this controller's load and disks, then", showJournal),
+	}),
+	'no-metrics': () => ({
+		summary: 'This controller cannot write its metrics',
+		outlook: 'Evacuations go on, but Prometheus gets no current values.',
+		next: 'let the user consul write to metrics_dir.',
+	}),
+	'ca-ends': ({ network, days }) => ({
+		summary: `The CA certificate of the ${network} network ${expiryText(days)}`,
+		outlook: 'Without it the Consul agents cannot connect, and failed hosts may not be evacuated.',
+		...run('read docs/key-rotation.md, then', 'hostmonitor rotate ca --keys DIR'),
+	}),
+	'certificate-ends': ({ network, days }) => ({
+		summary: `This controller's certificate for ${network} ${expiryText(days)}`,
+		outlook: 'Without it, its Consul agent on that network cannot connect.',
+		next: reinstall,
+	}),
+	'certificate-unreadable': ({ network }) => ({
+		summary: `This controller's certificate for ${network} cannot be read`,
+		outlook: 'Its expiry is not monitored.',
+		next: reinstall,
+	}),
+	'no-tls': () => ({
+		summary: 'The Consul agents do not use TLS',
+		outlook: 'Anyone who can reach a Consul server can take over its cluster.',
+		next: 'enable TLS, as in .github/SECURITY.md.',
+	}),
+	'agent-port-open': ({ network }) => ({
+		summary: `The Consul agent for ${network} is reached over an unverified TCP port`,
+		outlook: "A local user could take that port and steal hostmonitor's token.",
+		next: 'set http_addr to a unix socket, or to https with ca_file.',
+	}),
+	'consul-vulnerable': ({ network, version }) => ({
+		summary: `Consul ${version} on the ${network} network has CVE-2021-37219`,
+		outlook: 'Any compute host can take over that cluster.',
+		next: 'upgrade Consul.',
+	}),
+	'agent-names-differ': ({ agents }) => ({
+		summary: "This controller's Consul agents have different node names",
+		evidence: Object.entries(agents)
+			.map(([network, name]) => `${name} on ${network}`)
+			.join(', '),
+		outlook: 'One machine would count as several hosts.',
+		next: "check each network's http_addr, then give the agents one node_name.",
+	}),
+	'datacenter-shared': ({ networks, datacenter }) => ({
+		summary: `The Consul clusters ${networks.join(', ')} share the datacenter name ${datacenter}`,
+		outlook: 'Swapped agent addresses would go unnoticed.',
+		next: 'give each cluster its own name.',
+	}),
+	'keys-unknown': ({ keys }) => ({
+		summary: `This release ignores ${countText(keys.length, 'unknown KV key')}`,
+		evidence: nameListText(keys),
+		outlook: 'Such a key prevents no evacuation.',
+		next: 'if it was meant to, use hostmonitor maintenance.',
+	}),
+	'entry-fits-nobody': ({ list, entry }) => ({
+		summary: `The entry ${entry} in hosts.${list} matches no host`,
+		outlook: missedEntryText(list),
+		next: 'on every controller, write a name, a pattern with * and ?, or a range like n[1:4].',
+	}),
+	'entry-invalid': ({ list, entry, fault }) => ({
+		summary: `The entry ${entry} in hosts.${list} can match no host`,
+		evidence: entryFaultText(fault),
+		outlook: missedEntryText(list),
+		next: 'correct it on every controller.',
+	}),
+	'entry-ambiguous': ({ list, entry, hosts }) => ({
+		summary: `The entry ${entry} in hosts.${list} matches several hosts`,
+		evidence: nameListText(hosts),
+		outlook: `It ${list === 'exclude' ? 'excludes all' : 'includes none'} of them.`,
+		next: "write the host's full name, on every controller.",
+	}),
+	'session-refused': () => ({
+		summary: 'Consul refuses this controller a session, so it cannot take the lock',
+		outlook: othersAct,
+		...showPolicy,
+	}),
+	'write-refused': ({ keys, error }) => ({
+		summary: "This controller cannot write to Consul's KV",
+		evidence: `keys: ${nameListText(keys)}; ${error}`,
+		outlook: 'It may be unable to report failed hosts.',
+		...showPolicy,
+	}),
+	'address-stray': ({ name, network, address, expected, found }) => ({
+		summary: `The ${network} agent of ${name} has an address on another network`,
+		evidence: `${address} belongs to the network of ${found}, not of ${expected}`,
+		outlook: `A failure of its ${network} link would go unnoticed.`,
+		next: `correct its interface, then ${reinstall}`,
+	}),
+	'interface-missing': ({ network, expected }) => ({
+		summary: `This controller has no interface ${expected} with an address`,
+		outlook: `The Consul agent of the ${network} network cannot bind to it.`,
+		next: 'correct it in the Ansible inventory, or under agents.networks in hostmonitor.yaml.',
+	}),
+	'doors-silent': ({ network, names }) => ({
+		summary: `Running hosts answer no TCP probe on the ${network} network`,
+		evidence: nameListText(names),
+		outlook: 'A false alarm of gossip could cause an evacuation.',
+		next: 'in their firewall, open TCP to the port that consul members shows.',
+	}),
+	'reaches-missing': ({ network, names, lacks }) => ({
+		summary: `Agents on the ${network} network lack the reachability checks`,
+		evidence: nameListText(names),
+		outlook: "A running host could be evacuated if its agent's address changes.",
+		next: lacks
+			? "list the controllers' addresses in agents.networks.NETWORK.join, and follow docs/existing-consul.md#add-the-reachability-checks."
+			: reinstall,
+	}),
+	'event-unsent': ({ id, controller, error, lost }) => ({
+		summary: 'An event was not delivered, so you may have missed an alert',
+		evidence: `${id}: ${error}`,
+		outlook: lost ? 'It is no longer retried.' : 'It will be retried.',
+		...run(`on ${controller}`, 'hostmonitor events --test'),
+	}),
+	'events-not-loaded': () => ({
+		summary: "This controller's Consul agent lacks the check hostmonitor-events",
+		outlook: 'It sends no events, although they are configured.',
+		next: reinstall,
+	}),
+	'raft-refused': ({ network }) => ({
+		summary: `The token of the ${network} network may not list Consul's Raft peers`,
+		outlook: 'A compute host could claim to be a server, and escape monitoring.',
+		next: `add operator = "read" to the token's policy.`,
+	}),
+	'autopilot-cleans': ({ network }) => ({
+		summary: `Consul's autopilot removes dead servers on the ${network} network`,
+		outlook: 'A crashed server then looks shut down, and is not evacuated.',
+		...run('on that network', 'consul operator autopilot set-config -cleanup-dead-servers=false'),
+	}),
+	'autopilot-unknown': ({ network }) => ({
+		summary: `Consul's autopilot settings on the ${network} network cannot be read`,
+		outlook: 'If CleanupDeadServers is true, a crashed server is not evacuated.',
+		...run('on that network', 'consul operator autopilot get-config'),
+	}),
 };

@@ -3,6 +3,7 @@
  */
 
 import type { QueuedEvent } from '../model/event.ts';
+import { bodyLines } from './parts.ts';
 import { sampleVms, testMessage } from './test-event.ts';
 import { countText, escapeBidiControls, fixes, type Message, shorten } from './text.ts';
 
@@ -27,34 +28,13 @@ export const eventMessages = {
 	test: testMessage,
 };
 
-/** Summarises an event for a mail's subject. A later release may have queued an unknown kind. */
-function subjectText(event: QueuedEvent): string {
-	const { kind, code, host, sender, group } = event;
-	if (group) return groupSubjectText(event, countText(group.count, 'host'));
-	if (code === 'host-flapping') return `${host} is flapping`;
-	if (code === 'needs-power-off') return `power ${host} off now, or its evacuation fails`;
-	if (code === 'vms-run-twice') return `the VMs of ${host} may be running twice`;
-	if (code === 'host-blocked') return `${host} is running, but Ceph blocks its address`;
-	if (code === 'block-missing') return `Ceph no longer blocks ${host}, so its old VMs could write`;
-	if (code === 'vms-stopped') return `${host} is up again, but its VMs may be stopped`;
-	const subjects: Readonly<Record<string, string>> = {
-		'host-waits': `${host} may have failed, and is not being evacuated`,
-		'host-recovered': `${host} failed, and has been evacuated`,
-		'recovery-failed': `the evacuation of ${host} has failed or is stuck`,
-		'host-back': `${host} is up again`,
-		'controller-fails': `host monitoring is impaired (${code})`,
-		test: `test event from ${sender}`,
-	};
-	return subjects[kind] ?? host ?? code ?? sender;
-}
-
-function groupSubjectText({ kind, code, group }: QueuedEvent, hosts: string): string {
+/** Summarises an event that has no parts: it is no finding, or another release has queued it. */
+function subjectText({ kind, level, code, host, sender, group }: QueuedEvent): string {
+	const hosts = group ? countText(group.count, 'host') : host;
 	if (group?.ends) return `the alert about ${hosts} is over`;
-	if (code === null) return `further events about ${hosts}`;
-	if (code === 'host-flapping') return `${group?.is_cut ? 'at least ' : ''}${hosts} are flapping`;
-	if (kind === 'recovery-failed') return `the evacuations of ${hosts} have failed or are stuck`;
-	if (kind === 'host-back') return `${hosts} are up again, but their VMs may be stopped`;
-	return `${hosts} ${group?.unreachable ? 'are unreachable' : 'have lost a network'}, and are not being evacuated`;
+	if (kind === 'test') return `test event from ${sender}`;
+	if (level !== 'info') return `${code ?? 'further events'} about ${hosts ?? sender}`;
+	return `${hosts} ${kind === 'host-back' ? 'is up again' : 'failed, and has been evacuated'}`;
 }
 
 /** The input of the event program. */
@@ -81,7 +61,7 @@ const escapeStrings = (_: string, value: unknown) =>
  */
 export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | null): EventInput {
 	const vms = event.kind === 'test' ? sampleVms() : novaVms;
-	const { id, kind, level, host, code, text, fix, powered_off, sender: controller } = event;
+	const { id, kind, level, host, code, text, fix, parts, powered_off, sender: controller } = event;
 	const at = new Date(event.at).toISOString();
 	// A group's event and its all-clear have the same `group`.
 	const { group } = event;
@@ -91,7 +71,8 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 	);
 	const lines = [
 		// The queue has limited the text already. Another cut could take the end of its command.
-		shorten(code ? `${text} [${code}]` : text, Infinity),
+		shorten(`${parts?.summary ?? text}${code ? ` [${code}]` : ''}`, Infinity),
+		...(parts ? bodyLines(parts).map((line) => shorten(line, Infinity)) : []),
 		'',
 		...vmLines.slice(0, maxListedVms).map(oneLine),
 		...(vmLines.length > maxListedVms
@@ -100,9 +81,11 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, powered_off, ...groupKeys }, escapeStrings)}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...parts, powered_off, ...groupKeys }, escapeStrings)}\n`,
 		env: {
-			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${subjectText(event)} [${kind}]`),
+			HOSTMONITOR_SUBJECT: oneLine(
+				`hostmonitor ${level}: ${parts?.summary ?? subjectText(event)} [${kind}]`,
+			),
 			HOSTMONITOR_MESSAGE: lines.join('\n'),
 		},
 	};

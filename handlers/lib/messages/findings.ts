@@ -1,21 +1,13 @@
-/**
- * Turns the facts of a finding into its message, and into the line that checks and `status` print.
- */
+/** Turns the facts of a finding into its message, and into what checks and `status` print. */
 
-import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
+import type { Code, Finding, FindingFacts, Level, Parts, Situation } from '../model/finding.ts';
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
 import { openStackMessages } from './openstack.ts';
-import {
-	clockOffsetText,
-	type Message,
-	type MessageTemplates,
-	renderMessage,
-	shorten,
-	shortenMessage,
-} from './text.ts';
+import { lineOf, runbookPath, type Templates } from './parts.ts';
+import { clockOffsetText, fixes, type Message, shorten } from './text.ts';
 
-const templates: MessageTemplates<FindingFacts> = {
+const templates: Templates<FindingFacts> = {
 	...hostMessages,
 	...controllerMessages,
 	...openStackMessages,
@@ -24,9 +16,18 @@ const templates: MessageTemplates<FindingFacts> = {
 /** All finding codes. Each has a heading in the runbook, checks/README.md. */
 export const findingCodes: readonly string[] = Object.keys(templates);
 
-/** Returns the message text and the suggested command for a finding's code and facts. */
-export const messageFor = <C extends Code>(code: C, facts: FindingFacts[C]): Message =>
-	renderMessage(templates[code], facts);
+/** Returns the message for a finding's code and facts. */
+export function messageFor<C extends Code>(
+	code: C,
+	facts: FindingFacts[C],
+	situation: Situation,
+): Message & Parts {
+	const { name, error = '' } = facts as { name?: string; error?: string };
+	const isExplained = name !== undefined && (situation.vms !== undefined || 'holds' in facts);
+	const more = isExplained ? fixes.explain({ name }) : `${runbookPath}#${code}`;
+	const parts = { evidence: error, details: '', more, ...templates[code](facts, situation) };
+	return { fix: null, ...parts, text: lineOf(parts) };
+}
 
 /** Consul's names for the levels. */
 export const levelNames = { 1: 'warning', 2: 'critical' } as const;
@@ -36,21 +37,32 @@ export const levelNames = { 1: 'warning', 2: 'critical' } as const;
  */
 export const textWithCode = ({ text, code }: Finding): string => `${text} [${code}]`;
 
-/**
- * Formats a finding as `critical: MESSAGE [code]`. Only the message is shortened to `maxLength`.
- */
+/** Formats a finding for a check, as `critical: MESSAGE [code]` with about `maxLength` characters. */
 export const findingLine = (found: Finding, maxLength = Infinity): string =>
-	`${levelNames[found.level]}: ${textWithCode({ ...found, text: shortenMessage(found, maxLength) })}`;
+	`${levelNames[found.level]}: ${lineOf(found, maxLength)} [${found.code}]`;
+
+/** Formats a finding for `status`. `notes` are further lines below its evidence. */
+export function findingBlock(found: Finding, notes: readonly string[] = []): string[] {
+	const { level, summary, code, evidence, outlook, next, more } = found;
+	const rows = [
+		[levelNames[level].toUpperCase(), `${summary} [${code}]`],
+		...[evidence, ...notes, outlook].map((line) => ['', line]),
+		['    Next:', next],
+		['    More:', more],
+	];
+	return rows.flatMap(([label = '', text]) => (text ? label.padEnd(10) + shorten(text, 1e6) : []));
+}
 
 /**
- * Returns a pattern for a finding's line in the output of a check or of `status`, independent of
- * its wording. If `mentioning` is given, such as a host name, the line must contain it as a whole
- * word.
+ * Returns a pattern for a finding in the output of a check or of `status`, independent of its
+ * wording. If `mentioning` is given, such as a host name, it must contain that as a whole word.
  */
 export function findingLinePattern(code: Code, level?: Level, mentioning?: string): RegExp {
 	const escaped = mentioning?.replace(/[^\w -]/g, '\\$&');
-	const lookahead = escaped === undefined ? '' : `(?=.*(?<![\\w-])${escaped}(?![\\w-]))`;
-	return new RegExp(`^${level ? levelNames[level] : '\\w+'}: ${lookahead}(.*) \\[${code}\\]$`, 'm');
+	const lookahead = escaped ? `(?=(?:.*\\n(?= {4}))*.*(?<![\\w-])${escaped}(?![\\w-]))` : '';
+	const name = level ? levelNames[level] : '\\w+';
+	const label = `(?:${name}: |${level ? name.toUpperCase() : '[A-Z]+'} +)`;
+	return new RegExp(`^${label}${lookahead}(.*) \\[${code}\\]$`, 'm');
 }
 
 /**

@@ -1,16 +1,17 @@
 /** Messages about groups of hosts that have failed together. */
 
-import type { Finding, GroupFacts } from '../model/finding.ts';
+import type { Finding, GroupFacts, Situation } from '../model/finding.ts';
 import type { BmcAnswer } from '../model/view.ts';
+import { powerOffConditionText } from './hold-remedies.ts';
 import {
-	countText,
 	diskLossNote,
-	type Message,
-	nameListText,
-	networksText,
-	shellQuote,
-	shortenMessage,
-} from './text.ts';
+	lossText,
+	recoveredText,
+	repairStep,
+	vmsText,
+	type Wording,
+} from './parts.ts';
+import { countText, type Message, nameListText, shellQuote, shorten } from './text.ts';
 
 /** A group's message names this many hosts, in this many characters. That is a whole rack. */
 const [maxNames, maxNamesLength] = [48, 1000];
@@ -36,51 +37,47 @@ export function groupNamesText(
 	return `${listed.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
-/** A list of `groupNamesText` as the messages below have it: from a colon to the full stop. */
-const nameListPattern = /(?<=: )((?:[^\s,]+, )+[^\s,]+)(?: and (\d+) more)?(?=\.(?: |$))/g;
-
-/** Shortens each list of names in a group's message, for a receiver that has little space. */
-export const withShorterNameLists = (text: string, maxLength: number): string =>
-	text.replace(nameListPattern, (_, list: string, more = '0') => {
-		const names = list.split(', ');
-		return groupNamesText(names, maxLength, names.length + Number(more));
-	});
-
-/** `20 hosts in rack r7` */
-function hostsText({ names, racks, incomplete }: GroupFacts): string {
-	const place = racks.length === 1 ? ' in rack ' : ' in the racks ';
-	return `${incomplete ? 'At least ' : ''}${countText(names.length, 'host')}${racks.length > 0 ? place + nameListText(racks) : ''}`;
+function stateText({ networks, unreachable }: GroupFacts, code: string, { vms }: Situation) {
+	if (code === 'host-flapping') return `are flapping on ${networks.join(', ')}`;
+	if (code === 'vms-stopped') return `are back without an evacuation: ${vmsText(vms, 'stopped')}`;
+	if (code === 'recovery-failed') return `have a failed evacuation: ${vmsText(vms)}`;
+	if (code === 'recovery-stalled') return `have a stuck evacuation: ${vmsText(vms)}`;
+	if (unreachable) return `are unreachable: ${vmsText(vms)}`;
+	if (code === 'agent-dead' || networks.length === 0) return 'have the same problem';
+	return lossText(networks, vms);
 }
 
-function stateText({ networks, unreachable }: GroupFacts, { code }: Finding): string {
-	if (code === 'host-flapping') return `are flapping on ${networksText(networks)}`;
-	if (code === 'vms-stopped') return 'are back with stopped VMs';
-	if (code === 'recovery-failed') return 'have a failed evacuation';
-	if (code === 'recovery-stalled') return 'have an evacuation that is stuck';
-	if (unreachable) return 'are unreachable on all networks';
-	if (networks.length === 0) return 'have the same problem';
-	return `are still running, but have lost ${networksText(networks)}`;
+/** Returns the summary of a group, and its hosts as the evidence. */
+function headOf(group: GroupFacts, { code }: Finding, situation: Situation) {
+	const { names, racks, incomplete } = group;
+	const hosts = `${incomplete ? 'At least ' : ''}${countText(names.length, 'host')}`;
+	return {
+		summary: `${hosts}${racks.length === 1 ? ` in rack ${racks[0]}` : ''} ${stateText(group, code, situation)}`,
+		evidence: `${racks.length > 1 ? `racks ${nameListText(racks)}: ` : ''}${groupNamesText(names)}`,
+	};
 }
 
-const headText = (group: GroupFacts, example: Finding): string =>
-	`${hostsText(group)} ${stateText(group, example)}: ${groupNamesText(group.names)}.`;
-
-/** The message of a group whose hosts all have a finding like `example`. */
-export const sameFindingMessage = (group: GroupFacts, example: Finding): Message => ({
-	fix: example.fix,
-	text: `${headText(group, example)} One of them follows as an example; for the others, use hostmonitor explain. ${shortenMessage(example, maxMessageLength)}`,
-});
+/** The wording of a group whose hosts all have a finding like `example`. */
+export function sameFindingWording(
+	group: GroupFacts,
+	example: Finding,
+	situation: Situation,
+): Wording {
+	const { summary, evidence } = headOf(group, example, situation);
+	const { outlook, next } = example;
+	const sample = `${example.summary}${example.evidence && `: ${shorten(example.evidence, 300)}`}`;
+	return { summary, evidence: `${evidence}. For example, ${sample}`, outlook, next };
+}
 
 const readingTexts = { off: 'power off', on: 'power on', nothing: 'no answer' } as const;
 
-/** `Their BMCs: power off (8), no answer (2).` */
+/** `; BMCs: power off (8), no answer (2)` */
 function readingsText(readings: readonly BmcAnswer[]): string {
 	const parts = Object.entries(readingTexts).flatMap(([reading, text]) => {
 		const count = readings.filter((other) => other === reading).length;
 		return count > 0 ? [`${text} (${count})`] : [];
 	});
-	const proof = readings.includes('off') ? ' A host that stays off for 5 min is evacuated.' : '';
-	return parts.length > 0 ? ` Their BMCs: ${parts.join(', ')}.${proof}` : '';
+	return parts.length > 0 ? `; BMCs: ${parts.join(', ')}` : '';
 }
 
 /**
@@ -95,13 +92,8 @@ interface StormReading {
 	readonly isBlockable: boolean;
 }
 
-/** Returns the condition under which an operator may run `recover` for a group. */
-function recoverConditionText(
-	unreachable: boolean,
-	withoutBmcAnswer: readonly StormReading[],
-): string {
-	if (!unreachable)
-		return 'Only if the network cannot be repaired, power the hosts off and, once they are off';
+/** Returns the condition under which an operator may run `recover` for unreachable hosts. */
+function recoverConditionText(withoutBmcAnswer: readonly StormReading[]): string {
 	if (withoutBmcAnswer.length === 0)
 		return 'Only if each host in the command is powered off and will stay off';
 	return withoutBmcAnswer.every(({ isBlockable }) => isBlockable)
@@ -109,27 +101,37 @@ function recoverConditionText(
 		: 'Only if you have seen that each host in the command has no power';
 }
 
-/** The message of a group that the storm gate holds. */
-export function stormMessage(
+/** The wording of a group that the storm gate holds. */
+export function stormWording(
 	group: GroupFacts,
 	example: Finding,
 	readings: readonly StormReading[],
-): Message {
+	situation: Situation,
+): Wording {
 	const { names, networks, unreachable } = group;
 	const hosts = names.length > maxHostsInCommand ? 'HOST…' : names.map(shellQuote).join(' ');
 	const withoutBmcAnswer = readings.filter(({ power }) => power === 'nothing');
 	// Without the BMC and without a block, the operator's statement has to be the proof.
 	const needsIsOffFlag = unreachable && withoutBmcAnswer.some(({ isBlockable }) => !isBlockable);
 	const command = `hostmonitor recover ${hosts}${needsIsOffFlag ? ' --is-off' : ''} --reason "TEXT"`;
-	const held =
-		`${headText(group, example)} Not evacuated: they failed at about the same time, which looks like a switch${unreachable ? ' or power' : ''} failure.${unreachable ? readingsText(readings.map(({ power }) => power)) : ''} ` +
-		'A host that is still down 5 min after the others are back may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.';
-	const repair = `${unreachable ? 'Check their power and repair their switch' : `Repair ${networksText(networks)}`}, but if a host there was evacuated and still runs, power that one off first.`;
-	const condition = recoverConditionText(unreachable, withoutBmcAnswer);
+	const { summary, evidence } = headOf(group, example, situation);
+	const powers = unreachable ? readings.map(({ power }) => power) : [];
+	const isOn = !unreachable || (powers.length > 0 && powers.every((power) => power === 'on'));
+	const condition = unreachable
+		? recoverConditionText(withoutBmcAnswer)
+		: `Only if the network cannot be repaired, ${powerOffConditionText(situation, 'each host')}`;
 	return {
+		summary,
+		evidence: evidence + readingsText(powers),
+		outlook: powers.includes('off')
+			? 'They failed together. Evacuating each whose BMC has shown off for 5 min.'
+			: `Not evacuating: they failed together, which looks like a switch${isOn ? '' : ' or a power cut'}.`,
+		next: powers.includes('off')
+			? "check the rack's power."
+			: repairStep(unreachable ? [] : networks, situation, isOn),
 		// Hosts that are still running get no `fix`, as in the message of a single host.
 		fix: unreachable ? command : null,
-		text: `${held} ${repair} ${condition}${diskLossNote}, run: ${command}`,
+		details: `A host that is still down 5 min after the others are back may be ${recoveredText(situation)}, even if running. To prevent that, use hostmonitor maintenance. ${condition}${diskLossNote(situation)}, run: ${command}`,
 	};
 }
 

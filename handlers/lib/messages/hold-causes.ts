@@ -3,13 +3,11 @@
 import type { Cause, Causes, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
-	ambiguousName,
 	clockOffsetText,
 	nameListText,
 	networksText,
 	overrideText,
 	pauseText,
-	refusedName,
 	shorten,
 	timeText,
 } from './text.ts';
@@ -66,9 +64,11 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 	'nova-away': ({ error }) => `Nova could move no VM, because it cannot be queried (${error})`,
 	'nova-has-no-host': () => "Nova could move no VM, because it receives no host's heartbeats",
 	'masakari-unreadable': ({ error }) => `Masakari cannot be queried (${error})`,
-	'name-refused': () => refusedName.cause,
+	'name-refused': () =>
+		'Masakari accepts only host names of 1 to 255 letters, digits, dots, _ and -',
 	'no-segment': () => 'it is in no failover segment of Masakari',
-	'name-ambiguous': ambiguousName.cause,
+	'name-ambiguous': ({ names }) =>
+		`its name does not identify one host in Masakari (candidates: ${nameListText(names)})`,
 	'segment-disabled': ({ segment }) => `its failover segment ${segment} is disabled in Masakari`,
 	'told-already': () =>
 		'Masakari already has the notification, and hostmonitor is still recording that',

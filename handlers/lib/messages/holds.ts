@@ -1,261 +1,319 @@
 /**
- * Composes the message about a held host: its state, then the causes of its holds, then one remedy.
- * The texts of the causes are in `hold-causes.ts`.
+ * Composes the message about a held host: its state, the cause and the end of its first hold, and
+ * the remedy. The full texts of the causes are in `hold-causes.ts`.
  */
 
-import type { HeldHostFacts } from '../model/finding.ts';
+import type { HeldHostFacts, Situation } from '../model/finding.ts';
 import type { Cause, Causes, Hold } from '../model/hold.ts';
-import { causesText } from './hold-causes.ts';
+import { causeText } from './hold-causes.ts';
 import {
-	advice,
 	bmcRemedy,
-	command,
 	diskLossRemedy,
+	evacuateByHandText,
 	type HeldHost,
-	holdEndText,
-	ifItStaysOff,
 	isHealthy,
-	noTimeout,
-	recoverRemedy,
+	lastResort,
 	releaseWarning,
-	renameRemedy,
-	repairText,
-	repairWithPowerOffWarning,
-	wrongBmcWarning,
 } from './hold-remedies.ts';
 import {
-	agentAccessNote,
-	ambiguousName,
 	clearOnMaintenanceText,
 	diskLossNote,
-	evacuateByHandText,
-	fixes,
-	lostNetworksText,
-	type Message,
-	refusedName,
-	shellQuote,
-	unreadableKeyAdvice,
-} from './text.ts';
-
-type Remedy<Facts> = (hold: Facts & Pick<Hold, 'gate'>, host: HeldHost) => Message;
-
-/** For each cause, whole sentences that say what to do. */
-const remedies: { readonly [Kind in keyof Causes]: Remedy<Causes[Kind]> } = {
-	// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
-	stored: (hold, host) =>
-		hold.gate === 'power'
-			? bmcRemedy(wrongBmcWarning(hold.text), noTimeout, host)
-			: command('For its current state', fixes.explain(host)),
-	'key-unreadable': ({ key }) =>
-		advice(
-			`With the default kv_prefix, its path is hostmonitor/${key}. Save its value first. ${unreadableKeyAdvice(key)}`,
-		),
-	'key-too-new': () =>
-		advice(
-			'A controller with that release can still power off or evacuate hosts. Upgrade this controller. Do not delete the key.',
-		),
-	paused: ({ pause }, host) =>
-		command(
-			`${releaseWarning('When the pause ends', host)}If that work is done`,
-			fixes.resume({ pause }),
-		),
-	maintenance: (_, host) =>
-		command(
-			`${releaseWarning('If the maintenance is cleared (not if it expires)', host)}If that work is done`,
-			`hostmonitor maintenance --clear ${shellQuote(host.name)}`,
-		),
-	'consul-maint': (_, host) =>
-		command(
-			isHealthy(host) || host.only
-				? `${releaseWarning('When that ends', host)}If the work is done, log in to ${host.name} and, for each of these agents ${agentAccessNote}`
-				: `Only its own agents can end that. ${evacuateByHandText(host.name)} Otherwise start it after the work and, for each of these agents ${agentAccessNote}`,
-			'consul maint -disable',
-		),
-	overdue: (_, host) =>
-		recoverRemedy(
-			host,
-			'If the work goes on, renew the maintenance. Otherwise try to start it. Only if nobody is working on it, and it is powered off and will stay off',
-			{ proviso: ' and nobody is working on it' },
-		),
-	left: (_, host) =>
-		recoverRemedy(
-			host,
-			`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
-			{
-				ifPartlyReachable:
-					'It does not answer there, so its VMs may hang. Unless it is shutting down, repair its links first, or it may be evacuated; then start the Consul agents that left.',
-			},
-		),
-	'bmc-foreign': (_, host) =>
-		bmcRemedy(
-			'Find that host, which may have lost power. Correct fencing.yaml on every controller: any may send the power-off.',
-			'This hold ends if the BMC reports on; a power-off may follow.',
-			host,
-		),
-	'fell-together': ({ power }, host) => {
-		if (power === 'off')
-			return recoverRemedy(
-				host,
-				`Check the rack's power. To skip that wait, and only if ${host.name} will stay off`,
-				{ end: 'It is then evacuated.' },
-			);
-		const end = holdEndText('Held while the others are down, and for 5 min more', host);
-		if (power !== 'nothing')
-			return recoverRemedy(
-				host,
-				`${repairWithPowerOffWarning('their switch')} ${ifItStaysOff(host)}`,
-				{
-					end,
-				},
-			);
-		if (host.blockable)
-			return recoverRemedy(
-				host,
-				`Check their power and their switch. Only if ${host.name} will not be back soon, and is to be blocked in Ceph`,
-				{ end },
-			);
-		// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
-		return recoverRemedy(
-			host,
-			`Check their power. Only if you have seen that ${host.name} has no power`,
-			{ end, fix: fixes.recoverConfirmedOff(host) },
-		);
-	},
-	'fell-in-gap': (_, host) =>
-		recoverRemedy(host, `${repairWithPowerOffWarning('the switch')} ${ifItStaysOff(host)}`, {
-			end: holdEndText('This hold ends 5 min after the network is observed again', host),
-			ifPartlyReachable: repairText(host),
-		}),
-	'after-total-outage': (_, host) =>
-		recoverRemedy(host, 'Only if it is powered off and will stay off', {
-			end: holdEndText('This hold ends 5 min after that outage', host),
-		}),
-	'per-hour': (_, host) =>
-		recoverRemedy(host, `Look for a common cause. ${ifItStaysOff(host)}`, {
-			end: holdEndText(
-				'This hold ends by itself, but that can take hours (oldest failure first)',
-				host,
-			),
-			ifPartlyReachable: repairText(host),
-		}),
-	'sends-heartbeats': (_, host) =>
-		command(
-			`${holdEndText('This hold ends once they stop and Nova has the host down', host)} Check its agents, addresses and firewall. Only if it is powered off${diskLossNote}`,
-			fixes.recover(host),
-		),
-	'needed-for-quorum': ({ remaining, servers }, { name }) =>
-		advice(
-			`${noTimeout} Repair the network that ${name} has lost. If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${name} is powered off and evacuated. To prevent that, use hostmonitor maintenance.`,
-		),
-	'quorum-unknown': ({ network }) =>
-		advice(
-			`A controller that can query it decides. Check this controller's link to the ${network} network.`,
-		),
-	outvoted: (_, host) => {
-		const compare = 'Compare hostmonitor status on each controller.';
-		const lead = `${compare} ${host.name} may be down with its VMs. ${ifItStaysOff(host)}`;
-		return recoverRemedy(host, lead, {
-			end: 'They still reach it, hold it themselves, or have another configuration; the hold ends if they agree.',
-			ifPartlyReachable: compare,
-		});
-	},
-	answers: ({ controller }, { name }) =>
-		advice(
-			`This hold lasts while it answers. Check the network path to ${name}, then its Consul agents. Only if a proxy or firewall answers ${controller} in its place, and you accept its evacuation, turn off all probes: set agent_probe: false on every controller.`,
-		),
-	'clock-wrong': () =>
-		command(
-			"A controller whose clock agrees can take over. Find out which clock is wrong. Only if it is this controller's",
-			'chronyc makestep',
-		),
-	'local-disks': (_, host) => diskLossRemedy(noTimeout, host),
-	'disks-unknown': (_, host) =>
-		diskLossRemedy('This hold ends if Nova shows that all boot from volumes.', host),
-	'nova-away': (_, host) =>
-		advice(
-			`${releaseWarning('Once it answers', host)}Restore Nova's API. hostmonitor keeps trying.`,
-		),
-	'nova-has-no-host': (_, host) =>
-		advice(`${releaseWarning('Once it does', host)}Check Nova's message bus and its conductors.`),
-	'masakari-unreadable': (_, host) =>
-		advice(
-			`${releaseWarning('Once it answers', host)}Restore access to Masakari. hostmonitor keeps trying.`,
-		),
-	'name-refused': (_, host) => renameRemedy(refusedName.advice, host),
-	'no-segment': (facts, host) =>
-		command(
-			`${releaseWarning('Once it is in one', host)}If Masakari should evacuate it`,
-			fixes.addToSegment(facts),
-		),
-	'name-ambiguous': (_, host) => renameRemedy(ambiguousName.advice, host),
-	'segment-disabled': (facts, host) =>
-		command(
-			`${releaseWarning('Once it is enabled', host)}Unless ${isHealthy(host) ? 'that is intended' : 'it was disabled on purpose'}`,
-			fixes.enableSegment(facts),
-		),
-	'told-already': () => advice('No action is needed.'),
-	// `well`: the host is up on some network.
-	'told-by-others': ({ well, name }) =>
-		well
-			? advice(
-					'This hold ends an hour after that notification, but Masakari usually keeps the host on maintenance. Once it is fit to run VMs, use hostmonitor return.',
-				)
-			: command(
-					`This hold ends an hour after it, but on_maintenance usually stays set. Only if ${name} is powered off and its VMs are still down${diskLossNote}, ${clearOnMaintenanceText} and, after that`,
-					fixes.recover({ name }),
-				),
-	// `alive`: the host has not really failed, so it can be returned to service.
-	'out-of-service': ({ name, segment, alive }, host) =>
-		alive
-			? command('If it is fit to run VMs again', fixes.return({ name }))
-			: command(
-					`${releaseWarning('Once you clear that', host)}If nobody is working on it and its VMs should be evacuated`,
-					`openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
-				),
-	'too-soon': (_, host) =>
-		advice(
-			isHealthy(host)
-				? 'No action is needed: this ends by itself.'
-				: holdEndText('This hold ends by itself', host),
-		),
-	observing: (_, host) =>
-		advice(
-			`${releaseWarning('With mode: act', host)}To allow evacuations, set mode: act on every controller.`,
-		),
-};
-
-/** Returns what the operator can do to end a hold. */
-export const remedyFor = <Kind extends keyof Causes>(
-	host: HeldHost,
-	hold: Cause<Kind> & Pick<Hold, 'gate'>,
-): Message => remedies[hold.kind](hold, host);
+	lossText,
+	onlyIf,
+	renameStep,
+	repairStep,
+	run,
+	vmsText,
+	type Wording,
+} from './parts.ts';
+import { reasons } from './reasons.ts';
+import { fixes, nameListText, overrideText, shellQuote } from './text.ts';
 
 /**
- * Returns the remedy of the first hold. The gate `alive` comes before all others, because `recover`
- * is refused while the host answers any controller.
+ * `until` and `cause` make the outlook "Not evacuating until …: …". `cause` is needed only if
+ * `causeText` is too long for that. `details` defaults to `releaseWarning`.
  */
-export function primaryRemedy(host: HeldHost & Pick<HeldHostFacts, 'holds'>): Message {
-	const hold = host.holds.find(({ gate }) => gate === 'alive') ?? host.holds[0];
-	return hold ? remedyFor(host, hold) : advice('');
-}
+type Remedy = Omit<Wording, 'summary' | 'outlook'> & { until?: string; cause?: string };
 
-/** Describes a held host's state and the effect of its holds, up to the colon before the causes. */
-function heldStateText(host: HeldHostFacts): string {
-	const { name, only, holds } = host;
-	if (isHealthy(host)) return `${name} is up, but would not be evacuated if it failed now`;
-	// After a notification an evacuation may be under way.
-	const isReported = holds[0]?.kind === 'told-already' || holds[0]?.kind === 'told-by-others';
-	const effect = isReported ? 'Not reported again' : 'Not evacuated';
-	if (only) return `${name} is still running, but is ${lostNetworksText(only)}. ${effect}`;
-	const isDisputed = holds.every(({ gate }) => gate === 'outvoted' || gate === 'alive');
-	if (holds.some(({ gate }) => gate === 'heartbeat'))
-		return `${name} is down in Consul on all networks. ${effect}`;
-	return `${name} is unreachable${isDisputed ? ' from this controller' : ''}. ${effect}`;
-}
+const repair = (host: HeldHost, isOn = false): string =>
+	repairStep(Object.keys(host.only ?? {}), host, isOn);
 
-/** The template of the `held-by-*` findings. */
-export const heldByTemplate = {
-	fix: (host: HeldHostFacts) => primaryRemedy(host).fix,
-	text: (host: HeldHostFacts) =>
-		`${heldStateText(host)}: ${causesText(host.holds)}. ${primaryRemedy(host).text}`,
+/** The remedy for a hold that ends by itself. */
+const waitOrRecover = (host: HeldHost) => ({
+	next: repair(host),
+	...lastResort(host, { lead: releaseWarning(host) }),
+});
+
+const renameRemedy = (host: HeldHost): Remedy =>
+	isHealthy(host) || host.only
+		? { next: renameStep }
+		: {
+				next: `try to start ${host.name}.`,
+				details: `${evacuateByHandText(host)} Once it runs again, ${renameStep}`,
+			};
+
+const remedies: {
+	readonly [Kind in keyof Causes]: (
+		hold: Causes[Kind] & Pick<Hold, 'gate'>,
+		host: HeldHost,
+	) => Remedy;
+} = {
+	// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
+	stored: ({ gate, text }, host) => {
+		if (gate !== 'power') return run('for its current state', fixes.explain(host));
+		// Only `reasons.bmcOnAgain` implies that a power-off was sent.
+		const sent =
+			text === reasons.bmcOnAgain
+				? 'had sent it a power-off. Somebody may have started it since'
+				: 'may have sent it a power-off';
+		return {
+			cause: 'it may run although its BMC reported off',
+			evidence: text,
+			...bmcRemedy(`hostmonitor ${sent}.`, host),
+		};
+	},
+	'key-unreadable': ({ key }) => ({
+		cause: `the KV key ${key} cannot be parsed`,
+		next: 'follow key-unreadable in the runbook. Deleting the key may start an evacuation.',
+	}),
+	'key-too-new': ({ key }) => ({
+		cause: `a newer release wrote the KV key ${key}, and may still act`,
+		next: 'upgrade this controller. Do not delete the key.',
+	}),
+	paused: ({ pause, said }) => ({
+		until: 'the pause ends',
+		cause: 'recoveries are paused',
+		...run(`ask ${said.who}. If the work is done`, fixes.resume({ pause })),
+	}),
+	maintenance: ({ said }, { name }) => ({
+		cause: 'it is in maintenance',
+		...run(
+			`ask ${said.who}. If the work is done`,
+			`hostmonitor maintenance --clear ${shellQuote(name)}`,
+		),
+	}),
+	'consul-maint': (_, host) => ({
+		cause: "it is in Consul's maintenance mode",
+		next: `find out whether the work on ${host.name} is done.`,
+		...onlyIf(
+			`${isHealthy(host) ? '' : host.only ? releaseWarning(host) : evacuateByHandText(host)} Only its own agents can end that mode. After the work, for each of them (runbook: Sockets and tokens)`,
+			'consul maint -disable',
+		),
+	}),
+	overdue: ({ said }, host) => ({
+		until: 'you decide',
+		cause: 'it is still down after its maintenance',
+		next: `ask ${said.who} whether the work goes on.`,
+		...lastResort(host, {
+			lead: 'If the work goes on, renew the maintenance.',
+			condition:
+				'Otherwise try to start it. Only if nobody is working on it, and it is powered off and will stay off',
+			proviso: ', nobody is working on it',
+		}),
+	}),
+	left: (_, host) => ({
+		until: 'you decide',
+		cause: 'it left Consul cleanly, as in a shutdown',
+		...(host.only
+			? {
+					next: 'repair its links first, then start its Consul agents.',
+					details: 'With its agents back and a link still broken, it may be evacuated.',
+				}
+			: {
+					next: `check the console of ${host.name}, and try to start it.`,
+					...lastResort(host, {
+						condition: `${host.gone ? 'If it was retired and has no VMs, use hostmonitor forget. ' : ''}Only if it is powered off and its VMs should move`,
+					}),
+				}),
+	}),
+	'bmc-foreign': (_, host) => ({
+		cause: "its BMC must be another host's",
+		...bmcRemedy('This hold ends if the BMC reports on; a power-off may follow.', host),
+	}),
+	'fell-together': ({ power, others }, host) => {
+		const evidence = `with ${nameListText(others)}`;
+		if (power === 'off')
+			return {
+				evidence,
+				until: 'its BMC has shown off for 5 min',
+				cause: 'several hosts failed together',
+				next: "check the rack's power.",
+				...lastResort(host, {
+					condition: `To skip that wait, and only if ${host.name} will stay off`,
+				}),
+			};
+		const isOn = power === 'on' || host.only !== undefined;
+		const lead = `Held while the others are down, and for 5 min more. ${releaseWarning(host)}`;
+		// Without the BMC and without a block, the operator's statement has to be the proof.
+		const withoutBmc = host.blockable
+			? { condition: `Only if ${host.name} will not be back soon, and is to be blocked in Ceph` }
+			: {
+					condition: `Only if you have seen that ${host.name} has no power`,
+					fix: fixes.recoverConfirmedOff(host),
+				};
+		return {
+			evidence: power === 'nothing' ? `${evidence}; its BMC does not answer` : evidence,
+			cause: `several hosts failed together, which looks like a switch${isOn ? '' : ' or a power cut'}`,
+			next: repair(host, isOn),
+			...lastResort(host, { lead, ...(power === 'nothing' && withoutBmc) }),
+		};
+	},
+	'fell-in-gap': ({ network }, host) => ({
+		until: `${network} has been observed for 5 min`,
+		cause: 'that whole network was away',
+		...waitOrRecover(host),
+	}),
+	'after-total-outage': (_, host) => ({
+		until: '5 min after an outage of everything',
+		cause: 'it may still be booting',
+		...waitOrRecover(host),
+		next: 'wait for it to come back.',
+	}),
+	'per-hour': ({ others }, host) => ({
+		evidence: `after ${nameListText(others)}`,
+		until: 'its turn, which can take hours',
+		cause: 'the hourly limit is used up',
+		...waitOrRecover(host),
+		...(!host.only && { next: 'look for a common cause of these failures.' }),
+	}),
+	'sends-heartbeats': (_, host) => ({
+		until: 'its heartbeats stop',
+		cause: 'Nova still gets them, so it is running',
+		next: 'check its Consul agents, addresses and firewall.',
+		...onlyIf(
+			`${releaseWarning(host)} Only if it is powered off${diskLossNote(host)}`,
+			fixes.recover(host),
+		),
+	}),
+	'needed-for-quorum': ({ remaining, servers }, host) => ({
+		cause: 'its power-off would cost Consul its quorum',
+		next: repair(host),
+		details: `If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${host.name} is powered off and evacuated. To prevent that, use hostmonitor maintenance.`,
+	}),
+	'quorum-unknown': ({ network }) => ({
+		until: 'another controller decides',
+		cause: 'its power-off may cost Consul its quorum',
+		next: `check this controller's link to the ${network} network.`,
+	}),
+	outvoted: ({ controllers }, host) => ({
+		evidence: `against: ${nameListText(controllers)}`,
+		until: 'most controllers agree',
+		cause: 'the others vote against it',
+		next: 'compare hostmonitor status on each controller.',
+		...lastResort(host, {
+			lead: 'They still reach it, hold it themselves, or have another configuration.',
+		}),
+	}),
+	answers: ({ controller }, { name }) => ({
+		cause: `it still answers controller ${controller}, so it seems to be running`,
+		next: `check the network path to ${name}, then its Consul agents.`,
+		details: `Only if a proxy or firewall answers ${controller} in its place, and you accept its evacuation, turn off all probes: set agent_probe: false on every controller.`,
+	}),
+	'clock-wrong': () => ({
+		until: 'another controller takes over',
+		...run('if this clock is the wrong one', 'chronyc makestep'),
+	}),
+	'local-disks': (_, host) => ({ until: 'you decide', ...diskLossRemedy(host) }),
+	'disks-unknown': (_, host) => ({
+		until: 'Nova lists its VMs',
+		cause: 'an evacuation may erase local disks',
+		...diskLossRemedy(host),
+	}),
+	'nova-away': () => ({
+		until: 'Nova answers',
+		cause: 'no VM could be moved',
+		next: "restore Nova's API.",
+	}),
+	'nova-has-no-host': () => ({
+		until: 'Nova works',
+		cause: "it receives no host's heartbeats",
+		next: "check Nova's message bus and its conductors.",
+	}),
+	'masakari-unreadable': () => ({
+		until: 'Masakari answers',
+		cause: 'Masakari cannot be queried',
+		next: "check masakari-api, Keystone and hostmonitor's credentials.",
+	}),
+	'name-refused': (_, host) => ({ cause: 'Masakari refuses its name', ...renameRemedy(host) }),
+	'no-segment': (facts) => run('if Masakari should evacuate it', fixes.addToSegment(facts)),
+	'name-ambiguous': (_, host) => renameRemedy(host),
+	'segment-disabled': (facts) => run('unless that is intended', fixes.enableSegment(facts)),
+	'told-already': () => ({ next: 'nothing.', details: '' }),
+	// `well`: the host is up on some network.
+	'told-by-others': ({ well, name, uuid }, host) => ({
+		cause: 'Masakari has a notification that hostmonitor has no record of',
+		next: `to see its result, run: openstack notification show ${shellQuote(uuid)}`,
+		...(well
+			? {
+					details:
+						'This hold ends an hour after it, but on_maintenance usually stays set. Once the host is fit to run VMs, use hostmonitor return.',
+				}
+			: onlyIf(
+					`This hold ends an hour after it, but on_maintenance usually stays set. Only if ${name} is powered off and its VMs are still down${diskLossNote(host)}, ${clearOnMaintenanceText} and, after that`,
+					fixes.recover({ name }),
+				)),
+	}),
+	// `alive`: the host has not really failed, so it can be returned to service.
+	'out-of-service': ({ name, segment, alive }, host) => ({
+		cause: 'Masakari has it on maintenance',
+		...(alive
+			? run('if it is fit to run VMs again', fixes.return({ name }))
+			: {
+					next: `find out whether somebody is working on ${name}.`,
+					...onlyIf(
+						`${releaseWarning(host)} If nobody is working on it and its VMs should be evacuated`,
+						`openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
+					),
+				}),
+	}),
+	'too-soon': () => ({ next: 'nothing: this ends by itself.' }),
+	observing: () => ({ next: 'to allow evacuations, set mode: act on every controller.' }),
 };
+
+/** Returns what the operator can do about a hold. */
+export function remedyFor<Kind extends keyof Causes>(
+	host: HeldHost,
+	hold: Cause<Kind> & Pick<Hold, 'gate'>,
+) {
+	const remedy = remedies[hold.kind](hold, host);
+	const details = remedy.details?.trim() ?? (isHealthy(host) ? '' : releaseWarning(host));
+	return { ...remedy, details, fix: remedy.fix ?? null };
+}
+
+function heldSummary(host: HeldHost, holds: readonly Hold[]): string {
+	const { name, only, vms } = host;
+	if (isHealthy(host)) return `${name} is up, but would not be evacuated if it failed now`;
+	if (only) return `${name} ${lossText(Object.keys(only), vms)}`;
+	if (holds.some(({ gate }) => gate === 'heartbeat' || gate === 'alive'))
+		return `${name} is down in Consul: ${vmsText(vms, 'probably still running')}`;
+	return `${name} is unreachable: ${vmsText(vms)}`;
+}
+
+/**
+ * The template of the `held-by-*` findings. The gate `alive` comes before all others, because
+ * `recover` is refused while the host answers any controller.
+ */
+export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situation): Wording {
+	const host = { ...facts, ...situation };
+	const summary = heldSummary(host, holds);
+	const hold = holds.find(({ gate }) => gate === 'alive') ?? holds[0];
+	if (!hold) return { summary, outlook: 'Not evacuating.', next: 'nothing.' };
+	const { until, cause = causeText(hold), ...remedy } = remedyFor(host, hold);
+	// The other controllers usually vote no because of the same hold.
+	const others = holds.filter((other) => other !== hold && other.gate !== 'outvoted');
+	const evidence = [
+		'said' in hold
+			? `by ${overrideText(hold.said)}`
+			: 'error' in hold
+				? hold.error
+				: remedy.evidence,
+		...others.map((other) => `also, ${causeText(other)}`),
+	];
+	// After a notification an evacuation may be under way.
+	const isReported = hold.kind === 'told-already' || hold.kind === 'told-by-others';
+	const action = isReported
+		? 'Not reporting it again'
+		: `Not evacuating${until ? ` until ${until}` : ''}`;
+	const outlook = `${isHealthy(host) ? 'The reason' : action}: ${cause}.`;
+	return { ...remedy, summary, outlook, evidence: evidence.filter(Boolean).join('; ') };
+}

@@ -5,20 +5,30 @@ import type {
 	HostFindingFacts,
 	IncidentProgress,
 	NotifiedHostFacts,
+	Situation,
 } from '../model/finding.ts';
+import { type GateCode, gateCodes } from '../model/hold.ts';
 import type { NonPowerProof } from '../model/incident.ts';
-import { causesText, causeText } from './hold-causes.ts';
-import { heldByTemplate, primaryRemedy } from './holds.ts';
+import { causeText } from './hold-causes.ts';
+import { heldWording } from './holds.ts';
+import {
+	clearOnMaintenanceText,
+	diskLossNote,
+	lossText,
+	onlyIf,
+	recoveredText,
+	run,
+	type Templates,
+	vmsText,
+	type Wording,
+} from './parts.ts';
 import { reasons } from './reasons.ts';
 import {
-	agentAccessNote,
 	agentUnitsText,
-	clearOnMaintenanceText,
+	capitalize,
 	countText,
-	diskLossNote,
 	fixes,
 	lostNetworksText,
-	type MessageTemplates,
 	nameListText,
 	networksText,
 	shellQuote,
@@ -30,41 +40,75 @@ import {
 export const masakariWaitAdvice = (seconds: number): string =>
 	`Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above ${seconds}, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.`;
 
-const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) => string>> = {
-	accepted: (name) => `Masakari has been notified that ${name} failed`,
-	new: (name) => `Masakari has been notified that ${name} failed, and has yet to evacuate it`,
-	running: (name) => `Masakari is evacuating ${name}`,
-	error: (name) => `Masakari had an error while evacuating ${name}, and will retry`,
-	finished: (name) => `Masakari has finished the evacuation of ${name}`,
-	failed: (name) => `Masakari reports that the evacuation of ${name} failed`,
-	ignored: (name) => `Masakari ignored the failure of ${name}`,
+const statusTexts: Readonly<Record<NotifiedHostFacts['status'], string>> = {
+	accepted: 'Masakari has been notified, and will evacuate it.',
+	new: 'Masakari has been notified, and will evacuate it.',
+	running: 'Masakari is evacuating it.',
+	error: 'Masakari had an error, and will retry.',
+	finished: 'Masakari has finished its evacuation.',
+	failed: 'Masakari has given up, and will not retry.',
+	ignored: 'Masakari has ignored its failure, and will not retry.',
 };
 
-const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
-	`${statusTexts[status](name)} (notification ${uuid})${vms ? `: ${vmRecoveryText(vms)}` : ''}.`;
+const notificationText = ({ uuid, status, vms }: NotifiedHostFacts): string =>
+	`${vms ? `${vmRecoveryText(vms)}; ` : ''}notification ${uuid}: ${status}`;
 
-/** Says what to do about the power of a reported host. A power-off would end a crash kernel's dump. */
-function powerAdviceText({ name, proof }: NotifiedHostFacts): string {
-	if (proof === 'power') return `${name} is powered off: keep it off until its VMs have moved`;
-	if (proof === 'crash-kernel')
-		return `${name} was running its crash kernel: leave its power on until the dump is written`;
-	if (proof === 'block') return `${name} is blocked in Ceph, and may still be running`;
-	return `If ${name} is still running, power it off before you repair its network`;
+/** Says how many VMs of a reported host do not run again yet. */
+function remainingVmsText({ vms }: NotifiedHostFacts, situation: Situation): string {
+	if (!vms?.total) return vmsText(vms?.total ?? situation.vms);
+	const down = vms.total - vms.running;
+	if (down === 0) return `${countText(vms.total, 'VM')} moved, and none is down`;
+	return `${down} of ${countText(vms.total, 'VM')} ${down === 1 ? 'is' : 'are'} down`;
 }
 
-/** Warns of the old copies of evacuated VMs, unless the host had none or is already back. */
-function oldCopiesWarning(facts: NotifiedHostFacts): string {
-	const { vms, back, proof } = facts;
-	const hasMovedAll = vms !== null && vms.running === vms.total;
-	if (back || vms?.total === 0 || (proof === 'power' && hasMovedAll)) return '';
-	return ` ${powerAdviceText(facts)}${proof ? '' : ', or the old copies of its VMs corrupt their disks'}.`;
+/** Returns what the power of a reported host needs, if anything. A power-off would end a dump. */
+function powerStep({ name, proof, vms, back }: NotifiedHostFacts): string | null {
+	if (back || vms?.total === 0 || proof === 'block') return null;
+	if (proof === 'crash-kernel') return `leave ${name} on until its crash dump is written.`;
+	if (!proof)
+		return `make sure that ${name} is off before any repair, or its old VMs corrupt their disks.`;
+	return vms && vms.running === vms.total ? null : `keep ${name} off until its VMs have moved.`;
 }
 
-/** For a host that is back. Unless it was acknowledged, a failure has the code `recovery-failed`. */
-function acknowledgedText({ status, vms }: NotifiedHostFacts): string {
-	if (status !== 'failed' && status !== 'ignored') return '';
-	const mayBeDown = vms === null || vms.running < vms.total;
-	return ` An operator has acknowledged that${mayBeDown ? ', but VMs may still be down: check them' : ''}.`;
+function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
+	const { name, vms, back, proof } = facts;
+	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
+	const wording = (next: string, repair: string, outlook = 'Nothing will retry it.') => ({
+		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
+		evidence: vms?.why.join(', ') || notificationText(facts),
+		outlook,
+		next,
+		...onlyIf(`${repair} When all VMs work`, fixes.acknowledge(facts)),
+	});
+	if (vms !== null && vms.running === vms.total)
+		return wording(powerStep(facts) ?? 'check that its VMs work.', 'No VM needs to be moved.');
+	if (back)
+		return wording(
+			`${name} is back, so do not evacuate: start the VMs that are still on it.`,
+			'If Nova has it forced down, use hostmonitor return first.',
+		);
+	const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate ID';
+	const loss = hasSharedDisks
+		? ''
+		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
+	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}.`;
+	if (disabledHosts && (proof || !isPartlyReachable)) {
+		const [host] = disabledHosts.returnable;
+		const next = host
+			? `if ${host} is fit to run VMs, run: ${fixes.return({ name: host })}`
+			: `ask who disabled ${nameListText(disabledHosts.names)}. hostmonitor return enables only evacuated hosts.`;
+		return wording(
+			next,
+			repair,
+			'No host can take them: all others are disabled. Nothing will retry.',
+		);
+	}
+	if (!proof)
+		return wording(`make sure that ${name} is off, before you repair or move anything.`, repair);
+	const byHand = hasSharedDisks
+		? `fix that cause. Then, for each VM, run: ${evacuate}`
+		: 'find out whether those VMs have local disks, which an evacuation by hand erases.';
+	return wording(byHand, repair);
 }
 
 const attemptTexts = {
@@ -96,269 +140,347 @@ function progressText(progress: IncidentProgress): string {
 	return `${proof ? proofTexts[proof] : 'it is confirmed to be powered off'}${error}, and ${next}`;
 }
 
-function earlyReturnText(name: string, { state, offs, reason }: EarlyReturnFacts): string {
-	const danger = `${name} was taken to be off, but ran again during its evacuation. Its VMs may`;
-	if (state === 'down') {
-		const cause = offs > 0 ? 'hostmonitor has powered it off again' : 'It is unreachable again';
-		return `${danger} have run twice. ${cause}. Keep it off until the evacuation has ended.`;
-	}
-	const action =
-		state === 'left-on'
-			? `It is not powered off again: ${reason}. If virsh lists a VM there, cut its power by hand now: the BMC in fencing.yaml may be the wrong one.`
-			: `hostmonitor is powering it off again${reason ? ` (last attempt: ${reason})` : ''}. If it stays on, cut its power by hand.`;
-	return `${danger} be running twice. ${action}`;
+/** Returns what hostmonitor does about a host that ran again during its evacuation, and the step. */
+function earlyReturnParts(name: string, { state, offs }: EarlyReturnFacts): [string, string] {
+	if (state === 'powering-off')
+		return ['hostmonitor is powering it off again.', `if ${name} stays on, cut its power by hand.`];
+	if (state === 'left-on')
+		return [
+			'hostmonitor does not power it off again.',
+			`if virsh lists a VM on ${name}, cut its power by hand now, not through its BMC.`,
+		];
+	const outlook = offs > 0 ? 'hostmonitor has powered it off again.' : 'It is unreachable again.';
+	return [outlook, `keep ${name} off until its evacuation has ended.`];
 }
 
-const blockedVmsText = (name: string, fix: string | null): string =>
-	`${name} was blocked in Ceph, and came back before Masakari was notified. Its VMs were not evacuated, and may have lost their disks although Nova shows them as active. ${fix ? `Nova still has ${name} forced down. First run ${fix}, then hard` : 'Hard'}-reboot them, then run: ${fixes.acknowledge({ name })}`;
+const heldTemplates = Object.fromEntries(
+	gateCodes.map((gate) => [`held-by-${gate}`, heldWording]),
+) as Record<`held-by-${GateCode}`, typeof heldWording>;
 
-/** By finding code. */
-export const hostMessages: MessageTemplates<HostFindingFacts> = {
-	'held-by-unreadable': heldByTemplate,
-	'held-by-paused': heldByTemplate,
-	'held-by-maintenance': heldByTemplate,
-	'held-by-overdue': heldByTemplate,
-	'held-by-leaving': heldByTemplate,
-	'held-by-power': heldByTemplate,
-	'held-by-together': heldByTemplate,
-	'held-by-heartbeat': heldByTemplate,
-	'held-by-quorum': heldByTemplate,
-	'held-by-outvoted': heldByTemplate,
-	'held-by-alive': heldByTemplate,
-	'held-by-clock': heldByTemplate,
-	'held-by-disks': heldByTemplate,
-	'held-by-nova': heldByTemplate,
-	'held-by-masakari': heldByTemplate,
-	'held-by-mode': heldByTemplate,
-	'maintenance-ends': {
-		fix: fixes.setMaintenance,
-		text: ({ name, until }, fix) =>
-			`${name} is down or has lost a network, and its maintenance expires at ${timeText(until)}. It is still not evacuated then, but the check becomes critical. If the work goes on, run: ${fix}`,
+/** By finding code. `gone` means that `forget` would accept the host. */
+export const hostMessages: Templates<HostFindingFacts> = {
+	...heldTemplates,
+	'maintenance-ends': ({ name, until }) => ({
+		summary: `${name} is not back, and its maintenance ends at ${timeText(until)}`,
+		outlook: 'It is not evacuated then, but the check becomes critical.',
+		...run('if the work goes on', fixes.setMaintenance({ name })),
+	}),
+	'pause-ends': ({ name, until }, situation) => ({
+		summary: `${name} is not back, and the pause ends at ${timeText(until)}`,
+		outlook: `It may then be ${recoveredText(situation)}, even if running.`,
+		...run('if somebody is working on it', fixes.setMaintenance({ name })),
+	}),
+	'to-be-reported': ({ name, ill }, situation) => ({
+		summary: `${name} ${situation.isPartlyReachable ? lossText(Object.keys(ill), situation.vms) : `is unreachable: ${vmsText(situation.vms)}`}`,
+		outlook: `It will be ${situation.powersOff ? 'powered off and evacuated' : 'reported to Masakari'} after its grace period.`,
+		next: 'nothing. To prevent that, use hostmonitor maintenance.',
+		details: `${situation.powersOff ? '' : 'Once it is reported, power it off before you repair its network, or its old VMs corrupt their disks. '}If this is critical, the evacuation is overdue: see hostmonitor status.`,
+	}),
+	'not-reported-yet': (facts, situation) => {
+		const { name, holds, progress, silent: isBmcUnreachable } = facts;
+		const summary = `${name} has failed, and is not evacuated yet: ${vmsText(situation.vms)}`;
+		const evidence = progressText(progress);
+		if (isBmcUnreachable)
+			return {
+				summary,
+				evidence,
+				outlook: 'Not evacuating until it is proven off: it may run behind a failed switch.',
+				next: `check on site whether ${name} has power.`,
+				...onlyIf(
+					`Only if you have seen that ${name} has no power${diskLossNote(situation)}`,
+					fixes.recoverConfirmedOff(facts),
+				),
+			};
+		if (holds.length > 0)
+			return { ...heldWording({ ...facts, dead: true }, situation), summary, evidence };
+		return {
+			summary,
+			evidence,
+			outlook: 'hostmonitor keeps trying.',
+			next: 'if this lasts, fix that cause.',
+		};
 	},
-	'pause-ends': {
-		fix: fixes.setMaintenance,
-		text: ({ name, until }, fix) =>
-			`${name} is down or has lost a network, and the pause expires at ${timeText(until)}. It may then be evacuated even if running, and with fencing.mode: power-off it is powered off first. If somebody is working on it, run: ${fix}`,
+	'host-lost': ({ name, ill, gone }, situation) => ({
+		summary: `${name} is up on no network: ${vmsText(situation.vms)}`,
+		evidence: lostNetworksText(ill),
+		outlook: 'Not evacuating until Consul confirms a failure, or fencing finds it off for 5 min.',
+		next: `check the console of ${name}, and try to start it.`,
+		...onlyIf(
+			`${gone ? 'If it was retired and has no VMs, use hostmonitor forget. ' : ''}Only if it is powered off and will stay off${diskLossNote(situation)}`,
+			fixes.recover({ name }),
+		),
+	}),
+	'address-taken': ({ name, network, address, gone }, { vms }) => ({
+		summary: `Another Consul node has the address of ${name}: ${vmsText(vms)}`,
+		outlook: 'Not evacuating: it may only have been renamed.',
+		next: `find ${address} in consul members on the ${network} network.`,
+		...(gone && onlyIf(`Only if ${name} was renamed or has no VMs left`, fixes.forget({ name }))),
+	}),
+	'address-changed': ({ name, network, address, moved_to, answers, not_up: isNotUp }, { vms }) => {
+		const fix = `${fixes.forget({ name })} --address`;
+		return {
+			summary: `${name} has a new ${network} address${isNotUp ? `, and is not up: ${vmsText(vms)}` : ''}`,
+			evidence: `${moved_to} instead of ${address}${answers ? ', which still answers' : ''}`,
+			outlook: `${isNotUp ? 'Not evacuating' : 'Its failure would go unnoticed'} until the old address has not answered for 5 min.`,
+			...(isNotUp
+				? {
+						next: `check the console of ${name}.`,
+						...onlyIf(
+							`To allow the evacuation now, and only if you changed the address and ${name} is powered off`,
+							fix,
+						),
+					}
+				: run('if you changed the address', fix)),
+		};
 	},
-	'to-be-reported': {
-		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is reported to Masakari (with fencing.mode: power-off, powered off first). To prevent that, use hostmonitor maintenance. Once it is reported, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
+	'host-undecided': ({ name, ill, unprobed }, { vms }) => ({
+		summary: `${name} ${unprobed ? lossText(Object.keys(ill), vms) : `may have failed: ${vmsText(vms)}`}`,
+		evidence: unprobed ? 'too many hosts may have failed to probe all' : lostNetworksText(ill),
+		outlook: 'Not evacuating until the failure is confirmed.',
+		next: unprobed
+			? 'check its link and its switch.'
+			: 'if this lasts a minute, check the host, and whether the controllers can query each network.',
+	}),
+	'host-flapping': ({ name, failures, networks }) => ({
+		summary: `${name} is flapping on ${networks.join(', ')}: its VMs were cut off ${failures} times`,
+		outlook: 'Not evacuating while it returns within its grace period.',
+		...run('before you check its cable and port', fixes.setMaintenance({ name })),
+	}),
+	'host-dead': ({ name }) => ({
+		summary: `${name} counts as failed, or its last incident is still open`,
+		outlook: 'It is not protected until it is back. It may still be running.',
+		...run('for the state of its evacuation', fixes.explain({ name })),
+	}),
+	'died-again': ({ name, uuid, key, lives }, situation) => ({
+		summary: `${name} may have failed again: VMs that are still on it may be down`,
+		evidence: `since notification ${uuid}`,
+		outlook: 'Not evacuating it a second time.',
+		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
+		fix: fixes.deleteKey({ key }),
+		details: `If all its VMs run elsewhere, use hostmonitor acknowledge. Only if they are down and ${name} is powered off${lives ? ' (it is still running)' : ''}${diskLossNote(situation)}, ${clearOnMaintenanceText} and, after that, run: ${fixes.deleteKey({ key })} && ${fixes.recover({ name })}`,
+	}),
+	'storm-limit': ({ hold }) => ({
+		summary: 'The next evacuation would be delayed',
+		evidence: causeText(hold),
+		outlook: `A host that fails now would wait${hold.kind === 'per-hour' ? ', for over an hour if others wait too' : ' until this hold ends'}.`,
+		next: 'nothing, unless another host fails.',
+	}),
+	'host-reported': (facts, situation) => ({
+		summary: `${facts.name} has failed: ${remainingVmsText(facts, situation)}`,
+		evidence: `${notificationText(facts)}${facts.proof === 'block' ? '; blocked in Ceph, and may still run' : ''}`,
+		outlook: statusTexts[facts.status],
+		next: powerStep(facts) ?? `repair ${facts.name}. This finding stays until it is back.`,
+	}),
+	'needs-power-off': ({ name, uuid, ill }, { vms }) => ({
+		summary: `Power ${name} off now, or the evacuation of its ${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs'} fails`,
+		evidence: `${lostNetworksText(ill)}; notification ${uuid}`,
+		outlook: 'Masakari was notified, but Nova moves no VM off a running host.',
+		next: `power ${name} off, within 2 min of the notification.`,
+		details: "It must be off a minute before Masakari's wait is over, which is 180 s by default.",
+	}),
+	'recovery-failed': failedRecoveryWording,
+	'recovery-stalled': (facts, situation) => ({
+		summary: `The evacuation of ${facts.name} is stuck: ${remainingVmsText(facts, situation)}`,
+		evidence: notificationText(facts),
+		outlook: 'Masakari may still continue, so move no VM by hand.',
+		next:
+			(situation.isPartlyReachable && powerStep(facts)) ||
+			'check masakari-engine and its message broker.',
+		...onlyIf(
+			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
+			`openstack notification show ${shellQuote(facts.uuid ?? 'UUID')}`,
+		),
+	}),
+	'vms-run-twice': ({ name, returned }, { vms }) => {
+		const [outlook, next] = returned
+			? earlyReturnParts(name, returned)
+			: [
+					'hostmonitor took it to be off, and does not stop it.',
+					`cut the power of ${name} by hand now, not through its BMC.`,
+				];
+		const effect = returned?.state === 'down' ? 'may have run twice' : 'may be running twice';
+		return {
+			summary: `${name} ${returned ? 'ran during' : 'runs despite'} its evacuation: ${vmsText(vms || null, effect)}`,
+			evidence: returned?.reason ?? '',
+			outlook,
+			next,
+			...onlyIf(
+				"Two copies of a VM corrupt its disk. The BMC in fencing.yaml may be another host's: if so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs and their disks, then",
+				fixes.acknowledge({ name }),
+			),
+		};
 	},
-	'not-reported-yet': {
-		// `silent`: neither the host nor its BMC answers.
-		fix: (facts) => (facts.silent ? fixes.recoverConfirmedOff(facts) : primaryRemedy(facts).fix),
-		text: (facts, fix) => {
-			const { name, holds, progress, silent: isBmcUnreachable } = facts;
-			const state = `${name} counts as failed. Not evacuated yet: ${progressText(progress)}`;
-			if (isBmcUnreachable)
-				return `${state}. It may still be running behind a failed switch. Only if you have seen that ${name} has no power${diskLossNote}, run: ${fix}`;
-			// With the gate `power`, the error and the hold are the same problem.
-			const hasOwnError = progress.error && holds.every(({ gate }) => gate !== 'power');
-			const fixError = hasOwnError ? 'Fix the error of that attempt, and end the hold too. ' : '';
-			if (holds.length > 0)
-				return `${state}; also, ${causesText(holds)}. ${fixError}${primaryRemedy(facts).text}`;
-			const isProvenOff = progress.kind === 'fencing' && progress.proven;
-			return `${state}.${isProvenOff ? '' : ' Unless it was fenced, it may still be running.'} hostmonitor keeps trying. If this lasts, fix the cause that is named here.`;
-		},
+	'coming-back': (facts, situation) => ({
+		summary: `${facts.name} is up again${'status' in facts ? `: ${remainingVmsText(facts, situation)}` : ', and was not evacuated'}`,
+		evidence: 'status' in facts ? notificationText(facts) : '',
+		outlook: 'Its incident will close shortly.',
+		next: `check that its VMs run.${'status' in facts ? ' It gets no new ones until you use hostmonitor return.' : ''}`,
+	}),
+	'vms-stopped': ({ name, stopped, blocked, forced_down: isForcedDown }) => {
+		const start = blocked ? 'hard-reboot its VMs' : 'start its VMs';
+		const effect = blocked ? 'may have lost their disks' : stopped ? 'stopped' : 'may be stopped';
+		return {
+			summary: `${name} is back without an evacuation: ${stopped ? vmsText(stopped, effect) : `its VMs ${effect}`}`,
+			evidence: blocked
+				? 'it was blocked in Ceph'
+				: stopped
+					? ''
+					: 'hostmonitor had powered it off',
+			outlook: `hostmonitor restarts no VM${isForcedDown ? ', and Nova still has the host forced down' : ''}.`,
+			...(isForcedDown
+				? run(`before you ${start}`, fixes.return({ name }))
+				: { next: `${start}.` }),
+			details: `If this stays when they work, or they are meant to stay stopped, run: ${fixes.acknowledge({ name })}`,
+		};
 	},
-	// Here and below, `gone` means that `forget` would accept the host.
-	'host-lost': {
-		fix: fixes.recover,
-		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console, and try to start it.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and will stay off${diskLossNote}, run: ${fix}`,
-	},
-	'address-taken': {
-		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
-		text: ({ name, network, address }, fix) =>
-			`Consul has lost ${name} on the ${network} network, and a node with another name has its address (${address}). Unless ${name} was renamed, it may be down with its VMs. It is not evacuated: to have that done, see address-taken in the runbook. ` +
-			(fix
-				? `Only if ${name} was renamed or has no VMs left, run: ${fix}`
-				: 'Look for that address in consul members.'),
-	},
-	'address-changed': {
-		fix: (facts) => `${fixes.forget(facts)} --address`,
-		text: ({ name, network, address, moved_to, answers, not_up: isNotUp }, fix) => {
-			const oldAddress = answers ? `, but ${address} still answers` : '';
-			const wait = 'until the old address has not answered for 5 min';
-			return isNotUp
-				? `${name} is not up on the ${network} network, and may be down with its VMs. Consul lists it at a new address, ${moved_to}${oldAddress}. It is not evacuated ${wait}. Check its console. To allow the evacuation now, and only if you changed the address and ${name} is powered off, run: ${fix}`
-				: `Consul lists ${name} at a new address, ${moved_to}, on the ${network} network${oldAddress}. A failure of ${name} would not be detected ${wait}. If you changed the address, run: ${fix}`;
-		},
-	},
-	'host-undecided': {
-		text: ({ name, ill: affectedNetworks, unprobed }) =>
-			unprobed
-				? `${name} is still running, but Consul has it down on ${networksText(Object.keys(affectedNetworks))}. Not evacuated: no probe could confirm that, usually because too many hosts have failed at once. Check its link and its switch.`
-				: `${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: hostmonitor cannot tell whether it has failed. If this lasts over a minute, check the host, and whether the controllers can query each network.`,
-	},
-	'host-flapping': {
-		fix: fixes.setMaintenance,
-		text: ({ name, failures, networks }, fix) =>
-			`${name} is flapping: it has failed ${failures} times on ${networksText(networks)}, each time within 5 min of its return. Its VMs suffer each time, and it is not evacuated while it returns within its grace period. Check its cable, NIC and switch port, or migrate its VMs. Before you work on it, run: ${fix}`,
-	},
-	'host-dead': {
-		fix: fixes.explain,
-		text: ({ name }, fix) =>
-			`${name} counts as failed (it may still be running), or its last incident is still open, so it is not protected. For the state of its evacuation, run: ${fix}`,
-	},
-	'died-again': {
-		fix: fixes.deleteKey,
-		text: ({ name, uuid, lives: isPartlyReachable }, fix) =>
-			`${name} may have failed again since notification ${uuid}, and is not evacuated a second time. If all its VMs run elsewhere, use hostmonitor acknowledge. ` +
-			(isPartlyReachable
-				? `Only if they are down${diskLossNote}, power ${name} off (it is still running)`
-				: `Only if they are down and ${name} is powered off${diskLossNote}`) +
-			`, ${clearOnMaintenanceText} and, after that, run: ${fix} && ${fixes.recover({ name })}`,
-	},
-	'storm-limit': {
-		text: ({ hold }) =>
-			`The evacuation of a host that fails now would be delayed${hold.kind === 'per-hour' ? ', by over an hour if other hosts wait too (oldest failure first)' : ' until this hold ends'}: ${causeText(hold)}. No action is needed unless another host fails.`,
-	},
-	'host-reported': {
-		text: (facts) =>
-			`${recoveryStatusText(facts)}${oldCopiesWarning(facts)} This finding stays until ${facts.name} is repaired and back.`,
-	},
-	'needs-power-off': {
-		text: ({ name, uuid, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}, but still running, and Nova moves no VM while it gets its heartbeats. Power ${name} off now: it must be off a minute before Masakari's wait is over (180 s by default), or the evacuation fails. Masakari has been notified (notification ${uuid}).`,
-	},
-	'recovery-failed': {
-		fix: fixes.acknowledge,
-		text: (facts, fix) => {
-			const { name, vms, back } = facts;
-			const status = recoveryStatusText(facts);
-			if (vms !== null && vms.running === vms.total)
-				return `${status} No VM needs to be moved.${oldCopiesWarning(facts)} To end the alert, run: ${fix}`;
-			// One sentence, because the sentence of the command is never cut.
-			const repair = back
-				? `${name} is back, so do not evacuate: start the VMs that are still on it (after hostmonitor return, if Nova has it forced down)`
-				: `${powerAdviceText(facts)}; only if it is off, and you accept that the remaining VMs lose any local disks (repairing ${name} keeps them), evacuate them by hand`;
-			return `${status} Masakari will not retry. ${repair}, then run: ${fix}`;
-		},
-	},
-	'recovery-stalled': {
-		fix: ({ uuid }) => `openstack notification show ${shellQuote(uuid ?? 'UUID')}`,
-		text: (facts, fix) => {
-			const { name, status, vms } = facts;
-			return `The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}.${oldCopiesWarning(facts)} VMs that were not moved are down. Do not move VMs by hand meanwhile: check masakari-engine, then run: ${fix}`;
-		},
-	},
-	'vms-run-twice': {
-		fix: fixes.acknowledge,
-		text: ({ name, returned }, fix) =>
-			returned
-				? `${earlyReturnText(name, returned)} When the evacuation is over, check its VMs' disks, and run: ${fix}`
-				: `${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs, then run: ${fix}`,
-	},
-	'coming-back': {
-		text: (facts) =>
-			'status' in facts
-				? `${facts.name} is up again, and its incident will close shortly. ${recoveryStatusText(facts)}${acknowledgedText(facts)} ${facts.name} gets no new VMs until it is returned to service with hostmonitor return.`
-				: `${facts.name} is up again before Masakari accepted a notification, and its incident will close shortly. Check that its VMs are running.`,
-	},
-	'vms-stopped': {
-		fix: (facts) => (facts.forced_down ? fixes.return(facts) : null),
-		text: ({ name, stopped, blocked }, fix) =>
-			blocked
-				? blockedVmsText(name, fix)
-				: (stopped === undefined
-						? `hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. `
-						: `${name} is back from an outage in which it was not evacuated. VMs that were running on it are now stopped (${stopped}). `) +
-					(fix
-						? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
-						: `Start them${stopped === undefined ? ', then' : '. If they are meant to stay stopped,'} run: ${fixes.acknowledge({ name })}`),
-	},
-	'only-kernel-runs': {
-		text: ({ name, networks }) =>
-			`Only the kernel of ${name} answers, on ${networksText(networks)}: Consul and nova-compute do not, so its VMs may be down. It may be booting, or writing a crash dump. With fencing.mode: power-off it counts as failed after 5 min. Check its console.`,
-	},
+	'only-kernel-runs': ({ name }, { vms, powersOff }) => ({
+		summary: `Only the kernel of ${name} answers: ${vmsText(vms)}`,
+		outlook: `It may be booting or writing a crash dump. ${powersOff ? 'After 5 min it counts as failed, and loses its power' : 'Not evacuating'}.`,
+		next: `check the console of ${name}.`,
+	}),
 	// A link that has just failed looks the same for some seconds, so the link comes first.
-	'agent-dead': {
-		text: ({ name, networks, late }) =>
-			`${name} is running, but Consul has lost its agent on ${networksText(networks)}. Not evacuated: the host still seems reachable there. Check its link. If the link works, restart ${agentUnitsText(networks)} on ${name}.` +
-			(late
-				? ` Only if its VMs hang, and you accept an evacuation that erases local disks, cut the power of ${name}: after a clean shutdown it would not be evacuated.`
-				: ''),
-	},
-	'host-unseen': {
-		text: ({ name, networks }) =>
-			`Consul does not list ${name} on ${networksText(networks)}. It would not be evacuated if it failed now. On ${name}, start ${agentUnitsText(networks)}.`,
-	},
-	'left-alone': {
-		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. Not evacuated: the matrix prescribes no recovery for this. Check its link and its Consul agent there.`,
-	},
-	'never-recovered': {
-		text: ({ name }) =>
-			`${name} would not be evacuated even if it crashed, because the matrix prescribes no recovery for that. Check the file that matrix_file names.`,
-	},
-	'twin-nodes': {
-		text: ({ network, nodes }) =>
-			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host. The node that is up counts, so no VM is affected. With an agent of that network ${agentAccessNote}, find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
-	},
-	'bmc-foreign': {
-		text: ({ name }) =>
-			`${name} cannot be fenced: ${reasons.bmcForeign}. It would not be evacuated, and a power-off could hit the wrong machine. Correct its entry in fencing.yaml on every controller: any of them may send the power-off.`,
-	},
-	'bmc-unreadable': {
-		text: ({ name, error }) =>
-			`${name} cannot be fenced from here: ${error}. If that is so on every controller, it would not be evacuated. Check the BMC and its entry in fencing.yaml.`,
-	},
-	'bmc-slow': {
-		text: ({ name, seconds, timeout }) =>
+	'agent-dead': ({ name, networks, late }, situation) => ({
+		summary: `${name} is running, but Consul has lost its agent on ${networks.join(', ')}`,
+		outlook: 'Not evacuating: it still seems reachable there, so its VMs probably run.',
+		next: `check its link. If that works, restart ${agentUnitsText(networks)} on ${name}.`,
+		details: late
+			? `Only if its VMs hang${diskLossNote(situation)}, cut the power of ${name}: after a clean shutdown it would not be evacuated.`
+			: '',
+	}),
+	'host-unseen': ({ name, networks }) => ({
+		summary: `Consul does not list ${name} on ${networksText(networks)}`,
+		outlook: 'It would not be evacuated if it failed now.',
+		next: `on ${name}, start ${agentUnitsText(networks)}.`,
+	}),
+	'left-alone': ({ name, ill }) => ({
+		summary: `${name} has lost a network, but its VMs may still run`,
+		evidence: lostNetworksText(ill),
+		outlook: 'Not evacuating: the matrix prescribes no recovery for this.',
+		next: 'check its link and its Consul agent there.',
+	}),
+	'never-recovered': ({ name }) => ({
+		summary: `${name} would not be evacuated even if it crashed`,
+		outlook: 'The matrix prescribes no recovery for that.',
+		next: 'check the file that matrix_file names.',
+	}),
+	'twin-nodes': ({ network, nodes }) => ({
+		summary: `Two Consul nodes on the ${network} network count as one host`,
+		evidence: nodes.join(' and '),
+		outlook: 'The node that is up counts, so no VM is affected.',
+		next: 'find the obsolete one in consul members on that network.',
+	}),
+	'bmc-foreign': ({ name }) => ({
+		summary: `${name} cannot be fenced: fencing.yaml names another host's BMC`,
+		evidence: reasons.bmcForeign,
+		outlook: 'It would not be evacuated, and a power-off could hit the wrong machine.',
+		next: 'correct its entry in fencing.yaml on every controller.',
+	}),
+	'bmc-unreadable': ({ name }) => ({
+		summary: `${name} cannot be fenced from here`,
+		outlook: 'If that is so on every controller, it would not be evacuated.',
+		next: 'check the BMC and its entry in fencing.yaml.',
+	}),
+	'bmc-slow': ({ name, seconds, timeout }) => ({
+		summary: `A reading of the BMC of ${name} took ${seconds} s`,
+		outlook:
 			timeout === null
-				? `A reading of the BMC of ${name} took ${seconds} s. A power-off needs three logins or more, and may not end within two minutes. Find out why the login is slow.`
-				: `A reading of the BMC of ${name} took ${seconds} s, and times out after ${timeout} s. If it gets slower, the host cannot be fenced. Raise fencing.timeout.`,
+				? 'A power-off needs three logins or more, and may not end within two minutes.'
+				: `Beyond ${timeout} s the host cannot be fenced.`,
+		next: timeout === null ? 'find out why the login is slow.' : 'raise fencing.timeout.',
+	}),
+	'bmc-without-host': ({ name, near }) => ({
+		summary: `The entry ${name} in fencing.yaml matches no single monitored host`,
+		evidence: near.length > 0 ? `it could mean ${nameListText(near)}` : '',
+		outlook: 'A host that it was meant for cannot be fenced, and would not be evacuated.',
+		next: "on every controller, write the host's full name, or remove the entry.",
+	}),
+	'host-blocked': ({ name, address, meant_for, unreported, down, unconfirmed }) => {
+		const blocked = `Ceph ${unconfirmed ? 'may block' : 'blocks'} ${name}, which is ${down ? 'down' : 'running'}`;
+		const summary = `${blocked}: no VM there can use its disks`;
+		const wording = (
+			outlook: string,
+			next: string,
+			lead: string,
+			fix = fixes.return({ name }),
+		) => ({
+			summary,
+			evidence: address,
+			outlook,
+			next,
+			...onlyIf(lead, fix),
+		});
+		const onceBack = 'Once it is back on all networks';
+		if (meant_for)
+			return wording(
+				`It has the address of ${meant_for}, whose block stays.`,
+				`give ${name} another address.`,
+				`Only if ${meant_for} will never run its old VMs again`,
+				fixes.unblock({ address }),
+			);
+		if (down)
+			return wording(
+				'The block stays until you return it to service.',
+				`repair ${name}.`,
+				onceBack,
+			);
+		if (unreported)
+			return wording(
+				'Its VMs were not evacuated. The block ends once it is back on all networks.',
+				'repair its networks, then hard-reboot its VMs.',
+				'If the block stays',
+			);
+		return wording(
+			"Its old VMs may still use their new copies' IP addresses.",
+			`reboot ${name}.`,
+			onceBack,
+		);
 	},
-	'bmc-without-host': {
-		text: ({ name, near: similarHosts }) =>
-			similarHosts.length > 0
-				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. The host that it was meant for cannot be fenced without an entry, and would not be evacuated. Write the host's full name, on every controller.`
-				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. If it is misspelt, the host that it was meant for cannot be fenced, and would not be evacuated. On every controller, correct the name, or remove the entry if that host is gone.`,
-	},
-	'host-blocked': {
-		fix: (facts) => (facts.meant_for ? fixes.unblock(facts) : fixes.return(facts)),
-		text: ({ name, address, meant_for, unreported, down, unconfirmed }, fix) => {
-			const blocks = unconfirmed ? 'may block' : 'blocks';
-			if (down)
-				return `${name} is down, and Ceph ${blocks} its address ${address}. No VM there will reach its disks. Once it is back on all networks, run: ${fix}`;
-			if (unreported)
-				return `${name} is running, and Ceph ${blocks} its address ${address}. Its VMs were not evacuated, and cannot use their disks. The block is lifted once it is back on all networks: then hard-reboot its VMs. If the block stays, run: ${fix}`;
-			return meant_for
-				? `${name} has the address ${address}, which Ceph blocks because of ${meant_for}. No VM on ${name} can use its disks. Give ${name} another address or, only if ${meant_for} will never run its old VMs again, run: ${fix}`
-				: `${name} is running, and Ceph blocks its address ${address}. Its old VMs cannot write, but may still use the IP addresses of their new copies. Reboot it. When it is back on all networks, run: ${fix}`;
-		},
-	},
-	'ceph-unreadable': {
-		text: ({ error }) =>
-			`Ceph cannot be queried from here (${error}). If that is so on every controller, a host whose BMC fails would not be evacuated. Check the section block in fencing.yaml, and the capabilities of its user.`,
-	},
-	'block-unsafe': {
-		text: ({ addresses }) =>
+	'ceph-unreadable': () => ({
+		summary: 'Ceph cannot be queried from here',
+		outlook: 'If that is so on every controller, a host whose BMC fails would not be evacuated.',
+		next: 'check the section block in fencing.yaml, and the capabilities of its user.',
+	}),
+	'block-unsafe': ({ addresses }) => ({
+		summary:
 			addresses.length > 0
-				? `VMs may use Ceph from ${nameListText(addresses)}, which is no monitored host's address. A block could miss them, so no host is blocked. Remove the NAT or the second address. Only if no monitored host uses such an address, list it in block.other_addresses in fencing.yaml.`
-				: 'Ceph has no client of a VM, so no host would be blocked. If VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
-	},
-	'ceph-caps-missing': {
-		fix: ({ user }) => `ceph auth get ${shellQuote(user)}`,
-		text: ({ name, user }, fix) =>
-			`VMs on ${name} use Ceph as ${user}, which may not blocklist. They would be evacuated, but could not take over the locks on their disks, so every write would fail. That key needs mon 'profile rbd'. To see its capabilities, run: ${fix}`,
-	},
-	'block-missing': {
-		fix: fixes.blockAgain,
-		text: ({ name, address }, fix) =>
-			`Ceph no longer blocks ${address}, the address of ${name}. If its old VMs still run, they corrupt the disks of their new copies. If the block was removed on purpose, use hostmonitor return or hostmonitor forget. Otherwise power ${name} off, or run: ${fix}`,
-	},
-	'kdump-port-unusable': {
-		text: ({ port, error }) =>
-			`This controller cannot listen for crash kernels on UDP port ${port} (${error}). If no controller can, a host that writes a dump is treated like any failed host. Find the program that has the port.`,
-	},
-	'bmcs-unread': {
-		text: ({ names }) =>
-			`The check has not yet had time to read all BMCs and outlets of ${nameListText(names)}, so a power-off may fail there. Later runs continue. If this stays, make the logins faster.`,
-	},
-	'bmcs-left': {
-		text: ({ left, total }) =>
-			`This run had no time to query ${left} of ${countText(total, 'BMC')}. Later runs continue from there. No action is needed.`,
-	},
+				? "VMs may use Ceph from an address that is no host's"
+				: 'Ceph has no client of a VM',
+		evidence: nameListText(addresses),
+		outlook: 'No host would be blocked, because a block could miss its VMs.',
+		next:
+			addresses.length > 0
+				? 'find that machine, and remove any NAT or second address.'
+				: 'if VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
+	}),
+	'ceph-caps-missing': ({ name, user }) => ({
+		summary: `The VMs of ${name} could not write to their disks after an evacuation`,
+		outlook: `None is down now. Their Ceph key ${user} needs mon 'profile rbd'.`,
+		...run('to see its capabilities', `ceph auth get ${shellQuote(user)}`),
+	}),
+	'block-missing': ({ name, address }) => ({
+		summary: `Ceph no longer blocks ${name}: its old VMs may corrupt their disks`,
+		evidence: address,
+		outlook: 'hostmonitor does not block it again.',
+		next: `power ${name} off.`,
+		...onlyIf(
+			'If the block was removed on purpose, use hostmonitor return or hostmonitor forget. To block it again instead',
+			fixes.blockAgain({ address }),
+		),
+	}),
+	'kdump-port-unusable': ({ port }) => ({
+		summary: `This controller cannot listen for crash kernels on UDP port ${port}`,
+		outlook: 'If no controller can, a host that writes a dump is treated like any failed host.',
+		next: 'find the program that has the port.',
+	}),
+	'bmcs-unread': ({ names }) => ({
+		summary: `The BMCs and outlets of ${countText(names.length, 'host')} have not all been read yet`,
+		evidence: nameListText(names),
+		outlook: 'A power-off may fail there. Later runs of the check continue.',
+		next: 'if this stays, make the logins faster.',
+	}),
+	'bmcs-left': ({ left, total }) => ({
+		summary: `This run had no time to query ${left} of ${countText(total, 'BMC')}`,
+		outlook: 'Later runs continue from there.',
+		next: 'nothing.',
+	}),
 };

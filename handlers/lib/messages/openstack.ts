@@ -2,155 +2,169 @@
 
 import type { OpenStackFindingFacts } from '../model/finding.ts';
 import { shortageText } from './capacity.ts';
+import { causeText } from './hold-causes.ts';
+import { clearOnMaintenanceText, onlyIf, renameStep, run, type Templates } from './parts.ts';
 import {
 	agentUnitsText,
-	ambiguousName,
-	capitalize,
-	clearOnMaintenanceText,
 	clockOffsetText,
-	evacuateByHandText,
 	fixes,
-	type MessageTemplates,
 	nameListText,
 	networksText,
-	refusedName,
 	shellQuote,
 	shorten,
 	timeText,
 } from './text.ts';
 
-/** Returns the command for a refused notification, by HTTP status, and the advice before it. */
-function refusalRemedy(status: number | undefined) {
-	if (status === 401) {
-		const lead = "The credential's access rules must allow POST /v1/notifications. To see them";
-		return { lead, fix: 'openstack application credential show NAME' };
-	}
-	return status === 403
-		? {
-				lead: "To give hostmonitor's user the role that Masakari's default policy requires",
-				fix: 'openstack role add --user USER --project PROJECT admin',
-			}
-		: { lead: 'Fix that error. Then, to test again', fix: 'hostmonitor validate --online' };
-}
-
-/** How to get an unmonitored host monitored, by what is missing. */
-const unmonitoredRemedies = {
-	agents: 'Install its Consul agents',
-	include: 'Add it to hosts.include on every controller',
-	servers: 'It is a Consul server, so set hosts.servers to true on every controller',
+/** The next step after a refused notification, by HTTP status. */
+const refusalSteps: Readonly<Record<number, ReturnType<typeof run>>> = {
+	401: run(
+		'to see whether its access rules allow POST /v1/notifications',
+		'openstack application credential show NAME',
+	),
+	403: run('to grant the role', 'openstack role add --user USER --project PROJECT admin'),
 };
 
-const noHeartbeats =
-	'Meanwhile Nova heartbeats cannot stop the evacuation of a running host that Consul has as down.';
+/** How to get an unmonitored host monitored, by what is missing. */
+const monitoringSteps = {
+	agents: 'install its Consul agents',
+	include: 'add it to hosts.include on every controller',
+	servers: 'it is a Consul server, so set hosts.servers to true on every controller',
+};
+
 const unprotected = 'It would not be evacuated if it failed now.';
+const permissions = 'docs/requirements.md#openstack-credentials';
 
 /** By finding code. */
-export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
-	'masakari-unreadable': {
-		text: ({ error }) =>
-			`This controller cannot query Masakari (${error}). It cannot report failed hosts until that works, but other controllers may. Check masakari-api, Keystone and hostmonitor's credentials.`,
-	},
-	'masakari-refuses': {
-		fix: ({ status }) => refusalRemedy(status).fix,
-		text: ({ status, error }, fix) =>
-			`Masakari refuses hostmonitor's notifications (${error}). Failed hosts cannot be evacuated. ${refusalRemedy(status).lead}, run: ${fix}`,
-	},
-	'credentials-end': {
-		fix: () => 'openstack application credential create',
-		text: ({ ends_at }, fix) =>
-			`hostmonitor's OpenStack credentials expire at ${timeText(ends_at)}. After that no failed host is evacuated. Put new ones into clouds.yaml on each controller: set a new password, or run: ${fix} NAME`,
-	},
-	'clock-wrong': {
-		fix: () => 'chronyc makestep',
-		text: ({ seconds }, fix) =>
-			`This controller's clock is ${clockOffsetText(seconds)}. It reports no failed host until they agree. If Masakari's clock is the correct one, on this controller run: ${fix}`,
-	},
-	'clock-unknown': {
-		text: () =>
-			"Masakari's responses have no Date header, so a wrong clock on this controller would go unnoticed. If HAProxy is in front of Masakari, add to its configuration: http-response set-header Date %[date,http_date]",
-	},
-	'notification-unknown': {
-		fix: fixes.deleteKey,
-		text: ({ name, uuid, foreign }, fix) => {
-			const details = foreign
-				? `its notification ${uuid} is for another host`
-				: `Masakari has no notification ${uuid}`;
-			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. Only if ${name} is powered off, and you accept an evacuation that erases local disks, ${clearOnMaintenanceText} and, after that, run: ${fix}`;
-		},
-	},
-	'out-of-service': {
-		fix: fixes.return,
-		text: ({ name }, fix) =>
-			`${name} is up, but Masakari still has it on maintenance. ${unprotected} If it is fit to run VMs again, run: ${fix}`,
-	},
-	'forced-down': {
-		fix: fixes.return,
-		text: ({ name }, fix) =>
-			`Nova has ${name} forced down, so it gets no VMs, and those on it cannot be started or stopped. If it is up and fit to run VMs, run: ${fix}`,
-	},
-	'return-waits': {
-		text: ({ name, error }) =>
-			`${name} is back, but gets no VMs yet. Its return to service is not complete: ${error}`,
-	},
-	'segment-disabled': {
-		fix: fixes.enableSegment,
-		text: ({ segment, names }, fix) =>
-			`The failover segment ${segment} is disabled in Masakari, so ${nameListText(names)} would not be evacuated after a failure. Unless that is intended, run: ${fix}`,
-	},
-	'no-segment': {
-		fix: fixes.addToSegment,
-		text: ({ name }, fix) =>
-			`${name} is in no failover segment of Masakari. ${unprotected} If that is intended, add it to hosts.exclude on every controller. Otherwise run: ${fix}`,
-	},
-	'segment-host-server': {
-		text: ({ name, segment }) =>
-			`${name} is in the failover segment ${segment}, but is not monitored, because it is a Consul server. ${unprotected} To monitor it, set hosts.servers to true on every controller.`,
-	},
-	'segment-host-unknown': {
-		fix: ({ name, segment }) =>
+export const openStackMessages: Templates<OpenStackFindingFacts> = {
+	'masakari-unreadable': () => ({
+		summary: 'This controller cannot log in to Masakari, or cannot reach it',
+		outlook: 'Failed hosts are evacuated only if another controller can.',
+		next: "after a 401, renew the credentials in each controller's clouds.yaml. Otherwise check masakari-api.",
+	}),
+	'masakari-refuses': ({ status }) => ({
+		summary: "Masakari refuses hostmonitor's notifications",
+		outlook: 'No failed host is evacuated.',
+		...(refusalSteps[status ?? 0] ?? run('fix that error, then', 'hostmonitor validate --online')),
+	}),
+	'credentials-end': ({ ends_at }) => ({
+		summary: `hostmonitor's OpenStack credentials expire at ${timeText(ends_at)}`,
+		outlook: 'After that no failed host is evacuated.',
+		next: 'put new ones into clouds.yaml on each controller.',
+		fix: 'openstack application credential create',
+		details: 'Set a new password, or run: openstack application credential create NAME',
+	}),
+	'clock-wrong': ({ seconds }) => ({
+		summary: `This controller's clock is ${clockOffsetText(seconds)}`,
+		outlook: 'It leaves failed hosts to the other controllers until the clocks agree.',
+		...run('if chronyc tracking shows that this clock is the wrong one', 'chronyc makestep'),
+	}),
+	'clock-unknown': () => ({
+		summary: "Masakari's responses have no Date header",
+		outlook: 'A wrong clock on this controller would go unnoticed.',
+		next: 'if HAProxy is in front of Masakari, configure: http-response set-header Date %[date,http_date]',
+	}),
+	'notification-unknown': ({ name, uuid, key, foreign }) => ({
+		summary: `${name} is recorded as reported, but its VMs may never have been evacuated`,
+		evidence: `notification ${uuid} is ${foreign ? 'for another host' : 'unknown to Masakari'}`,
+		outlook: 'It is not reported again.',
+		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
+		...onlyIf(
+			`Only if ${name} is powered off, and you accept an evacuation that erases local disks, ${clearOnMaintenanceText} and, after that`,
+			fixes.deleteKey({ key }),
+		),
+	}),
+	'out-of-service': ({ name }) => ({
+		summary: `${name} is up, but Masakari still has it on maintenance`,
+		outlook: unprotected,
+		...run('if it is fit to run VMs again', fixes.return({ name })),
+	}),
+	'forced-down': ({ name }) => ({
+		summary: `Nova has ${name} forced down: its VMs cannot be started or stopped`,
+		outlook: 'It gets no VMs until it is returned to service.',
+		...run('if it is up and fit to run VMs', fixes.return({ name })),
+	}),
+	'return-waits': ({ name }) => ({
+		summary: `${name} is back, but its return to service is not complete`,
+		outlook: 'It gets no VMs until then.',
+		next: 'remove that obstacle.',
+	}),
+	'segment-disabled': ({ segment, names }) => ({
+		summary: `The failover segment ${segment} is disabled in Masakari`,
+		evidence: nameListText(names),
+		outlook: 'Its hosts would not be evacuated after a failure.',
+		...run('unless that is intended', fixes.enableSegment({ segment })),
+	}),
+	'no-segment': ({ name }) => ({
+		summary: `${name} is in no failover segment of Masakari`,
+		outlook: unprotected,
+		...run('unless it belongs in hosts.exclude', fixes.addToSegment({ name })),
+	}),
+	'segment-host-server': ({ name, segment }) => ({
+		summary: `${name} of segment ${segment} is not monitored, because it is a Consul server`,
+		outlook: unprotected,
+		next: 'set hosts.servers to true on every controller.',
+	}),
+	'segment-host-unknown': ({ name, segment }) => ({
+		summary: `${name} of segment ${segment} is unknown to Consul: its VMs may be down`,
+		outlook: 'hostmonitor cannot evacuate it.',
+		next: 'check its console. If it is running, start its Consul agents.',
+		...onlyIf(
+			'Only if it was retired',
 			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,
-		text: ({ name, segment }, fix) =>
-			`${name} is in the failover segment ${segment}, but Consul lists it on no network. It may already be down, and is not evacuated. If it is running, start its Consul agents. ${evacuateByHandText(name)} Only if it was retired, run: ${fix}`,
-	},
-	'segment-host-unseen': {
-		text: ({ name, segment, networks }) =>
-			`${name} is in the failover segment ${segment}, but Consul does not list it on ${networksText(networks)}. It may not be evacuated if it fails. On ${name}, start ${agentUnitsText(networks)}.`,
-	},
-	'name-refused': {
-		text: ({ name }) =>
-			`The host "${shorten(name, 60)}" would not be evacuated: ${refusedName.cause}. ${refusedName.advice}`,
-	},
-	'name-ambiguous': {
-		text: (facts) =>
-			`${facts.name} would not be evacuated: ${ambiguousName.cause(facts)}. ${ambiguousName.advice}`,
-	},
-	'host-unmonitored': {
-		text: ({ name, lacks: missing }) =>
-			`The compute host ${name} is not monitored. Its failure would go unnoticed. ${unmonitoredRemedies[missing]}. If it needs no monitoring, add it to hosts.exclude on every controller.`,
-	},
-	'other-monitor': {
-		text: ({ of: host, at }) =>
-			`Another monitor or a person notified Masakari about ${host} at ${timeText(at)}. A second monitor bypasses hostmonitor's safety rules. With mode: act, stop Masakari's own: the service masakari-hostmonitor or masakari-host-monitor, or the container masakari_hostmonitor.`,
-	},
-	'no-room': {
-		fix: fixes.explain,
-		text: (details, fix) =>
-			`${capitalize(shortageText({ ...details, host: details.name }))}. No VM is down because of this. Free or add capacity. To see which VMs, run: ${fix}`,
-	},
-	'nova-unlisted': {
-		text: ({ error }) =>
-			`Cannot list Nova's compute services (${error}). A compute host that is not monitored could go unnoticed. ${noHeartbeats} Check Nova's API, and that hostmonitor's credentials allow GET /os-services.`,
-	},
-	'nova-unreadable': {
-		text: ({ error }) =>
-			`Cannot query Nova (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later, and with vm_disks: ask not at all. ${noHeartbeats} Check Nova's API and hostmonitor's credentials.`,
-	},
-	'vms-unlisted': {
-		text: ({ of, error }) =>
-			`Nova did not list the VMs of ${of} (${error}). While that fails, vm_disks: ask holds every failed host. Check Nova's speed and permissions, and that Neutron has service_type = network: see docs/requirements.md#openstack-credentials.`,
-	},
-	'nova-refuses': {
-		text: ({ request, error }) =>
-			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later.${request.startsWith('GET') ? ` ${noHeartbeats}` : ''} Grant the permissions in docs/requirements.md#openstack-credentials.`,
-	},
+		),
+	}),
+	'segment-host-unseen': ({ name, networks }) => ({
+		summary: `Consul does not list ${name} on ${networksText(networks)}`,
+		outlook: 'It is in a failover segment, but may not be evacuated if it fails.',
+		next: `on ${name}, start ${agentUnitsText(networks)}.`,
+	}),
+	'name-refused': ({ name }) => ({
+		summary: `Masakari refuses the host name "${shorten(name, 60)}"`,
+		evidence: causeText({ kind: 'name-refused' }),
+		outlook: unprotected,
+		next: 'rename its Consul node, or map the name with networks.NAME.node_names.',
+	}),
+	'name-ambiguous': ({ name, names }) => ({
+		summary: `The name ${name} does not identify one host in Masakari`,
+		evidence: nameListText(names),
+		outlook: unprotected,
+		next: renameStep,
+	}),
+	'host-unmonitored': ({ name, lacks }) => ({
+		summary: `The compute host ${name} is not monitored`,
+		outlook: 'Its failure would go unnoticed.',
+		next: `${monitoringSteps[lacks]}, unless it belongs in hosts.exclude.`,
+	}),
+	'other-monitor': ({ of: host, at }) => ({
+		summary: `Another monitor or a person notified Masakari about ${host}`,
+		evidence: `at ${timeText(at)}`,
+		outlook: "A second monitor bypasses hostmonitor's safety rules.",
+		next: "if hostmonitor has mode: act, stop Masakari's own host monitor.",
+	}),
+	'no-room': (facts) => ({
+		summary: `The other hosts may lack the capacity for the VMs of ${facts.name}`,
+		evidence: shortageText({ ...facts, host: facts.name }),
+		outlook: 'No VM is down, but some would stay down after a failure.',
+		...run('free or add capacity. To see which VMs', fixes.explain(facts)),
+	}),
+	'nova-unlisted': () => ({
+		summary: "Nova's compute services cannot be listed",
+		outlook: 'Unmonitored hosts go unnoticed, and heartbeats cannot stop a needless evacuation.',
+		next: "check Nova's API, and that hostmonitor's credentials allow GET /os-services.",
+	}),
+	'nova-unreadable': () => ({
+		summary: 'Nova cannot be queried',
+		outlook: 'Evacuations may start late or be held, and heartbeats cannot stop a needless one.',
+		next: "check Nova's API and hostmonitor's credentials.",
+	}),
+	'vms-unlisted': ({ of }) => ({
+		summary: `Nova did not list the VMs of ${of}`,
+		outlook: 'While that fails, vm_disks: ask holds every failed host.',
+		next: `check Nova's speed, and the permissions and Neutron's service_type in ${permissions}.`,
+	}),
+	'nova-refuses': ({ request }) => ({
+		summary: `Nova refused ${request}`,
+		outlook: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
+		next: `grant the permissions in ${permissions}.`,
+	}),
 };

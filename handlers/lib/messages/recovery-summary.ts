@@ -30,7 +30,8 @@ export function wasPoweredOff(recovery: Recovery): boolean | undefined {
 	return isConfirmed && !isDeclared ? true : undefined;
 }
 
-function powerText(recovery: Recovery): string {
+/** Says whether hostmonitor has powered the host off. */
+export function powerText(recovery: Recovery): string {
 	const { fencing, recover, refences } = recovery;
 	const [proof, isSent] = [nonPowerProofOf(recovery), wasPowerOffSent(recovery)];
 	if (refences) return 'It ran again during its evacuation, and hostmonitor powered it off.';

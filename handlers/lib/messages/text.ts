@@ -1,37 +1,13 @@
-/**
- * Building blocks for messages: templates, truncation, shell quoting and commonly suggested
- * commands.
- */
+/** Building blocks for messages: truncation, shell quoting and commonly suggested commands. */
 
 import type { Vector } from '../model/health.ts';
 import type { VmCount } from '../model/incident.ts';
 import type { Override } from '../model/kv.ts';
 
-/**
- * Turns facts into a message. `fix` returns the command that the operator should run, if there is
- * one. `text` says what happened, what follows from it, and what to do. The command comes last, in
- * one sentence with its condition. A condition precedes its action, because a long text is cut.
- */
-export interface MessageTemplate<Facts> {
-	readonly fix?: (facts: Facts) => string | null;
-	readonly text: (facts: Facts, fix: string) => string;
-}
-
-/** One template for each key of a map from codes to facts. */
-export type MessageTemplates<FactsByKind> = {
-	readonly [Kind in keyof FactsByKind]: MessageTemplate<FactsByKind[Kind]>;
-};
-
 /** A rendered message: its text, and the suggested command if there is one. */
 export interface Message {
 	readonly fix: string | null;
 	readonly text: string;
-}
-
-/** Fills a template with facts. */
-export function renderMessage<Facts>(template: MessageTemplate<Facts>, facts: Facts): Message {
-	const fix = template.fix?.(facts) ?? null;
-	return { fix, text: template.text(facts, fix ?? '') };
 }
 
 /** A list of names in a message is cut after this many. */
@@ -167,40 +143,6 @@ export const fixes = {
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };
 
-/** The step without which Masakari refuses a second notification for a host. */
-export const clearOnMaintenanceText = 'set its on_maintenance to False in Masakari';
-
-/** Follows the condition for `recover`, which also overrides the hold of `vm_disks: ask`. */
-export const diskLossNote = ' (recover erases local disks)';
-
-/** Points to the instructions for running `consul` against the agent of one network. */
-export const agentAccessNote = '(runbook: Sockets and tokens)';
-
-/** The advice for a failed host that no command of hostmonitor can have evacuated. */
-export const evacuateByHandText = (name: string): string =>
-	`If ${name} cannot be started, make sure that it is off, and evacuate its VMs by hand, which erases local disks (runbook: recovery-failed).`;
-
-/** Why Masakari would refuse a host's name in a notification, and how to fix that. */
-export const refusedName = {
-	cause: 'Masakari accepts only host names of 1 to 255 letters, digits, dots, _ and -',
-	advice: 'Rename its Consul node, or map the name with networks.NAME.node_names.',
-};
-
-/**
- * Says how to repair a KV key that does not parse, after its value was saved. Deleting an operator's
- * hold would end it.
- */
-export function unreadableKeyAdvice(key: string): string {
-	const hold = /^paused$/i.test(key) ? 'pause' : /^maintenance\//i.test(key) ? 'maintenance' : null;
-	if (hold)
-		return `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start a power-off or evacuation at once.`;
-	const deletion = 'Then delete the key, which lets a blocked power-off or evacuation start.';
-	if (!/^hosts\//i.test(key)) return deletion;
-	// A name that is escaped in the key is left to the operator.
-	const name = /^hosts\/([a-z\d.-]+)$/i.exec(key)?.[1] ?? 'HOST';
-	return `${deletion} Only if ${name} is powered off and its VMs stay down${diskLossNote}, ${clearOnMaintenanceText} and, after that, run: ${fixes.recover({ name })}`;
-}
-
 /** Describes an operator's override: who set it, until when, and why. */
 export function overrideText({ who, why: reason, until }: Override): string {
 	const end = until === undefined ? '' : ` until ${timeText(until)}`;
@@ -223,13 +165,6 @@ export function healthText(vector: Vector, upDespiteConsul: readonly string[] = 
 		)
 		.join(', ');
 }
-
-/** Explains that several Masakari hosts match a host's name, and how to fix that. */
-export const ambiguousName = {
-	cause: ({ names }: { readonly names: readonly string[] }) =>
-		`its name does not identify one host in Masakari (candidates: ${nameListText(names)})`,
-	advice: "Set the node_name of its Consul agents to the host's name in Nova.",
-};
 
 /**
  * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`

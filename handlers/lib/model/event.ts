@@ -1,5 +1,7 @@
 /** The queue from which events are sent to operators. Times are wall time in ms. */
 
+import type { Parts } from './finding.ts';
+
 export interface Outbox {
 	readonly version: 1;
 	readonly events: readonly QueuedEvent[];
@@ -20,6 +22,8 @@ export interface QueuedEvent {
 	/** The message. It is emptied once the event is sent. */
 	readonly text: string;
 	readonly fix: string | null;
+	/** Set if the message is a finding's, until the event is sent. */
+	readonly parts?: Parts;
 	/**
 	 * `young`: its trigger has not lasted long enough yet. `due`: it is to be sent. `lost`: all
 	 * attempts have failed.

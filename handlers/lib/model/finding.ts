@@ -280,17 +280,47 @@ export interface GroupFacts {
 	readonly incomplete?: true;
 }
 
+/** What the message about a failed host depends on, beside its facts. */
+export interface Situation {
+	/** How many VMs were running when it failed. Null if Nova has not said. */
+	readonly vms?: number | null;
+	readonly isPartlyReachable?: boolean;
+	/** `fencing.mode` is `power-off`. */
+	readonly powersOff?: boolean;
+	readonly hasSharedDisks?: boolean;
+	/** Evacuated hosts on which the old copies of their VMs may still run. */
+	readonly unfencedHosts?: readonly string[];
+	/** Set if all other hosts that are up in Nova are disabled. `return` accepts those in `returnable`. */
+	readonly disabledHosts?: Readonly<Record<'names' | 'returnable', readonly string[]>>;
+}
+
+/** The parts of a message. `summary`, `outlook` and `next` together have at most 40 words. */
+export interface Parts {
+	/** The subject and the effect on VMs, in at most 80 characters and without a full stop. */
+	readonly summary: string;
+	/** What it rests on: an error, names or an operator's reason. It may be empty. */
+	readonly evidence: string;
+	/** What hostmonitor will do, and when. */
+	readonly outlook: string;
+	/** One safe step. It follows "Next: ". */
+	readonly next: string;
+	/** The command or the runbook's entry that has the rest. */
+	readonly more: string;
+	/** Branches, and dangerous commands with their conditions, for `explain`. It may be empty. */
+	readonly details: string;
+}
+
 /** One finding. `why` holds its facts. */
 export type Finding<Of extends Code = Code> = {
-	[C in Of]: {
+	[C in Of]: Parts & {
 		readonly code: C;
 		readonly level: Level;
 		/** The lower-cased host name; null unless the finding is about one host. */
 		readonly host: string | null;
 		readonly why: Readonly<FindingFacts[C]>;
-		/** The command that fixes it, if there is one. `text` states when it is safe to run. */
+		/** The command that fixes it, if there is one. `next` or `details` states its condition. */
 		readonly fix: string | null;
-		/** The message for operators. No code parses it. */
+		/** The parts on one line, without `more` and `details`. No code parses it. */
 		readonly text: string;
 		/** Set if this finding replaces those of several hosts. `why` is then about one of them. */
 		readonly group?: GroupFacts;

@@ -6,7 +6,7 @@
 import type { CapacityReport } from '../capacity/report.ts';
 import { findingLine, levelNames } from '../messages/findings.ts';
 import { groupNamesText, maxGroupMessageLength, maxMessageLength } from '../messages/groups.ts';
-import { countText } from '../messages/text.ts';
+import { countText, shorten } from '../messages/text.ts';
 import type { Finding } from '../model/finding.ts';
 import { worstFirst } from './findings.ts';
 import type { MonitoredCounts } from './pipeline-check.ts';
@@ -69,9 +69,8 @@ function abridgedLines(findings: readonly Finding[]): string[] {
 		byCode.set(key, alike);
 	}
 	return [...byCode.values()].map(({ first, count, hosts }) => {
-		const about = hosts.length > 0 ? ` about ${groupNamesText(hosts, 200)}` : '';
-		const text = `${countText(count, 'more finding')}${about}`;
-		return findingLine({ ...first, text, fix: null });
+		const about = hosts.length > 0 ? ` about ${shorten(groupNamesText(hosts, 200), 500)}` : '';
+		return `${levelNames[first.level]}: ${countText(count, 'more finding')}${about} [${first.code}]`;
 	});
 }
 

@@ -112,7 +112,9 @@ function recoveredTriggers(host: string, incident: Incident, { stored }: World):
 	const trigger = triggerOf('host-recovered', [host, opened_at], found);
 	const recovery = withRefences(host, incident, stored);
 	const summary = { ...recoveredMessage(recovery), wasPoweredOff: wasPoweredOff(recovery) };
-	return [{ ...trigger, ...summary, host, level: 'info', actor: attempt.controller }];
+	return [
+		{ ...trigger, ...summary, parts: undefined, host, level: 'info', actor: attempt.controller },
+	];
 }
 
 /**

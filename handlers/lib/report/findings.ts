@@ -1,13 +1,18 @@
 /** Creates and sorts findings: the problems that checks and `status` report to operators. */
 
 import { messageFor } from '../messages/findings.ts';
-import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
+import type { Code, Finding, FindingFacts, Level, Situation } from '../model/finding.ts';
 import { hostIdOf } from '../model/names.ts';
 
 /** Creates a finding. Its message and its suggested command are derived from the facts. */
-export function finding<C extends Code>(code: C, level: Level, facts: FindingFacts[C]): Finding<C> {
+export function finding<C extends Code>(
+	code: C,
+	level: Level,
+	facts: FindingFacts[C],
+	situation: Situation = {},
+): Finding<C> {
 	const host = 'name' in facts && typeof facts.name === 'string' ? hostIdOf(facts.name) : null;
-	return { code, level, host, why: facts, ...messageFor(code, facts) };
+	return { code, level, host, why: facts, ...messageFor(code, facts, situation) };
 }
 
 /** Sorts critical findings before warnings, and keeps the order otherwise. */

@@ -110,7 +110,7 @@ interface HostCondition {
 }
 
 /** Returns the incident's proof, if it still holds. Only a block does for a host that has run since. */
-function standingProof(incident: Incident, hasRun: boolean): NotifiedHostFacts['proof'] {
+export function standingProof(incident: Incident, hasRun: boolean): NotifiedHostFacts['proof'] {
 	if (incident.fencing?.proven_at === undefined) return undefined;
 	const proof = nonPowerProofOf(incident) ?? 'power';
 	return proof === 'block' || !(hasRun || stillSendsHeartbeats(incident)) ? proof : undefined;

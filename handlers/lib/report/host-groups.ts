@@ -10,7 +10,8 @@
 import { mayOmitFlappingHosts } from '../decide/host/flapping.ts';
 import { graceStartOf } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
-import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
+import { sameFindingWording, stormWording } from '../messages/groups.ts';
+import { lineOf } from '../messages/parts.ts';
 import type { Finding, GroupFacts } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import type { Hold } from '../model/hold.ts';
@@ -19,6 +20,7 @@ import { timers } from '../model/timers.ts';
 import { problemKey } from './findings.ts';
 import { flappingFinding } from './flapping.ts';
 import { isAboutUnrecoveredHost } from './pipeline-check.ts';
+import { cloudSituation, vmCountOf } from './situation.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
 export type Members = readonly [Finding, ...Finding[]];
@@ -153,6 +155,15 @@ function racksOf(members: Members, { world }: Plan): string[] {
 	return racks.every((rack) => /\d|rack/.test(rack)) ? racks : [];
 }
 
+/** Returns how many VMs of these hosts are affected, or null if that is unknown for any. */
+function affectedVmsOf(members: Members, { world }: Plan): number | null {
+	const counts = members.flatMap(({ code, host, why: facts }) => {
+		if ('uuid' in facts && 'vms' in facts && facts.vms) return facts.vms.total - facts.vms.running;
+		return (code === 'vms-stopped' ? facts.stopped : vmCountOf(host ?? '', world)) ?? [];
+	});
+	return counts.length < members.length ? null : counts.reduce((sum, count) => sum + count);
+}
+
 /**
  * Returns the one finding of a group. It has the code, the level and the facts of the group's worst
  * host, and no `host`. A single finding is returned as it is.
@@ -179,8 +190,11 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	// The storm message warns of a later evacuation, which would be wrong with `mode: observe`.
 	const holds = holdsOf(worst);
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
-	const message = isStorm ? stormMessage(group, worst, readings) : sameFindingMessage(group, worst);
-	return { ...worst, ...message, host: null, group };
+	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan) };
+	const wording = isStorm
+		? stormWording(group, worst, readings, situation)
+		: sameFindingWording(group, worst, situation);
+	return { ...worst, ...wording, text: lineOf({ ...worst, ...wording }), host: null, group };
 }
 
 /**

@@ -47,14 +47,14 @@ export function fittingTriggers(
 	const fitting: EventTrigger[] = [];
 	const leftOut = new Map<string, EventTrigger[]>();
 	for (const trigger of triggers.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-		const { kind, text, isUnreachable, group } = trigger;
+		const { kind, text, parts = {}, isUnreachable, group } = trigger;
 		const limit = admissionLimits[isUnreachable ? 'unreachable' : group ? 'group' : 'single'];
 		// Triggers without a host are few: they are about controllers.
 		if (hostsOfTrigger(trigger).length === 0 || isQueued(trigger)) fitting.push(trigger);
 		else if ((counts.get(kind) ?? 0) < limit.eventsPerKind && bytes < limit.bytes) {
 			fitting.push(trigger);
 			count(kind);
-			bytes += eventOverheadBytes + text.length;
+			bytes += eventOverheadBytes + text.length + JSON.stringify(parts).length;
 		} else {
 			const key = `${kind} ${rankOf(trigger)}`;
 			leftOut.set(key, [...(leftOut.get(key) ?? []), trigger]);

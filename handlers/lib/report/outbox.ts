@@ -5,7 +5,8 @@
  */
 
 import { maxGroupMessageLength, maxMessageLength } from '../messages/groups.ts';
-import { shortenMessage } from '../messages/text.ts';
+import { lineOf } from '../messages/parts.ts';
+import { shorten, shortenMessage } from '../messages/text.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { timersMs } from '../model/timers.ts';
@@ -61,15 +62,11 @@ const keyOfEvent = ({ ongoing, id }: QueuedEvent): string => ongoing ?? id;
  * the trigger has lasted `minDurationMs`. Then it is `due`.
  */
 export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp): QueuedEvent {
-	const { kind, host, level, code, fix, minDurationMs, actor = self, group } = trigger;
+	const { kind, host, level, code, fix, minDurationMs, actor = self, group, parts } = trigger;
 	const key = keyOfTrigger(trigger);
 	// `ends` is the id of the event that an all-clear closes.
 	const isGrowing = group !== undefined && group.ends === undefined;
-	const maxLength = group
-		? maxGroupMessageLength
-		: kind === 'recovery-failed'
-			? 800
-			: maxMessageLength;
+	const maxLength = group ? maxGroupMessageLength : maxMessageLength;
 	// `host-waits` (a failed host is not evacuated), `controller-fails` and groups can recur with the
 	// same key, so their ids include the time. The other keys are unique to their outage.
 	const canRecur = kind === 'host-waits' || kind === 'controller-fails' || isGrowing;
@@ -80,8 +77,9 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		host,
 		level,
 		code,
-		text: shortenMessage(trigger, maxLength),
+		text: parts ? lineOf(parts, maxLength) : shortenMessage(trigger, maxLength),
 		fix,
+		...(parts && { parts: { ...parts, evidence: shorten(parts.evidence, maxLength) } }),
 		state: minDurationMs || isGrowing ? 'young' : 'due',
 		at: now,
 		seen_at: now,
@@ -327,7 +325,8 @@ export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): Queued
 
 /** Returns the event after its program has ended. `error` is null if it succeeded. */
 export function eventAfterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
-	if (error === null) return { ...event, state: 'sent', text: '', fix: null, error };
+	const { parts, ...withoutParts } = event;
+	if (error === null) return { ...withoutParts, state: 'sent', text: '', fix: null, error };
 	const { maxTries, firstRetryMs, maxRetryMs } = eventLimits;
 	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';
 	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));

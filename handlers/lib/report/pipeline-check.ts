@@ -26,6 +26,7 @@ import {
 	recoveryFinding,
 	stoppedVmFindings,
 } from './host-findings.ts';
+import { cloudSituation, inSituation } from './situation.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */
 const maxLockMs = 120_000;
@@ -162,7 +163,8 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		const ofHost = facts.incident ? null : hostFindingWithoutIncident(facts, plan);
 		if (ofHost) findings.push(ofHost);
 	}
-	return worstFirst(findings);
+	const cloud = cloudSituation(plan);
+	return worstFirst(findings).map((found) => inSituation(found, plan, cloud));
 }
 
 const unrecoveredCodes: readonly Code[] = [

@@ -18,6 +18,7 @@ import { bmcFaultFinding } from './fencing-check.ts';
 import { finding } from './findings.ts';
 import { addressChangeFinding, remedyFactsOf } from './host-findings.ts';
 import { stuckLockFindings } from './pipeline-check.ts';
+import { inSituation } from './situation.ts';
 
 /**
  * Why a host is unprotected, as the label of a metric. The last four apply to all hosts at once.
@@ -145,10 +146,13 @@ function cephCapsReason(host: string, { settings, stored }: World): UnprotectedF
 }
 
 /** A host on which only a kernel answers has lost its VMs already, and is not being evacuated (I15). */
-function onlyKernelReason(host: string, { hosts }: Plan): UnprotectedFinding | null {
-	const { name = host, onlyKernelOn: networks = [] } = hosts.get(host) ?? {};
+function onlyKernelReason(host: string, plan: Plan): UnprotectedFinding | null {
+	const { name = host, onlyKernelOn: networks = [] } = plan.hosts.get(host) ?? {};
 	if (networks.length === 0) return null;
-	return { reason: 'dead', ...finding('only-kernel-runs', 1, { name, networks }) };
+	return {
+		reason: 'dead',
+		...inSituation(finding('only-kernel-runs', 1, { name, networks }), plan),
+	};
 }
 
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
@@ -159,10 +163,8 @@ function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const holds = holdsOn(host, plan);
 	const gate = holds[0]?.gate;
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
-	return {
-		reason: gate,
-		...finding(`held-by-${gate}`, 1, { ...remedyFactsOf(facts, plan.world), holds, dead: true }),
-	};
+	const details = { ...remedyFactsOf(facts, plan.world), holds, dead: true };
+	return { reason: gate, ...inSituation(finding(`held-by-${gate}`, 1, details), plan) };
 }
 
 /**

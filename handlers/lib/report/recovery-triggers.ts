@@ -4,7 +4,7 @@ import type { Plan } from '../decide/plan.ts';
 import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { keepsHeartbeats } from '../decide/recovery/still-in-use.ts';
-import { failureSummaryText, wasPoweredOff } from '../messages/recovery-summary.ts';
+import { failureSummaryText, powerText, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import type { Incident } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
@@ -73,8 +73,10 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	const recovery = withRefences(host, incident, stored);
-	const text = `${failureSummaryText(recovery)} ${trigger.text}`;
-	return [{ ...trigger, ...delay, text, wasPoweredOff: wasPoweredOff(recovery) }];
+	const evidence = `${powerText(recovery)} ${found.evidence}`;
+	const details = `${failureSummaryText(recovery)} ${found.details}`;
+	const parts = trigger.parts && { ...trigger.parts, evidence, details };
+	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
 }
 
 /** Returns the triggers for all findings that have one of `recoveryFailureCodes`. */

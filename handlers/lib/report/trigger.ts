@@ -2,7 +2,7 @@
 
 import { levelNames } from '../messages/findings.ts';
 import type { Message } from '../messages/text.ts';
-import type { Code, Finding } from '../model/finding.ts';
+import type { Code, Finding, Parts } from '../model/finding.ts';
 import type { Members } from './host-groups.ts';
 
 /**
@@ -25,6 +25,8 @@ export interface EventTrigger extends Message {
 	readonly about: readonly (string | number)[];
 	readonly level: 'info' | 'warning' | 'critical';
 	readonly code: Code | null;
+	/** Set if the message is a finding's. */
+	readonly parts?: Parts | undefined;
 	/** The lower-cased host name, if the trigger is about one host. */
 	readonly host: string | null;
 	/** The condition must last this long before an event is sent. */
@@ -53,8 +55,9 @@ export function triggerOf(
 	about: EventTrigger['about'],
 	found: Finding,
 ): EventTrigger {
-	const { level, code, host, text, fix } = found;
-	return { kind, about, level: levelNames[level], code, host, text, fix };
+	const { level, code, host, text, fix, summary, evidence, outlook, next, more, details } = found;
+	const parts = { summary, evidence, outlook, next, more, details };
+	return { kind, about, level: levelNames[level], code, host, text, fix, parts };
 }
 
 /** Returns the `group` of a trigger. `triggersOf` makes the trigger for any part of the group. */

@@ -21,6 +21,12 @@ const eventShape = shape.object({
 	code: shape.orNull(shape.string),
 	text: shape.string,
 	fix: shape.orNull(shape.string),
+	/** The parts of a finding. Other events have none. */
+	summary: shape.optional(shape.string),
+	evidence: shape.optional(shape.string),
+	outlook: shape.optional(shape.string),
+	next: shape.optional(shape.string),
+	more: shape.optional(shape.string),
 });
 const eventParser = parserOf('receivedEvent', eventShape);
 

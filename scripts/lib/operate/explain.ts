@@ -54,7 +54,7 @@ export function decisionText({ health, decision, gates: gateStates }: Explanatio
 	const closedLabel = premise === 'now' ? 'HOLDS' : 'WOULD HOLD';
 	const rows = gateStates.flatMap(({ gate, holds, text, advice }) => [
 		[gate, holds ? closedLabel : 'ok', text],
-		...(advice ? [['', '', advice]] : []),
+		...(advice?.split('\n') ?? []).map((line) => ['', '', line]),
 	]);
 	return [health.text, heading + text, ...(rows.length > 0 ? [tableText(rows)] : [])].join('\n');
 }

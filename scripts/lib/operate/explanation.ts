@@ -20,13 +20,14 @@ import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import { openGateText } from '../../../handlers/lib/messages/open-gates.ts';
+import { diskLossNote } from '../../../handlers/lib/messages/parts.ts';
 import {
-	diskLossNote,
+	capitalize,
 	fixes,
 	healthText,
 	networksText,
 } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import type { Finding, Situation } from '../../../handlers/lib/model/finding.ts';
 import { isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
 import { codeOfGate, type GateCode, gateCodes } from '../../../handlers/lib/model/hold.ts';
 import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
@@ -38,6 +39,7 @@ import {
 	isAboutUnrecoveredHost,
 } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { cloudSituation, inSituation } from '../../../handlers/lib/report/situation.ts';
 import { durationText } from '../cli/tables.ts';
 
 /** One gate, with the reason why it is open or closed. */
@@ -98,7 +100,11 @@ function outvotedText(
 }
 
 /** Returns all gates in their order. No `recover` is suggested for a hypothetical failure. */
-function gateStatesOf({ facts, holds, context }: WhatIf, isHypothetical: boolean): GateState[] {
+function gateStatesOf(
+	{ facts, holds, context }: WhatIf,
+	isHypothetical: boolean,
+	situation: Situation,
+): GateState[] {
 	const { host } = facts;
 	const hasOverride = hasRecoverOverride(context, host);
 	const firstGate = holds[0]?.gate ?? '';
@@ -121,8 +127,9 @@ function gateStatesOf({ facts, holds, context }: WhatIf, isHypothetical: boolean
 		if (gate === 'outvoted' && firstGate !== gate)
 			return withText(outvotedText(host, causeText(hold), firstGate, context));
 		if (isHypothetical && isOpenedByRecover) return withText(whatIfCauseText(hold));
-		const remedy = remedyFor({ ...remedyFactsOf(facts, context), dead: !isHypothetical }, hold);
-		return { ...withText(causeText(hold)), advice: remedy.text || null, fix: remedy.fix };
+		const heldHost = { ...remedyFactsOf(facts, context), ...situation, dead: !isHypothetical };
+		const { next, details, fix } = remedyFor(heldHost, hold);
+		return { ...withText(causeText(hold)), advice: `${capitalize(next)}\n${details}`.trim(), fix };
 	});
 }
 
@@ -144,7 +151,7 @@ function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome, isHypothetical: boole
 		const advice =
 			isHypothetical || mayBeRunning
 				? ''
-				: ` Only if it is powered off${diskLossNote}, run: ${fixes.recover({ name })}`;
+				: ` Only if it is powered off${diskLossNote(evaluation.context.settings)}, run: ${fixes.recover({ name })}`;
 		return { outcome: verdict, text: `not evacuated, because ${reason}.${advice}` };
 	}
 	if (evaluation.holds.length === 0) return ifNotHeld;
@@ -199,7 +206,9 @@ export function explainHost(
 		health,
 		decision: { premise, assumed, ...outcomeOf(evaluation, ifNotHeld, premise !== 'now') },
 		gates:
-			evaluation.facts.verdict === 'recovery' ? gateStatesOf(evaluation, premise !== 'now') : [],
+			evaluation.facts.verdict === 'recovery'
+				? gateStatesOf(evaluation, premise !== 'now', cloudSituation(currentPlan))
+				: [],
 	});
 	const evacuationWith = (changes: Vector) => {
 		const vector = { ...facts.vector, ...changes };
@@ -210,7 +219,7 @@ export function explainHost(
 	if (facts.incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = facts.incident;
 		const text = needsPowerOff(facts, world)
-			? textWithCode(incidentFinding(host, facts.incident, currentPlan))
+			? textWithCode(inSituation(incidentFinding(host, facts.incident, currentPlan), currentPlan))
 			: `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
 		const decision = { premise: 'now', assumed, outcome: 'notified', text } as const;
 		return { host, health, decision, gates: [] };

@@ -14,7 +14,6 @@ import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { contextOf, holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { heldByTemplate } from '../../../handlers/lib/messages/holds.ts';
 import { healthText, networksText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -22,7 +21,9 @@ import { powerOffMode, type Settings } from '../../../handlers/lib/model/setting
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, PlanContext, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import { addressChangeFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
+import { inSituation } from '../../../handlers/lib/report/situation.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { annotationParsers, parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
@@ -77,8 +78,8 @@ function reasonToRefuse(
 	if (answering) return `${name} cannot be recovered: ${causeText(answering)}. ${advice}`;
 	const addressChange = hasIsOffOption ? undefined : answeringOldAddress(facts, world);
 	if (addressChange) {
-		const { text } = addressChangeFinding(facts, addressChange, world);
-		return `${text}\nOnly if you have seen that ${name} has no power, add --is-off.`;
+		const { text, details } = addressChangeFinding(facts, addressChange, world);
+		return `${text}\n${details && `${details}\n`}Only if you have seen that ${name} has no power, add --is-off.`;
 	}
 	const up = networksUpElsewhere(facts, world);
 	if (verdictIfUp(world.settings.matrix, vector, up) !== 'none') return null;
@@ -169,8 +170,11 @@ function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	const { world } = currentPlan;
 	// Ignore the vote: the other controllers have not seen the override yet.
 	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
-	if (holds.length > 0)
-		return `The request is stored, but another safety rule applies. ${heldByTemplate.text({ ...remedyFactsOf(facts, world), holds, dead: true })}`;
+	if (holds[0]) {
+		const details = { ...remedyFactsOf(facts, world), holds, dead: true };
+		const { text } = inSituation(finding(`held-by-${holds[0].gate}`, 1, details), currentPlan);
+		return `The request is stored, but another safety rule applies. ${text}`;
+	}
 	if (liveViews(world).length === 0)
 		return `${name} is not evacuated yet, because no controller is running its checks. On each controller, run: hostmonitor status`;
 	if (majorityDigest(world) !== world.digest) {

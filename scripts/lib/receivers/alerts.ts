@@ -4,6 +4,7 @@
  * gets an explicit end instead, which a later all-clear moves into the past.
  */
 
+import { runbookPath } from '../../../handlers/lib/messages/parts.ts';
 import type { Alert, ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import type { Delivery } from './receiver.ts';
 
@@ -34,7 +35,7 @@ export function alertOf(
 	extraLabels: Labels,
 	now: number,
 ): Alert {
-	const { id, kind, level, host, group, code, fix, at } = event;
+	const { id, kind, level, host, group, code, fix, at, summary, next } = event;
 	const endsAt = new Date(now + lifetimeMs(event)).toISOString();
 	const expiry = `Without an all-clear, this alert ends at ${endsAt}. That does not mean that the problem is solved: see hostmonitor status.`;
 	return {
@@ -49,9 +50,12 @@ export function alertOf(
 			...(code !== null && { code }),
 		},
 		annotations: {
-			summary: subject,
-			description: message,
-			...(fix !== null && { fix }),
+			summary: summary ?? subject,
+			// The first line of a finding's message is its summary.
+			description: summary === undefined ? message : message.slice(message.indexOf('\n') + 1),
+			...(code !== null && { runbook_url: `file://${runbookPath}#${code}` }),
+			// A dangerous command must not be shown without its condition.
+			...(fix !== null && (next ?? fix).includes(fix) && { fix }),
 			...(level !== 'info' && { expiry }),
 		},
 		startsAt: at,

@@ -3,8 +3,13 @@
 import { access, constants } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
-import { withShorterNameLists } from '../../../handlers/lib/messages/groups.ts';
-import { countText, nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
+import { bodyLines } from '../../../handlers/lib/messages/parts.ts';
+import {
+	countText,
+	nameListText,
+	shorten,
+	shortenMessage,
+} from '../../../handlers/lib/messages/text.ts';
 import { parseEvent, type ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import { DeliveryError, type Receiver, runTool } from './receiver.ts';
 
@@ -18,36 +23,23 @@ const maxTitleLength = 150;
 /** Chats make mentions and links of these characters, and any user can name a VM. */
 const chatName = (name: string): string => shorten(name.replace(/[@<>[\]]/g, '_'), 30);
 
-/** The lengths to which a group's lists of names are cut, one after the other. 0 keeps one name. */
-const nameListLengths = [800, 600, 400, 300, 200, 150, 100, 50, 0];
-
-const cutNote = '… For the rest, see hostmonitor status.';
-
-/**
- * Shortens a group's lists of names, and if that is not enough, drops whole sentences from the end.
- * Any sentence before a command may be a warning about it, so a text that is cut has no command.
- */
-function fittingText({ text, group }: ReceivedEvent, maxLength: number): string {
-	const sentences = text.split(/(?<=\.) /);
-	const commandAt = sentences.findIndex((sentence) => sentence.includes('run: '));
-	const lead = commandAt < 0 ? sentences : sentences.slice(0, commandAt);
-	const cutTexts = lead.map((_, i) => [...lead.slice(0, lead.length - i), cutNote].join(' '));
-	const listLengths = group === undefined ? [] : nameListLengths;
-	const fitting = [text, ...cutTexts]
-		.flatMap((each) => [each, ...listLengths.map((length) => withShorterNameLists(each, length))])
-		.find((each) => each.length <= maxLength);
-	return fitting ?? shorten(lead[0] ?? cutNote, maxLength);
+/** Returns the body's text. Of a finding only the evidence is cut, and of others never a command. */
+function fittingText(event: ReceivedEvent, maxLength: number): string {
+	if (event.summary === undefined) return shortenMessage({ ...event, fix: null }, maxLength);
+	const space = maxLength - bodyLines({ ...event, evidence: '' }).join('\n').length - 1;
+	const evidence = shorten(event.evidence ?? '', Math.max(1, space));
+	return bodyLines({ ...event, evidence }).join('\n');
 }
 
 /** Returns the event within `maxMessageLength`. The VMs' names are left out before text is cut. */
 export function shortForm(event: ReceivedEvent, subject: string): { title: string; body: string } {
 	const title = shorten(subject, maxTitleLength);
 	const code = event.code ? ` [${event.code}]` : '';
-	const footer = shorten(`Sent by ${event.controller} at ${event.at}`, 100);
+	const footer = shorten(`Sent by ${event.controller} at ${event.at}`, 100) + code;
 	const names = (event.vms ?? []).map(({ name }) => chatName(name));
 	const count = countText(names.length, 'VM');
 	const bodyOf = (text: string, vms: string) =>
-		[`${text}${code}`, ...(names.length > 0 ? [vms] : []), footer].join('\n');
+		[text, ...(names.length > 0 ? [vms] : []), footer].join('\n');
 	const maxBodyLength = maxMessageLength - title.length;
 	const text = fittingText(event, maxBodyLength - bodyOf('', count).length);
 	const withNames = bodyOf(text, `${count}: ${nameListText(names)}`);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
-import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
+import { stormWording } from '../../../handlers/lib/messages/groups.ts';
 import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
@@ -75,19 +75,26 @@ for (const [what, changes, expected] of rows) {
 	});
 }
 
-test('the event of a failed recovery has the summary, the failed VMs and the whole command', () => {
+test("a finding's event has its summary as the subject, and its parts as lines and in the JSON", () => {
 	const vms = { total: 14, running: 13, failed: 1, why: ['db-3 (No valid host was found.)'] };
-	const event = eventOf('recovery-failed', { ...recovered, fencing: provenOff, vms });
-	assert.match(
-		eventInput(event, null).env['HOSTMONITOR_MESSAGE'] ?? '',
-		/^n1 failed at .* powered it off\. .*13 of 14 VMs.*db-3 \(No valid host was found\.\).* run: hostmonitor acknowledge n1 \[/,
+	const { stdin, env } = eventInput(
+		eventOf('recovery-failed', { ...recovered, fencing: provenOff, vms }),
+		null,
 	);
+	const { summary, evidence, outlook, next, details, fix } = JSON.parse(stdin);
+	assert.equal(env['HOSTMONITOR_SUBJECT'], `hostmonitor critical: ${summary} [recovery-failed]`);
+	assert.deepEqual(env['HOSTMONITOR_MESSAGE']?.split('\n').slice(0, 5), [
+		'The evacuation of n1 failed: 1 of 14 VMs is down [recovery-failed]',
+		evidence,
+		outlook,
+		`Next: ${next}`,
+		'More: hostmonitor explain n1',
+	]);
+	assert.match(evidence, /db-3 \(No valid host was found\.\)/);
+	assert.ok(details.startsWith('n1 failed at ') && details.endsWith(`, run: ${fix}`), details);
 });
 
-for (const [code, subject] of [
-	['host-blocked', 'n1 is running, but Ceph blocks its address'],
-	['block-missing', 'Ceph no longer blocks n1, so its old VMs could write'],
-] as const) {
+for (const code of ['host-blocked', 'block-missing'] as const) {
 	test(`${code} after a successful evacuation is a critical event with its own subject`, () => {
 		const plan = planAfter(40, {
 			...healthyExcept({ n1: 'up/down/down' }),
@@ -96,20 +103,24 @@ for (const [code, subject] of [
 		const found = finding(code, 2, { name: 'n1', address: '10.0.0.1' });
 		const [trigger = assert.fail()] = failedRecoveryTriggers([found], plan);
 		const { env } = eventInput(queuedEventOf(trigger, stamp), null);
-		assert.equal(env['HOSTMONITOR_SUBJECT'], `hostmonitor critical: ${subject} [recovery-failed]`);
+		assert.equal(
+			env['HOSTMONITOR_SUBJECT'],
+			`hostmonitor critical: ${found.summary} [recovery-failed]`,
+		);
 	});
 }
 
 test("a group's command has --is-off only if a host without a BMC's answer cannot be blocked", () => {
 	const group = { names: ['n1', 'n2'], networks: [], unreachable: true, racks: [] };
 	const messageOf = (...blockable: boolean[]) =>
-		stormMessage(
+		stormWording(
 			group,
 			finding('host-dead', 2, { name: 'n1' }),
 			blockable.map((isBlockable) => ({ power: 'nothing', isBlockable })),
-		);
-	assert.match(messageOf(true, true).text, /blocked in Ceph .* recover n1 n2 --reason/);
-	assert.match(messageOf(true, false).text, /has no power .* recover n1 n2 --is-off/);
+			{},
+		).details ?? '';
+	assert.match(messageOf(true, true), /blocked in Ceph .* recover n1 n2 --reason/);
+	assert.match(messageOf(true, false), /has no power .* recover n1 n2 --is-off/);
 });
 
 test('the test event is no smaller than the alarm for a host with 300 VMs', () => {

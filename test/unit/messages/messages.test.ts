@@ -18,6 +18,7 @@ import {
 	shellQuote,
 	shorten,
 } from '../../../handlers/lib/messages/text.ts';
+import type { Situation } from '../../../handlers/lib/model/finding.ts';
 import {
 	checkOutput,
 	fitLinesToOutputLimit,
@@ -83,20 +84,60 @@ test('many findings of one code do not hide the code or the host of another', ()
 	assert.ok(text.includes(findingLine(many[0] ?? assert.fail())));
 	assert.match(text, findingLinePattern('host-dead', 2, 'last'));
 });
-test('a shortened message keeps its command, together with its condition', () => {
-	const holds = [{ gate: 'disks', kind: 'disks-unknown', error: 'x. '.repeat(99) }] as const;
-	const found = finding('held-by-disks', 2, { name: 'n1', holds, dead: true });
-	assert.match(findingLine(found, 100), /… Only if it is powered off .*, run: hostmonitor recover/);
+test('a long line loses only evidence, and never ends that in half a command', () => {
+	const found = finding('return-waits', 1, {
+		name: 'n1',
+		error: `${'x. '.repeat(60)}If so, run: ${'y '.repeat(50)}`,
+	});
+	assert.match(findingLine(found, 100), /x\. …\)\. It gets no VMs .* Next: .* \[return-waits\]$/);
 });
-test('a shortened message never ends in half a command', () => {
-	const found = finding('twin-nodes', 1, { network: 'storage', nodes: ['N1', 'n1'] });
-	assert.match(findingLine(found, found.text.length - 1), /consul members\. … \[/);
+test('every finding has a summary of 80 characters, and 40 words with its outlook and next step', () => {
+	for (const { summary, outlook, next, text } of everyFinding) {
+		assert.ok(summary && outlook && next && summary.length <= 80, text);
+		assert.ok(`${summary} ${outlook} ${next}`.split(' ').length <= 40, text);
+	}
 });
+test('no next step silences an alert, forces an evacuation or deletes anything', () => {
+	for (const { next } of everyFinding)
+		assert.doesNotMatch(next, /acknowledge|hostmonitor recover|kv delete|host delete|blocklist rm/);
+});
+test('every finding about a held host says how many VMs are affected, or that this is unknown', () => {
+	for (const { code, why } of everyFinding) {
+		if (!('dead' in why) || !why.dead) continue;
+		assert.match(finding(code, 2, why, { vms: 14 }).summary, /: 14 VMs /);
+		assert.match(finding(code, 2, why, { vms: null }).summary, /: VMs \(count unknown\) /);
+	}
+});
+const withoutStorage = {
+	name: 'n1',
+	dead: true,
+	only: { storage: 'down' },
+	holds: [{ gate: 'together', kind: 'fell-together', others: ['n2'], power: null }],
+} as const;
+for (const [caveat, pattern, applies, appliesNot] of [
+	['the loss of local disks', /erases local disks/, {}, { hasSharedDisks: true }],
+	['a power-off by hand', /you have powered off n1/, {}, { powersOff: true }],
+	[
+		'an evacuated host that may run',
+		/^before any repair, power off n7/,
+		{ unfencedHosts: ['n7'] },
+		{},
+	],
+] as const) {
+	test(`${caveat} is mentioned only if it applies`, () => {
+		const adviceIn = (situation: Situation) => {
+			const { next, details } = finding('held-by-together', 2, withoutStorage, situation);
+			return `${next} ${details}`;
+		};
+		assert.match(adviceIn(applies), pattern);
+		assert.doesNotMatch(adviceIn(appliesNot), pattern);
+	});
+}
 test('recover is suggested only after a condition, and never for a host that is up everywhere', () => {
-	for (const { text, why } of everyFinding) {
-		if (!text.includes('hostmonitor recover')) continue;
-		assert.match(text, /[Oo]nly if [^.]*, run: [^.]*hostmonitor recover/);
-		assert.ok(!('dead' in why) || why.dead, text);
+	for (const { details, why } of everyFinding) {
+		if (!details.includes('hostmonitor recover')) continue;
+		assert.match(details, /[Oo]nly if [^.]*, run: [^.]*hostmonitor recover/);
+		assert.ok(!('dead' in why) || why.dead, details);
 	}
 });
 test('the output of a passing check is one line under 80 characters', () => {
@@ -117,7 +158,11 @@ test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
 		new URL('../../fixtures/samples/every-finding.txt', import.meta.url),
 		'utf8',
 	);
-	assert.deepEqual(everyFinding.map(textWithCode), lines.trimEnd().split('\n'));
+	const worded = everyFinding.flatMap((found) => [
+		textWithCode(found),
+		...(found.details ? [`  ${found.details}`] : []),
+	]);
+	assert.deepEqual(worded, lines.trimEnd().split('\n'));
 });
 test('the journal names the gates of a held host, but does not suggest recover: it may be up', () => {
 	const holds = [{ gate: 'together', kind: 'stored', text: 'it failed with n2' }] as const;
@@ -128,8 +173,8 @@ test('each finding code has an example', () => {
 	assert.deepEqual(new Set(everyFinding.map(({ code }) => code)), new Set(findingCodes));
 });
 test('each message contains its host and its command', () => {
-	for (const { text, host, fix } of everyFinding) {
-		assert.ok(text.includes(host ?? '') && text.includes(fix ?? ''), text);
+	for (const { text, details, host, fix } of everyFinding) {
+		assert.ok(text.includes(host ?? '') && (text + details).includes(fix ?? ''), text);
 	}
 });
 test('linePattern matches by code, level and whole name', () => {

@@ -54,7 +54,7 @@ const releasedAnchors = [
 
 test('all links into the runbook resolve, including those of released alerts', () => {
 	const anchors = [...headings.map(anchorOf), ...(page.match(/(?<=<a id=")[^"]+/g) ?? [])];
-	const links = [...releasedAnchors, ...(page.match(/(?<=\]\(#)[^)]+/g) ?? [])];
+	const links = [...releasedAnchors, ...findingCodes, ...(page.match(/(?<=\]\(#)[^)]+/g) ?? [])];
 	assert.deepEqual(
 		links.filter((link) => !anchors.includes(link)),
 		[],

@@ -53,7 +53,7 @@ test('explain shows what holds a failed host, for how long it has been failed, a
 	);
 	assert.match(
 		output,
-		/^ {2}together +HOLDS .*\bn2\b.*\n .*hostmonitor recover n1 --reason "TEXT"/m,
+		/^ {2}together +HOLDS .*\bn2\b.*\n .*\n .*hostmonitor recover n1 --reason "TEXT"/m,
 	);
 	assert.equal(
 		output.match(/hostmonitor recover/g)?.length,

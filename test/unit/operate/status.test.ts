@@ -72,6 +72,12 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		why: { error: '401' },
 		fix: null,
 		text: fault.text,
+		summary: fault.summary,
+		evidence: '401',
+		outlook: fault.outlook,
+		next: fault.next,
+		more: fault.more,
+		details: '',
 	};
 	const { findings, ...status } = composeJsonStatus(currentPlan, [fault]);
 	assert.deepEqual(findings[0], expectedFinding);
@@ -150,7 +156,7 @@ test('every host that is not protected is named, with the reason and the command
 	assert.match(text, /^17 of 23 hosts are protected\.\n/);
 	for (const line of [
 		findingLinePattern('segment-host-unseen', 1, 'n2'),
-		findingLinePattern('held-by-leaving', 1, 'hostmonitor recover n3'),
+		findingLinePattern('held-by-leaving', 1, 'n3'),
 		/--clear w001.* \[held-by-maintenance\]\n {2}The same finding applies to w002, w003\.$/m,
 	]) {
 		assert.match(text, line);

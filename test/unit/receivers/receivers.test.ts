@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { stormMessage } from '../../../handlers/lib/messages/groups.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import { alertOf, decideAlerts } from '../../../scripts/lib/receivers/alerts.ts';
@@ -55,35 +54,40 @@ test('an all-clear of the same cycle is about an earlier outage, and resolves no
 	assert.deepEqual(decideAlerts(alarm, [alertFor('info host-back n1', 5)], now), [alarm]);
 });
 
-test("Apprise's message fits PagerDuty's limit, and has no command if a sentence is missing", () => {
-	const fix = 'hostmonitor acknowledge n1';
-	const { title, body } = shortForm(
-		{
-			...eventOf('critical recovery-failed n1'),
-			text: `${'Long text. '.repeat(100)}If it is off, run: ${fix}`,
-			fix,
-			vms: Array.from({ length: 300 }, () => ({ name: 'x'.repeat(255) })),
-		},
-		'y'.repeat(500),
-	);
-	assert.ok(title.length + body.length <= 1000);
-	assert.match(body, /Long text\. … For the rest, see hostmonitor status\.\n300 VMs\n/);
+const held = finding('held-by-disks', 2, {
+	name: 'n1',
+	dead: true,
+	holds: [{ gate: 'disks', kind: 'local-disks', vms: 2 }],
 });
 
-for (const count of [20, 40, 300]) {
-	test(`Apprise's message for ${count} hosts with long names loses only names`, () => {
-		const names = Array.from({ length: count }, (_, i) => `compute-r7-${i}.dc1.example.org`);
-		const group = { names, networks: ['storage'], unreachable: true, racks: ['r7'] };
-		const example = finding('host-dead', 2, { name: 'n1' });
-		const message = stormMessage(group, example, [{ power: 'nothing', isBlockable: false }]);
-		const event = { ...eventOf('critical host-waits @r7'), ...message, code: 'held-by-together' };
-		const { title, body } = shortForm(event, 'y'.repeat(100));
-		assert.ok(title.length + body.length <= 1000);
-		const [, list = '', more] = /networks: (.*?) and (\d+) more\. /.exec(body) ?? [];
-		assert.deepEqual(list.split(', '), names.slice(0, count - Number(more)));
-		assert.ok(body.includes(message.text.slice(message.text.indexOf('Not evacuated'))), body);
-	});
-}
+test("Apprise's message fits PagerDuty's limit, and loses only evidence and the names of VMs", () => {
+	const { outlook, next, more, summary } = held;
+	const vms = Array.from({ length: 300 }, () => ({ name: 'x'.repeat(255) }));
+	const parts = { summary, evidence: 'n1, '.repeat(500), outlook, next, more };
+	const event = { ...eventOf('critical host-waits n1'), ...parts, vms };
+	const { title, body } = shortForm(event, 'y'.repeat(500));
+	assert.ok(title.length + body.length <= 1000);
+	assert.ok(body.includes(`…\n${outlook}\nNext: ${next}\nMore: ${more}\n300 VMs\n`), body);
+});
+
+test("Apprise's message has no command if a sentence of a text without parts is missing", () => {
+	const text = `${'Long text. '.repeat(100)}If it is off, run: hostmonitor acknowledge n1`;
+	const { body } = shortForm({ ...eventOf('critical recovery-failed n1'), text }, '');
+	assert.ok(body.length <= 1000 && !body.includes('run:'), body);
+});
+
+test("an alert has a finding's summary and its runbook, and no command without its condition", () => {
+	const { code, summary, next, fix } = held;
+	const event = { ...eventOf('critical host-waits n1'), code, summary, next, fix };
+	const { expiry, ...annotations } = alertOf(
+		event,
+		{ subject: '', message: 'a\nb' },
+		{},
+		now,
+	).annotations;
+	const runbook_url = 'file:///usr/share/doc/hostmonitor/checks/README.md#held-by-disks';
+	assert.deepEqual(annotations, { summary, description: 'b', runbook_url });
+});
 
 test("a VM's name is no mention and no link in a chat", () => {
 	const vms = [{ name: '<!channel> @all [a](b)' }];

@@ -292,7 +292,7 @@ test('if not all flapping hosts can be counted, their event says "at least"', as
 	);
 	const event = (await eventsOf(phases)).sent.find(({ code }) => code === 'host-flapping');
 	const { env } = eventInput(event ?? assert.fail(), null);
-	assert.match(env['HOSTMONITOR_SUBJECT'] ?? '', /: at least \d+ hosts are flapping/);
+	assert.match(env['HOSTMONITOR_SUBJECT'] ?? '', /: At least \d+ hosts are flapping/);
 	assert.match(env['HOSTMONITOR_MESSAGE'] ?? '', /^At least \d+ hosts /);
 });
 

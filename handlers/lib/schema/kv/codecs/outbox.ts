@@ -1,13 +1,23 @@
 /**
  * The stored form of the event queue. `model/event.ts` explains the fields.
  *
- * Compat 0.3.0: that release shares the queue. It keeps `group`, and sends such an event like any
+ * Compat 0.3.0: that release shares the queue. It keeps `group` and `parts`, and sends such an event like any
  * other without a host.
  */
 
 import type { Outbox, QueuedEvent } from '../../../model/event.ts';
 import * as shape from '../../../shape.ts';
 import { type Codec, withKeyRenamed } from './codec.ts';
+
+const part = shape.string;
+const partShapes = {
+	summary: part,
+	evidence: part,
+	outlook: part,
+	next: part,
+	more: part,
+	details: part,
+};
 
 type StoredEvent = shape.TypeOf<typeof eventShape>;
 const eventShape = shape.object({
@@ -19,6 +29,7 @@ const eventShape = shape.object({
 	code: shape.orNull(shape.text),
 	text: shape.text,
 	fix: shape.orNull(shape.text),
+	parts: shape.optional(shape.object(partShapes)),
 	state: shape.oneOf('young', 'due', 'sent', 'lost'),
 	at: shape.time,
 	seen_at: shape.time,

@@ -1,0 +1,79 @@
+/** The parts that every finding's message has, and the phrases that several templates share. */
+
+import type { Parts, Situation } from '../model/finding.ts';
+import { countText, networksText, shorten, shortenMessage } from './text.ts';
+
+/**
+ * What a template returns. `Parts` has the rules for each part. `evidence` defaults to the fact
+ * `error`. A `fix` that is not in `next` must be in `details`, in one sentence with its condition.
+ */
+export type Wording = Pick<Parts, 'summary' | 'outlook' | 'next'> &
+	Partial<Pick<Parts, 'evidence' | 'details'>> & { readonly fix?: string | null };
+
+/** One template for each key of a map from codes to facts. */
+export type Templates<FactsByCode> = {
+	readonly [Code in keyof FactsByCode]: (facts: FactsByCode[Code], situation: Situation) => Wording;
+};
+
+/** A next step that is a command. `lead` says where or when to run it. */
+export const run = (lead: string, fix: string) => ({ fix, next: `${lead}, run: ${fix}` });
+
+/** A command that is not safe as a next step. The last sentence of `lead` is its condition. */
+export const onlyIf = (lead: string, fix: string) => ({ fix, details: `${lead}, run: ${fix}` });
+
+/** Joins the parts into one line of about `maxLength`. Only the evidence is ever cut. */
+export function lineOf({ summary, evidence, outlook, next }: Parts, maxLength = Infinity): string {
+	const rest = `${outlook} Next: ${next}`;
+	const space = Math.max(200, maxLength - summary.length - rest.length - 5);
+	const shown = shortenMessage({ text: evidence, fix: null }, space);
+	return shorten(`${summary}${shown && ` (${shown})`}. ${rest}`, Infinity);
+}
+
+/** Returns the lines that follow the summary in a mail, a chat or a pager. */
+export const bodyLines = ({ evidence, outlook, next, more }: Partial<Parts>): string[] =>
+	[evidence, outlook, `Next: ${next}`, `More: ${more}`].flatMap((line) => line || []);
+
+/** Where the package installs the runbook. Each code is an anchor there. */
+export const runbookPath = '/usr/share/doc/hostmonitor/checks/README.md';
+
+/** `9 VMs may be down`. `effect` begins with a verb that suits any number. */
+export function vmsText(vms: number | null | undefined, effect = 'may be down'): string {
+	if (vms === 0) return 'no VM was running';
+	return `${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs (count unknown)'} ${effect}`;
+}
+
+/** `lost storage: 9 VMs cannot reach their disks`, for hosts that are up on another network. */
+export function lossText(networks: readonly string[], vms: Situation['vms']): string {
+	const disks = `cannot reach ${vms === 1 ? 'its' : 'their'} disks`;
+	const lost = networks.length > 2 ? countText(networks.length, 'network') : networks.join(' and ');
+	return `lost ${lost}: ${vmsText(vms, networks.includes('storage') ? disks : 'may be cut off')}`;
+}
+
+/** What a recovery does to a host that is running. */
+export const recoveredText = ({ powersOff }: Situation): string =>
+	powersOff ? 'powered off and evacuated' : 'evacuated';
+
+/** Follows the condition for `recover`, which also overrides the hold of `vm_disks: ask`. */
+export const diskLossNote = ({ hasSharedDisks }: Situation): string =>
+	hasSharedDisks ? '' : ' (an evacuation erases local disks)';
+
+/**
+ * Returns the step that repairs these networks, or else finds out why hosts are unreachable. The
+ * old VMs of an evacuated host would write to their disks again after a repair, so that comes first.
+ */
+export function repairStep(
+	networks: readonly string[],
+	situation: Situation,
+	isOn = false,
+): string {
+	const [evacuated, ...others] = situation.unfencedHosts ?? [];
+	if (evacuated)
+		return `before any repair, power off ${evacuated}${others.length > 0 ? ` and ${others.length} more` : ''}: evacuated VMs may still run there.`;
+	if (networks.length > 0) return `repair ${networksText(networks)}.`;
+	return isOn ? 'check the switches.' : 'check the power, at the BMC or on site.';
+}
+
+/** The step without which Masakari refuses a second notification for a host. */
+export const clearOnMaintenanceText = 'set its on_maintenance to False in Masakari';
+
+export const renameStep = "set its Consul agents' node_name to its name in Nova.";
