@@ -29,6 +29,8 @@ mode: observe
 # waits 45 s, and one that is still up on some network 60 s. If you set confirm, they wait confirm
 # and four times confirm. Read docs/tuning.md before you shorten it.
 # confirm: 15s
+# grace_period sets only the wait of a host that is down on all networks.
+# grace_period: 45s
 
 # Several hosts that fail at the same time look like a switch failure, and are not evacuated.
 # at_once: how many hosts may fail together and still be evacuated.

@@ -6,6 +6,7 @@
 
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
+import { surveyDarkHosts } from './act/survey-dark-hosts.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
@@ -88,20 +89,23 @@ async function hasConcurrentIncidentWrite(
 }
 
 /**
- * Whether this cycle tried to force down a host that was proven off in a storm. `checks/pipeline`
- * then takes further steps in the same run. That proof comes minutes after the failure, when no
- * watch handler is running, and with one step per run a rack's last host would wait for minutes.
+ * Whether this cycle tried to force down a host that was proven off in a storm, or has blocked dark
+ * hosts. `checks/pipeline` then takes further steps in the same run. Such a proof comes minutes after
+ * the failure, when no watch handler is running, and with one step per run a rack's last host would
+ * wait for minutes.
  */
-const hasForcedDownInStorm = (current: Plan, { attemptedFenceOrForceDown }: ActResult) =>
-	attemptedFenceOrForceDown.length > 0 &&
-	stepsOf(current.steps, 'force-down').some(({ host }) =>
-		isProvenOffInStorm(host.host, contextOf(current)),
-	);
+function hasActedInStorm(current: Plan, { attemptedFenceOrForceDown }: ActResult): boolean {
+	const step = recoveryStepIn(current.steps);
+	if (!step || attemptedFenceOrForceDown.length === 0) return false;
+	if (step.kind === 'fence') return step.alongWith !== undefined;
+	const isDark = step.proof === 'block' && !step.host.incident?.fencing?.offs;
+	return isDark || isProvenOffInStorm(step.host.host, contextOf(current));
+}
 
 /**
  * Runs one cycle. `isCheck` is set by the Consul check `checks/pipeline`, and not by watch
  * handlers. With it the cycle also renews the session of this controller's view, repairs the
- * snapshots, reads the BMCs of hosts that failed in a storm, and lists the VMs of hosts that have
+ * snapshots, reads the BMCs of hosts that failed in a storm, asks Ceph about them, and lists the VMs of hosts that have
  * failed or are back. Those requests are slow, so they come last.
  */
 export async function runCycle(context: Context, { isCheck = false } = {}): Promise<Cycle> {
@@ -117,12 +121,14 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (world.hubOutage) context.hubOutage.clear();
 		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();
 		const result = await act(cyclePlan, context);
-		if (isCheck && hasForcedDownInStorm(cyclePlan, result))
+		if (isCheck && hasActedInStorm(cyclePlan, result))
 			await takeDueStepsUntilDeadline(context, world);
-		const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;
+		const asked = isCheck
+			? Promise.allSettled([watchVms(cyclePlan, context), surveyDarkHosts(cyclePlan, context)])
+			: null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);
-		await vmsWatched;
+		await asked;
 		return {
 			plan: cyclePlan,
 			hasDetectedPowerLoss,

@@ -12,6 +12,7 @@ import { openKv } from './io/consul/kv.ts';
 import { probe } from './io/consul/probe.ts';
 import { openFence } from './io/fence/fence-agents.ts';
 import { startFencingProcess } from './io/fence/fencing-process.ts';
+import { readForecastOfDownHosts } from './io/forecast-file.ts';
 import { startKdumpListener } from './io/kdump.ts';
 import { configPath, loadConfig } from './io/load-config.ts';
 import { openConfiguredAuthorize } from './io/openstack/keystone-client.ts';
@@ -129,6 +130,7 @@ export async function openContext(
 		startFencingProcess: (job, waitMs) =>
 			startFencingProcess(config.file, { job, knownHosts: [...knownHosts] }, waitMs),
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
+		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
 		fenceEndDeadline: startedAt + limits.fenceDeadlineSeconds,
 		log,

@@ -114,6 +114,15 @@ test('the check needs the capability to block, and changes no OSD map', async ()
 	await assert.rejects(testRights(readOnlyAccess), /osd blocklist rm: .*EACCES/);
 });
 
+test('the documented key may ask whether Ceph can write, which is unknown without a manager', async () => {
+	const { access } = testbed.ceph;
+	const ceph = openCephCommand(access, AbortSignal.timeout(240_000));
+	await assert.rejects(
+		answerCephRequest({ action: 'test-health', access }, ceph, Date.now()),
+		/it has no manager/,
+	);
+});
+
 test('a host that is cut off with its BMC is blocked, reported, and unblocked once its old VMs are gone', async (t) => {
 	const { ceph, nets, openstack, run, startVm } = testbed;
 	await ceph.createDisk('first');

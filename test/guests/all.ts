@@ -3,3 +3,4 @@
 import './power-off.test.ts';
 import './no-fencing.test.ts';
 import './block.test.ts';
+import './dark-rack.test.ts';

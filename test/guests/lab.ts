@@ -48,12 +48,18 @@ export interface LabGuest extends Pick<Guest, 'untilWrite'> {
 /** A healthy cloud, in which `host` is protected. What a story changes is undone when it ends. */
 export interface Lab {
 	readonly host: LabHost;
-	/** Boots a VM on the host, and resolves once it has stored a record. */
-	bootGuest(): Promise<LabGuest>;
+	/** Another host, behind the same switch. */
+	readonly neighbour: LabHost;
+	/** Boots a VM on one of the two, and resolves once it has stored a record. */
+	bootGuest(host?: LabHost): Promise<LabGuest>;
 	/** The wall time in ms. */
 	now(): number;
 	/** Asks again and again, until the answer is truthy. */
-	until<T>(what: string, find: () => T | NotFound | Promise<T | NotFound>): Promise<T>;
+	until<T>(
+		what: string,
+		find: () => T | NotFound | Promise<T | NotFound>,
+		timeoutMs?: number,
+	): Promise<T>;
 
 	/** Whether Nova's key in Ceph may blocklist another client. */
 	setMayBlocklist(mayBlocklist: boolean): Promise<void>;
@@ -70,8 +76,9 @@ export interface Lab {
 	readEvents(): readonly Omit<SentEvent, 'at'>[];
 	readStatus(): Promise<Status>;
 	runFencingCheck(): Promise<void>;
+	renewForecast(): Promise<void>;
 	/** Runs `hostmonitor return` for long enough to see several heartbeats. Returns whether it succeeded. */
 	tryToReturn(): Promise<boolean>;
 	/** Runs it until it succeeds, and waits until Nova has the host in service. */
-	returnToService(): Promise<void>;
+	returnToService(host?: LabHost): Promise<void>;
 }

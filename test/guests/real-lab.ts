@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
-import { eventually } from '../harness/eventually.ts';
+import { defaultTimeoutMs, eventually } from '../harness/eventually.ts';
 import type { ComputeHost } from '../harness/guests/compute-host.ts';
 import { type Lab as RealCloud, startLab } from '../harness/guests/lab.ts';
 import { slowDownNova } from '../harness/guests/slow-nova.ts';
@@ -73,10 +73,12 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 	const cloud = await started;
 	const { controllers, openstack, ceph, nova } = cloud;
 	const host = cloud.hosts[storiesBegun++ % cloud.hosts.length] ?? assert.fail();
+	const neighbour = cloud.hosts[storiesBegun % cloud.hosts.length] ?? assert.fail();
+	const named = (one?: LabHost) => (one?.name === neighbour.name ? neighbour : host);
 	let isReturned = false;
 	t.after(async () => {
 		await cloud.deleteGuests();
-		host.bmc.resume();
+		for (const { bmc } of cloud.hosts) bmc.resume();
 		// After a story that has failed halfway, so that the next ones have all hosts.
 		if (isReturned) return;
 		await host.boot();
@@ -92,9 +94,11 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 	const earlierEvents = controllers.readEvents().length;
 	return {
 		host: openHost(cloud, host),
-		bootGuest: () => bootGuest(cloud, host),
+		neighbour: openHost(cloud, neighbour),
+		bootGuest: (one) => bootGuest(cloud, named(one)),
 		now: Date.now,
-		until: (what, find) => eventually(find, { what, everyMs: 1000 }),
+		until: (what, find, timeoutMs = defaultTimeoutMs) =>
+			eventually(find, { what, everyMs: 1000, timeoutMs }),
 		setMayBlocklist: async (mayBlocklist) => {
 			if (!mayBlocklist) t.after(() => setCaps(currentCaps));
 			await setCaps(mayBlocklist ? currentCaps : oldCaps);
@@ -112,11 +116,12 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 		readEvents: () => controllers.readEvents().slice(earlierEvents),
 		readStatus: controllers.readStatus,
 		runFencingCheck: () => controllers.runCheck('fencing'),
+		renewForecast: () => controllers.runCheck('room'),
 		// It would wait for minutes by itself.
 		tryToReturn: async () =>
 			(await controllers.hostmonitor(['return', host.name], 40_000)).exitCode === 0,
-		returnToService: async () => {
-			await cloud.returnToService(host);
+		returnToService: async (one) => {
+			await cloud.returnToService(named(one));
 			isReturned = true;
 		},
 	};

@@ -14,7 +14,7 @@ import { isStored, type Write } from '../harness/guests/guest.ts';
 import { loadConfigFor } from '../search/world/setup.ts';
 import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
 
-const [name, controller] = ['compute-1', 'c1'];
+const [name, neighbour, controller] = ['compute-1', 'compute-2', 'c1'];
 /** The longest wait of the real lab. */
 const timeoutSeconds = 480;
 
@@ -38,14 +38,15 @@ async function finish<T>({ time }: Cloud, work: Promise<T>): Promise<T> {
 	return work;
 }
 
-function openHost(cloud: Cloud): LabHost {
-	const { nova, ceph, networks, power, time, journal } = cloud;
+function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost {
+	const { nova, ceph, networks, time, journal } = cloud;
 	const machine = cloud.machine(name);
 	let powerOffs = 0;
 	// A fence agent sends nothing to a host that is off.
 	journal.on(
 		'action',
-		(action) => action === 'power-off' && machine.state !== 'off' && powerOffs++,
+		(action, host) =>
+			action === 'power-off' && host === name && machine.state !== 'off' && powerOffs++,
 	);
 	const reconnect = async (network?: string) => {
 		const isCut = (one: string) => networks.on(one).has(name, 'link');
@@ -66,9 +67,7 @@ function openHost(cloud: Cloud): LabHost {
 		losePower: async () => machine.enter('off'),
 		isOff: () => machine.state === 'off',
 		countPowerOffs: () => powerOffs,
-		setBmcSilent: (isSilent) => {
-			power.bmcReading = (host) => (isSilent && host === name ? 'nothing' : 'on');
-		},
+		setBmcSilent: (isSilent) => void silentBmcs[isSilent ? 'add' : 'delete'](name),
 		cut: async (network) => networks.cut(name, time.seconds, Infinity, network && [network]),
 		reconnect,
 		killLibvirt: async () => nova.loseLibvirt(name),
@@ -79,7 +78,7 @@ function openHost(cloud: Cloud): LabHost {
 }
 
 /** Each copy of the VM writes once a second, as `guest.s` describes. */
-async function bootGuest(cloud: Cloud): Promise<LabGuest> {
+async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 	const { nova, ceph, time } = cloud;
 	const vm = nova.vmsOn(name)[0] ?? assert.fail();
 	const [writes, records]: [Write[], DiskRecord[]] = [[], []];
@@ -114,12 +113,19 @@ async function bootGuest(cloud: Cloud): Promise<LabGuest> {
 /** `GUEST_SEED` decides the delays of gossip, and the phases of the checks. */
 export async function openLab(_: TestContext, settings: LabSettings): Promise<Lab> {
 	const { monitoring, masakariWaitSeconds = 0 } = settings;
+	const isDark = monitoring === 'block-after';
 	const config = await loadConfigFor({
 		fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
-		features: monitoring === 'power-off-or-block' ? ['block'] : [],
+		features: [
+			...(monitoring.includes('block') ? ['block' as const] : []),
+			...(isDark ? ['block-after' as const] : []),
+		],
 	});
 	const seed = Number(process.env['GUEST_SEED'] ?? 1);
-	const cloud = new Cloud(seed, [name, 'compute-2', 'compute-3'], config.settings);
+	const hosts = Array.from({ length: isDark ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
+	const cloud = new Cloud(seed, hosts, config.settings);
+	const silentBmcs = new Set<string>();
+	cloud.power.bmcReading = (host) => (silentBmcs.has(host) ? 'nothing' : 'on');
 	const { nova, ceph, engine, masakari, kv, time } = cloud;
 	const [programs, until] = [new Programs(cloud, config), untilOn(cloud)];
 	const events: QueuedEvent[] = [];
@@ -134,12 +140,14 @@ export async function openLab(_: TestContext, settings: LabSettings): Promise<La
 			() => isEnabled() === (wanted === 'enabled') && nova.isUp(name) === (state === 'up'),
 		);
 	};
-	const tryToReturn = async () =>
-		(await finish(cloud, programs.runCommand(controller, returnHost, [name]))).ok;
+	const tryToReturn = async (host = name) =>
+		(await finish(cloud, programs.runCommand(controller, returnHost, [host]))).ok;
 	return {
 		...{ until, untilService, tryToReturn },
-		host: openHost(cloud),
-		bootGuest: () => bootGuest(cloud),
+		host: openHost(cloud, name, silentBmcs),
+		neighbour: openHost(cloud, neighbour, silentBmcs),
+		bootGuest: (host) => bootGuest(cloud, host?.name ?? name),
+		renewForecast: async () => {},
 		now: () => time.wallTimeMs,
 		setMayBlocklist: async (mayBlocklist) => {
 			ceph.vmsMayBlocklist = mayBlocklist;
@@ -163,9 +171,10 @@ export async function openLab(_: TestContext, settings: LabSettings): Promise<La
 		runFencingCheck: async () => {
 			for (const one of cloud.controllers) await finish(cloud, programs.readFindings(one.name));
 		},
-		returnToService: async () => {
-			await until(`${name} returned`, tryToReturn);
-			await untilService('enabled', 'up');
+		returnToService: async (host) => {
+			const returned = host?.name ?? name;
+			await until(`${returned} returned`, () => tryToReturn(returned));
+			await until(`${returned} up`, () => nova.isSchedulable(returned));
 		},
 	};
 }

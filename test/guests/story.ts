@@ -14,6 +14,8 @@ const { openLab } = await (process.env['LAB'] === 'simulated'
 interface Setting extends LabSettings {
 	/** Runs before the guest is booted. */
 	readonly prepare?: (lab: Lab) => Promise<void>;
+	/** How many hosts fail. Default: 1. */
+	readonly hostCount?: number;
 }
 
 /** What a story has to work with. */
@@ -69,7 +71,7 @@ function openStory(t: TestContext, lab: Lab, guest: LabGuest) {
 	};
 }
 
-/** Defines a story. Its host must be reported exactly once (I2), and returned to service. */
+/** Defines a story. Each host that fails must be reported exactly once (I2), and returned to service. */
 export function story(
 	title: string,
 	setting: Setting,
@@ -79,6 +81,6 @@ export function story(
 		const lab = await openLab(t, setting);
 		await setting.prepare?.(lab);
 		await play(openStory(t, lab, await lab.bootGuest()));
-		assert.equal(await lab.countNotifications(), 1);
+		assert.equal(await lab.countNotifications(), setting.hostCount ?? 1);
 	});
 }

@@ -1593,3 +1593,15 @@
   find: "if (level === 'critical' || host === null) return false;"
   replace: "if (level || host === null) return false;"
   test: "a fenced host that boots during its evacuation is powered off again, and pages"
+
+- name: most-hosts-are-dark
+  breaks: "Hosts are blocked as dark although the controllers may be the ones that are cut off."
+  find: "3 * downCount > total"
+  replace: "downCount > total"
+  test: "a dark rack is left alone if over a third of the hosts are down"
+
+- name: dark-rack-stays-held
+  breaks: "block_after opens no gate."
+  find: "if (gate.isOpenedByBlockAfter && isDark) continue;"
+  replace: ""
+  test: "a dark rack is blocked in one round, and then reported although that exceeds the hourly limit"

@@ -23,7 +23,14 @@ const stepIds = 'abcdefghijklmnopqrstuvwxyz';
 const firstFaultSeconds = 120;
 
 /** These decide which steps are possible, and what follows them. */
-const basicFeatures: readonly Feature[] = ['kdump', 'block', 'converged', 'no-wait', 'fast-boot'];
+const basicFeatures: readonly Feature[] = [
+	'kdump',
+	'block',
+	'block-after',
+	'converged',
+	'no-wait',
+	'fast-boot',
+];
 
 /** Returns the story with a fault of a service made worse: it lasts, or it recurs. */
 export function worsened(story: Story, moments: readonly Moment[]): Story[] {
@@ -51,9 +58,10 @@ export class Generator {
 		const setup = this.#drawSetup();
 		const host = this.#pickHost(setup);
 		const openers = verbsFor(setup).filter((verb) => vocabulary[verb].opens);
+		const special = openers.find((verb) => verb === 'panic' || verb === 'switch-down-with-bmcs');
 		const opener =
-			openers.includes('panic') && random.chance(0.5)
-				? 'panic'
+			special && random.chance(0.5)
+				? special
 				: this.#pick<VerbName>([...openers, 'crash', 'power-loss']);
 		const first = this.#drawStep(setup, 'a', opener, host, ['start', firstFaultSeconds]);
 		const story = { seed: this.#integer(1, 1e6), setup, steps: [first] };
@@ -217,7 +225,12 @@ export class Generator {
 		const fencing = random.chance(0.7) ? 'power-off' : this.#pick(['none', 'verify'] as const);
 		const controllers = random.chance(0.12) ? 5 : 3;
 		const drawn = this.#drawFeatures(fencing);
-		const hosts = this.#integer(drawn.includes('converged') ? controllers + 2 : 4, 8);
+		// At most a third of the hosts may be dark.
+		const minHosts = drawn.includes('block-after') ? 6 : 4;
+		const hosts = this.#integer(
+			Math.max(minHosts, drawn.includes('converged') ? controllers + 2 : 0),
+			8,
+		);
 		return { hosts, controllers, fencing, features: drawn };
 	}
 
@@ -227,6 +240,7 @@ export class Generator {
 		);
 		const isPossible: Partial<Record<Feature, boolean>> = {
 			block: fencing === 'power-off',
+			'block-after': fencing === 'power-off' && drawn.includes('block'),
 			'crash-kernel-on-all-networks': (given ?? drawn).includes('kdump'),
 			// Without a force-down, Nova would refuse every evacuation.
 			'no-wait': fencing !== 'none',

@@ -12,6 +12,10 @@ export const features = {
 	'crash-kernel-on-all-networks': 0.25,
 	/** `fencing.block` */
 	block: 0.45,
+	/** `fencing.block_after: 5m` */
+	'block-after': 0.4,
+	/** `grace_period: 110s` */
+	'long-grace': 0.06,
 	/** The controllers are the first hosts. */
 	converged: 0.15,
 	/** `return_to_service: auto` */

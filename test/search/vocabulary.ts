@@ -32,6 +32,7 @@ export interface Verb {
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
 const isFenced = ({ fencing }: Setup) => fencing !== 'none';
 const blocks = ({ features }: Setup) => features.includes('block');
+const blocksDarkRacks = ({ features }: Setup) => features.includes('block-after');
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
@@ -65,6 +66,13 @@ const verbs = {
 		lasts: [10, 600, 0.2],
 		opens: true,
 		networks: [networks, networks, networks, storage, storage, management],
+	},
+	'switch-down-with-bmcs': {
+		on: 'host',
+		rack: 1,
+		lasts: [200, 900, 0.5],
+		opens: true,
+		isPossibleIn: blocksDarkRacks,
 	},
 	'core-switch-down': {
 		on: 'host',
@@ -101,6 +109,8 @@ const verbs = {
 	'masakari-refuses': outage,
 	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
 	'ceph-monitors-away': { ...outage, isPossibleIn: blocks },
+	// Its placement groups are inactive. The story leaves out what that does to the VMs.
+	'ceph-cannot-write': { ...outage, isPossibleIn: blocksDarkRacks },
 	'consul-stalls': {
 		on: 'cloud',
 		lasts: [8, 300, 0.2],

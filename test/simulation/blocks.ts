@@ -30,6 +30,22 @@ const behindNat: Script = (cloud) => {
 	cloud.recordCephClients('storage');
 };
 
+const afterTenMinutes = {
+	settings: { fencing: { ...options.settings.fencing, blockAfterMs: 600_000 } },
+};
+
+/** With `fencing.block_after`, nothing happens to the rack for this reason. */
+const staysHeld = (reason: string, script: Script): Scenario => ({
+	name: `block_after: a dark rack stays held if ${reason}`,
+	until: 800,
+	script: withoutBmcs((cloud) => {
+		rackFails(cloud);
+		script(cloud);
+	}),
+	expected: [],
+	options: afterTenMinutes,
+});
+
 export const blockScenarios: readonly Scenario[] = [
 	{
 		name: 'block: a host dies with its BMC: blocked, and reported within 95 s',
@@ -97,5 +113,54 @@ export const blockScenarios: readonly Scenario[] = [
 		blocked: ['n01'],
 		forcedDown: ['n01'],
 		options,
+	},
+	{
+		name: 'block_after: a dark rack is blocked and reported after 10 min, and a later crash still is',
+		until: 1150,
+		script: withoutBmcs((cloud) => {
+			rackFails(cloud);
+			cloud.networks.cut('n12', 1000);
+		}),
+		expected: [...rack.map((host) => [host, 100, 600] as const), ['n12', 1000]],
+		blocked: [...rack, 'n12'],
+		forcedDown: [...rack, 'n12'],
+		options: afterTenMinutes,
+	},
+	staysHeld('its switch is back after 9 min', ({ time, networks }) =>
+		time.at(640, () => {
+			for (const host of rack) networks.reconnect(host, networks.names);
+		}),
+	),
+	staysHeld('its BMCs answer', ({ power }) => {
+		power.bmcReading = () => 'on';
+	}),
+	staysHeld('Nova is away', ({ nova, time }) =>
+		time.at(300, () => Object.assign(nova, { isAway: true })),
+	),
+	staysHeld('Ceph cannot write', ({ ceph }) => Object.assign(ceph, { canWrite: false })),
+	staysHeld('an operator has paused', (cloud) =>
+		cloud.put('paused', { version: 1, pauses: { ann: cloud.newOverride() } }),
+	),
+	{
+		name: 'block_after: only the hosts of a dark rack whose VMs fit elsewhere are reported',
+		until: 850,
+		script: withoutBmcs((cloud) => {
+			rackFails(cloud);
+			cloud.nova.forecast = { n01: true, n02: true, n03: false };
+		}),
+		expected: rack.slice(0, 2).map((host) => [host, 100, 600]),
+		blocked: rack.slice(0, 2),
+		forcedDown: rack.slice(0, 2),
+		options: afterTenMinutes,
+	},
+	{
+		name: 'grace_period: a link that is back after 100 s causes nothing, and a crash waits for 110 s',
+		until: 750,
+		script: (cloud) => {
+			cloud.networks.cut('n02', 100, 200);
+			cloud.networks.cut('n01', 600);
+		},
+		expected: [['n01', 600, 110]],
+		options: { settings: { gracePeriodMs: 110_000 } },
 	},
 ];

@@ -5,9 +5,10 @@
  */
 
 import type { Context } from '../context.ts';
-import { plan } from '../decide/plan.ts';
+import { type Plan, plan } from '../decide/plan.ts';
 import {
 	addressToBlock,
+	hasConfirmedBlock,
 	incidentsUnderBlock,
 	isBeingLifted,
 	isEachVmAccountedFor,
@@ -17,6 +18,7 @@ import {
 	wouldCephShowClients,
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
+import { isDarkForLongEnough } from '../decide/recovery/dark-hosts.ts';
 import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
 import { withNonPowerProof } from '../decide/recovery/proof.ts';
 import { countOldCopies } from '../decide/recovery/return-to-service.ts';
@@ -46,21 +48,33 @@ const updateBlock = (
 	update: (block: Block | null) => Block | null,
 ) => updateAnnotation(uninterruptibleKv, 'blocked', host, update);
 
+/** Ceph's clients, and the plan of an observation after that reading. */
+interface Observed {
+	readonly clients: readonly string[];
+	readonly current: Plan;
+}
+
+/** Reading Ceph can outlast `timers.commitLifetime`, so the decision is made again on new reads. */
+async function observeAfterCeph(context: Context): Promise<Observed> {
+	const clients = await (context.ceph ?? withoutCeph)('clients');
+	if (!clients.ok) throw new Error(reasons.cephUnreadable(clients.error));
+	return { clients: clients.addresses, current: plan(await observe(context)) };
+}
+
 /** Returns null once Ceph lists the block, and otherwise the reason why there is no proof. */
-async function setBlock(job: FencingJob, context: Context): Promise<string | null> {
+async function setBlock(job: FencingJob, { clients, current }: Observed, context: Context) {
 	const { ceph = withoutCeph, clock, log } = context;
 	const { host } = job;
-	const clients = await ceph('clients');
-	if (!clients.ok) return reasons.cephUnreadable(clients.error);
-	// Reading Ceph can outlast `timers.commitLifetime`, so the decision is made again on new reads.
-	const { hosts, holds, world } = plan(await observe(context));
+	const { hosts, holds, world } = current;
 	const facts = hosts.get(host);
 	const address = facts ? addressToBlock(facts, world) : null;
 	const incident = facts?.incident;
 	if (!incident || !address || !isCurrentRound(incident, job) || holds.get(host)?.length !== 0)
 		return reasons.blockWithdrawn;
-	const objection = addressObjection(host, world, clients.addresses);
+	const objection = addressObjection(host, world, clients);
 	if (objection !== null) return objection;
+	const isNewAndDark = isDarkForLongEnough(facts, world) && !hasConfirmedBlock(facts, world.stored);
+	if (isNewAndDark && clients.includes(address)) return reasons.stillConnectedToCeph;
 	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
 	if (isExpired()) return reasons.blockWithdrawn;
 	await updateBlock(context, host, (last) => newBlock(last, address, incident));
@@ -82,10 +96,16 @@ async function setBlock(job: FencingJob, context: Context): Promise<string | nul
 	return isListed ? null : reasons.blockNotListed;
 }
 
-/** Runs a committed round in Ceph, and stores its result. */
+/** Runs a committed round in Ceph, and stores its result for each host. */
 export async function runBlockRound(job: FencingJob, context: Context): Promise<void> {
+	const observed = observeAfterCeph(context);
+	const jobs = [job, ...(job.alongWith ?? []).map((round) => ({ ...job, ...round }))];
+	await Promise.all(jobs.map((each) => blockAndRecord(each, observed, context)));
+}
+
+async function blockAndRecord(job: FencingJob, observed: Promise<Observed>, context: Context) {
 	const { self: controller, log } = context;
-	const attempt = setBlock(job, context).catch(messageOf);
+	const attempt = observed.then((found) => setBlock(job, found, context)).catch(messageOf);
 	const error = await whileLeased(context, makeLeaseRenewer(context, job, 'read'), attempt);
 	await recordInRound(context, job, false, (incident, progress) => {
 		if (error !== null) return withRoundResult(incident, { ok: false, error }, progress);

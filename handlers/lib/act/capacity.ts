@@ -1,6 +1,6 @@
 /**
  * Reads the cloud's spare capacity from OpenStack, and caches the forecast in `cache_dir`. It
- * shares nothing with a recovery: no key in KV, no lock and no token.
+ * uses nothing that a recovery needs: no key in KV, no lock and no token.
  */
 
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { forecastCloud } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { hostsOmittedByPlacement, hostsWithMissingVms } from '../capacity/resources.ts';
 import { messageOf } from '../errors.ts';
+import { forecastFile } from '../io/forecast-file.ts';
 import { codeOf } from '../io/http/connection.ts';
 import {
 	type ReadCloudOptions,
@@ -39,7 +40,7 @@ export type CapacityReading =
 	| { readonly ok: false; readonly unknownReason: UnknownReason };
 
 const cacheFiles = {
-	report: 'room.json',
+	report: forecastFile,
 	inventory: 'room-inventory.json',
 	schedule: 'room-schedule.json',
 };

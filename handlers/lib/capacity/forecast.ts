@@ -1,6 +1,6 @@
 /**
  * The capacity forecast: if a host failed now, could all its VMs be restarted on other hosts? The
- * result is only shown to operators. No recovery depends on it.
+ * result is shown to operators. Of all recoveries, only those after `fencing.block_after` depend on it.
  */
 
 import * as shape from '../shape.ts';
@@ -59,6 +59,8 @@ export const cloudForecastShape = shape.object({
 	vms: shape.count,
 	vms_never_moved: shape.count,
 	vms_with_own_disk: shape.count,
+	/** By host that is down, whether its VMs fit beside those of the ones before it. Absent if none is. */
+	down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)),
 	/** What may make the forecast wrong for this cloud. Compat 0.3.0: its cached report lacks it. */
 	not_counted: shape.optional(shape.listOf(uncountedShape)),
 });
@@ -253,6 +255,17 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 	return { pairs, isComplete: true };
 }
 
+/** Admits the hosts that are down one by one, as long as the VMs of all admitted ones fit. */
+function downHostsThatFit(context: ForecastContext): Record<string, boolean> {
+	const down = context.cloud.hosts.flatMap(({ name, isUp }) => (isUp ? [] : [name])).sort();
+	const admitted: string[] = [];
+	for (const host of down) {
+		const counts = refusedCountsByOrder([...admitted, host], 0, context);
+		if (counts.every((count) => count === 0)) admitted.push(host);
+	}
+	return Object.fromEntries(down.map((host) => [host, admitted.includes(host)]));
+}
+
 const worstFirst = (a: Shortage, b: Shortage) =>
 	b.without_room - a.without_room || b.at_most - a.at_most;
 
@@ -286,6 +299,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 		vms_never_moved: vms.length - moved.length,
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
 		not_counted: uncountedOn(hosts, cloud),
+		...(cloud.hosts.some(({ isUp }) => !isUp) && { down_hosts_fit: downHostsThatFit(context) }),
 	};
 }
 

@@ -28,8 +28,13 @@ export type Step =
 	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
 	/** Force the host down in Nova before the notification. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
-	/** Power the host off, read its BMC, or block it in Ceph. */
-	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' | 'block' }
+	/** Power the host off, read its BMC, or block it in Ceph. Dark hosts are blocked `alongWith` it. */
+	| {
+			readonly kind: 'fence';
+			readonly host: HostFacts;
+			readonly next: 'off' | 'read' | 'block';
+			readonly alongWith?: readonly HostFacts[];
+	  }
 	/** The same for a fenced host that runs again during its evacuation. */
 	| {
 			readonly kind: 'refence';

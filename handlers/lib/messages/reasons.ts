@@ -45,6 +45,14 @@ export const reasons = {
 		`a block in Ceph would prove nothing, because VMs use Ceph from ${address}, which is no host's address`,
 	noCephClient:
 		"a block in Ceph would prove nothing, because Ceph has no VM's client at its address",
+	tooManyHostsDown: (down: number, total: number) =>
+		`${down} of ${total} hosts are down, which is over a third`,
+	novaDoesNotAnswer: 'Nova does not answer',
+	novaHasNoHost: "Nova receives no other host's heartbeats",
+	notDownInNova: 'Nova does not have it down',
+	stillConnectedToCeph: 'its VMs are still connected to Ceph',
+	cephNotQueried: 'Ceph has not answered lately',
+	bmcNotRead: 'its BMC has not been tried lately',
 	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
 	blockNotListed: 'Ceph has accepted the block, but does not list it',
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',

@@ -168,6 +168,11 @@ export const annotationShapes = {
 	/** KV `clock/<controller>/`: its boot by Masakari's clock, as found `uptime` seconds later. */
 	clock: shape.kvValue({ boot_id: shape.name, booted_at: shape.time, uptime: shape.count }),
 	'crash-kernel': crashKernelShape,
+	/** KV `dark-hosts/<network>/`: by host, why Ceph or the forecast forbid its block, if they do. */
+	'dark-hosts': shape.kvValue({
+		at: shape.time,
+		objections: shape.recordOf(shape.orNull(shape.text)),
+	}),
 	'early-return': earlyReturnShape,
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */
 	heartbeats: shape.kvValue({

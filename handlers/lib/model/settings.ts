@@ -14,6 +14,8 @@ export type FencingSettings = FencingMode & {
 	readonly kdump?: true;
 	/** In mode `power-off`, a host whose BMC fails is blocked in Ceph at its address on this network. */
 	readonly block?: string;
+	/** After this time, so is a host that has failed with others and whose BMC does not answer. */
+	readonly blockAfterMs?: number;
 };
 
 type FencingMode =
@@ -52,6 +54,8 @@ export interface Settings {
 	 * if the operator has set `confirm`. It is not part of the digest.
 	 */
 	readonly unreachableGraceMs?: number;
+	/** The setting `grace_period`, which replaces both for a host that shows no sign of life. */
+	readonly gracePeriodMs?: number;
 	/**
 	 * The management network, which carries nova-compute's heartbeats. Absent if it is not monitored.
 	 * It follows from the network names, and is not part of the digest.

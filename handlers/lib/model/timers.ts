@@ -254,6 +254,13 @@ export const timers = {
 	 * cannot undo a new block.
 	 */
 	blockLifting: 60,
+	/**
+	 * What Ceph and the forecast have shown about dark hosts counts for this long. It is renewed after
+	 * a third of that time, which leaves room for `cephTimeout`.
+	 */
+	darkHostSurveyLifetime: 90,
+	/** A capacity forecast is renewed every 10 min, and may take 25. An older one counts as none. */
+	forecastLifetime: 2400,
 
 	// Nova
 

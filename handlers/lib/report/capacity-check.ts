@@ -4,9 +4,9 @@
  */
 
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
-
 import type { Finding } from '../model/finding.ts';
 import { hostIdOf } from '../model/names.ts';
+import { timersMs } from '../model/timers.ts';
 import { finding } from './findings.ts';
 import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
@@ -21,13 +21,10 @@ export const reportWithoutForecast = (
 	doubt: reason,
 });
 
-/** A report is outdated after this time. By then the check has missed three readings. */
-const maxReportAgeMs = 40 * 60_000;
-
 /** Returns the cached report, or a report without a forecast if it is outdated. */
 export function reportUnlessOutdated(cached: CapacityReport, now: number): CapacityReport {
 	const { read_at } = cached;
-	const isOld = read_at !== null && Math.abs(now - read_at) > maxReportAgeMs;
+	const isOld = read_at !== null && Math.abs(now - read_at) > timersMs.forecastLifetime;
 	return isOld ? reportWithoutForecast({ kind: 'outdated', about: [] }, read_at) : cached;
 }
 

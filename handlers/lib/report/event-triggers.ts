@@ -74,7 +74,8 @@ const isOnlyPaused = (members: Members, { hosts, world }: Plan): boolean =>
  */
 function unrecoveredDelayMs(found: Finding, [{ host }]: Members, { hosts, world }: Plan): number {
 	const { level, code, group, why: facts } = found;
-	const { settings } = world;
+	// `grace_period` delays no page.
+	const { gracePeriodMs: _, ...settings } = world.settings;
 	const graceMs = gracePeriodMs(hosts.get(host ?? '')?.vector ?? {}, settings);
 	if (level === 1) return group ? graceMs : recoveryGraceMs;
 	if (!code.startsWith('held-by-')) return recoveryGraceMs;

@@ -27,7 +27,7 @@ export const cephAccessSchema = { ...accessShape, additionalProperties: false };
 export type CephRequest = shape.TypeOf<typeof requestShape>;
 
 const requestShape = shape.object({
-	action: shape.oneOf('clients', 'blocks', 'test-rights', 'block', 'unblock'),
+	action: shape.oneOf('clients', 'blocks', 'test-rights', 'test-health', 'block', 'unblock'),
 	/** The IP address to block, to unblock, or to test the rights with. */
 	address: shape.optional(shape.string),
 	access: accessShape,
@@ -58,6 +58,20 @@ export const parseCephResult = parserOf(
 export const parseOsdDump = parserOf(
 	'ceph-osd-dump',
 	shape.object({ blocklist: shape.recordOf(shape.string) }),
+);
+
+/** `status`. The states of the placement groups come from the manager, and are stale without one. */
+export const parseCephStatus = parserOf(
+	'ceph-status',
+	shape.object({
+		health: shape.object({
+			checks: shape.recordOf(shape.object({ summary: shape.object({ message: shape.string }) })),
+		}),
+		mgrmap: shape.object({ available: shape.boolean }),
+		pgmap: shape.object({
+			pgs_by_state: shape.listOf(shape.object({ state_name: shape.string, count: shape.count })),
+		}),
+	}),
 );
 
 export const parseQuorumStatus = parserOf(

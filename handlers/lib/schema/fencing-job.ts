@@ -20,6 +20,10 @@ const jobShape = shape.object({
 	/** The incident's `opened_at` and the round's number, which identify the commit. */
 	openedAt: shape.time,
 	round: shape.count,
+	/** The rounds of further hosts that are blocked in this one. */
+	alongWith: shape.optional(
+		shape.listOf(shape.object({ host: shape.name, openedAt: shape.time, round: shape.count })),
+	),
 	/** The incident's `off_at` before this commit. It is restored if no power-off is sent. */
 	earlierOffAt: shape.optional(shape.time),
 	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */

@@ -104,6 +104,8 @@ export type DurationBounds = readonly [from: string, to: string];
 export const durationBounds = {
 	confirm: ['1s', '10m'],
 	fencing: ['2s', '2m'],
+	// Ceph keeps the session of a client that is cut off for 5 min.
+	blockAfter: ['5m', '24h'],
 } satisfies Record<string, DurationBounds>;
 
 /** Describes a valid duration, for error messages. */

@@ -43,10 +43,13 @@ const fencingModeTexts = {
 };
 
 /** Describes the proofs that need no BMC. */
-const otherProofTexts = ({ kdump, block }: Settings['fencing']): string[] => [
+const otherProofTexts = ({ kdump, block, blockAfterMs }: Settings['fencing']): string[] => [
 	...(kdump ? ['a host that runs its crash kernel is reported at once, and keeps its power'] : []),
 	...(block
 		? [`a host whose BMC fails is blocked in Ceph, at its address on the ${block} network`]
+		: []),
+	...(blockAfterMs
+		? [`so are hosts that fail together with their BMCs, after ${durationText(blockAfterMs)}`]
 		: []),
 ];
 

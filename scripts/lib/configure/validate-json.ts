@@ -30,6 +30,7 @@ function fencingOf({ settings: { fencing }, fencingFile }: Config) {
 		timeout_seconds: fencing.timeoutMs / 1000,
 		force_down: fencing.forceDown ?? false,
 		...(fencing.block && { block: fencing.block }),
+		...(fencing.blockAfterMs && { block_after_seconds: fencing.blockAfterMs / 1000 }),
 		...(fencing.kdump && { kdump: true }),
 	};
 }

@@ -174,6 +174,14 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 		example: 'clock/ctl-1/',
 		value: { version: 1, boot_id: 'b0f6c1de', booted_at: exampleTime, uptime: 60 },
 	},
+	'dark-hosts/NETWORK/': {
+		summary: 'Why Ceph or the forecast forbid to block each host whose `fencing.block_after` ends.',
+		details: 'Null for a host if they do not.',
+		writer: 'Any controller, every 30 s while there are such hosts.',
+		deletion: 'Any time. It is written again.',
+		example: 'dark-hosts/storage/',
+		value: { version: 1, at: exampleTime, objections: { 'compute-1': null } },
+	},
 	'heartbeats/nova/': {
 		summary: 'The heartbeats of hosts that are unreachable, have an incident or are forced down.',
 		details:

@@ -104,6 +104,11 @@ function decisions({ plain: { settings, autoReturnToService } }: Defaults): Sect
 				meaning: `The grace period of a host that is down on all networks. If it is not set, that is ${code(durationText(unreachableMs))}, and ${code(durationText(partlyReachableMs))} for a host that is still up on some network. If it is set, the latter waits ${partlyReachableMs / settings.confirmMs} times \`confirm\`. See [all of its effects](../failure-handling.md#grace-periods).`,
 				default: 'not set',
 			},
+			grace_period: {
+				meaning:
+					'How long a host that is down on all networks waits, unless its BMC or its crash kernel shows that it has stopped. Unlike `confirm`, it [changes nothing else](../tuning.md#grace_period-only-the-wait-of-a-silent-host).',
+				default: 'as `confirm` says',
+			},
 			'storm.at_once': {
 				meaning: `How many hosts may fail within ${code(durationText(timersMs.stormWindow))} of each other and still be evacuated. If more fail, that looks like a switch failure, and they are held.`,
 				default: value(settings.storm.atOnce),
@@ -179,6 +184,10 @@ function fencing({ plain, fenced }: Defaults): Section {
 			'fencing.block': {
 				meaning:
 					'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../ceph-block.md). Needs `fencing.mode: power-off`.',
+			},
+			'fencing.block_after': {
+				meaning:
+					'After this time, hosts that have failed together with their BMCs are [blocked and evacuated](../ceph-block.md#a-dark-rack). Needs `fencing.block`.',
 			},
 			'fencing.kdump': {
 				meaning:

@@ -184,6 +184,9 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 const stillInUseExplanation =
 	"Its nova-compute still sends heartbeats, so Nova refuses to move its VMs. An operator must power it off before Masakari's wait is over, or else power it off and evacuate them by hand.";
 
+const darkRackExplanation =
+	'The hosts and their BMCs stay silent for fencing.block_after, so they are blocked in Ceph and reported. The simulation assumes that Ceph can write, and that their VMs fit elsewhere.';
+
 const proofExplanations: Readonly<Record<NonPowerProof, string>> = {
 	'crash-kernel':
 		'Its crash kernel proves that its VMs are gone, so it is reported at once and keeps its power. The simulation assumes a first message after 20 s.',
@@ -204,6 +207,7 @@ function explanationsOf({ outcomes, recorder, testbed }: FinishedRun): string[] 
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
 		const proof = nonPowerProofOf(incidents[host]?.value ?? {});
+		if (proof === 'block' && !incidents[host]?.value.fencing?.offs) return darkRackExplanation;
 		if (proof) return proofExplanations[proof];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
 		return reportExplanations(settings, lost.length < settings.networks.length);

@@ -194,6 +194,15 @@ export function failuresOf(
 			inject: (testbed) =>
 				testbed.stop(rack, 'rack power lost, BMC unreachable', { state: 'off', withBmc: true }),
 		},
+		!!settings.fencing.blockAfterMs && {
+			id: 'dark-switch',
+			name: "a rack's switches die, and its BMCs are behind them",
+			hosts: rack,
+			inject: (testbed) => {
+				testbed.cut(rack, 'all networks down, BMC unreachable, still running', {});
+				testbed.silenceBmcs(rack);
+			},
+		},
 		rankedHosts.length > 3 && {
 			id: 'three-crashes',
 			name: 'three hosts crash, 10 min apart',

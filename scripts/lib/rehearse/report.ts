@@ -7,6 +7,7 @@ import { nameListText, overrideText, timeText } from '../../../handlers/lib/mess
 import { powerOffMode } from '../../../handlers/lib/model/settings.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
 import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
+import { durationText } from '../cli/tables.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
@@ -203,7 +204,7 @@ function summaryOf({
 	return [
 		`${countText(healthyHosts.length + unhealthyHosts.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
 		`Grace period: ${gracePeriods}.`,
-		`Fencing: ${fencingTexts[fencing.mode]}${fencing.kdump ? ', kdump' : ''}${fencing.block ? ', block in Ceph' : ''}. storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`Fencing: ${fencingTexts[fencing.mode]}${fencing.kdump ? ', kdump' : ''}${fencing.block ? ', block in Ceph' : ''}${fencing.blockAfterMs ? `, dark racks after ${durationText(fencing.blockAfterMs)}` : ''}. storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 

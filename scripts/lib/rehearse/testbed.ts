@@ -193,6 +193,10 @@ export class Testbed {
 		else time.after(5, () => this.whenReported(host, action));
 	}
 
+	silenceBmcs(hosts: readonly string[]): void {
+		for (const host of hosts) this.#silentBmcs.add(host);
+	}
+
 	// Operator actions
 
 	switchOff(hosts: readonly string[]): void {

@@ -29,6 +29,7 @@ import type { Timeline } from './timeline.ts';
 import type { VirtualCeph } from './virtual-ceph.ts';
 import type { VirtualKv } from './virtual-kv.ts';
 import type { VirtualMasakari } from './virtual-masakari.ts';
+import type { VirtualNova } from './virtual-nova.ts';
 
 /**
  * The state of one controller's machine. Its uptime counts from `bootedAt`, and so restarts at a reboot.
@@ -54,6 +55,7 @@ export interface Environment {
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
 	readonly ceph: VirtualCeph;
+	readonly nova: Pick<VirtualNova, 'forecast'>;
 	/** Returns the current fault probabilities. */
 	readonly faults: () => FaultRates;
 	/**
@@ -353,6 +355,7 @@ export function openContext(
 				process.after(waitMs / 1000, resolve);
 			}),
 		...(ceph && { ceph }),
+		readForecast: () => environment.nova.forecast,
 		startKdumpListener: async () => environment.startKdumpListener?.(name),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),

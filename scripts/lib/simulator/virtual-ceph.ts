@@ -7,8 +7,8 @@ import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 
-/** The assumed time of one request, and Ceph's default `mon_session_timeout`. */
-const [requestSeconds, sessionSeconds] = [2, 300];
+/** The assumed time of one request. */
+const requestSeconds = 2;
 
 interface Surroundings {
 	readonly time: Timeline;
@@ -25,6 +25,10 @@ export class VirtualCeph {
 	readonly clientAddresses = new Map<string, string | null>();
 	/** Its monitors answer no request. The VMs go on writing. */
 	isAway = false;
+	/** `mon_session_timeout` */
+	sessionSeconds = 300;
+	/** False while placement groups are inactive. */
+	canWrite = true;
 	/** Whether the VMs' key may blocklist a dead writer, which they must to take over its disk. */
 	vmsMayBlocklist = true;
 	/** By host, when its last VM lost its connection. */
@@ -59,7 +63,7 @@ export class VirtualCeph {
 		const { time, hosts } = this.#cloud;
 		const hasSession = (host: string) =>
 			this.clientAddresses.get(host) !== null &&
-			time.seconds - (this.#disconnectedAt.get(host) ?? Infinity) <= sessionSeconds;
+			time.seconds - (this.#disconnectedAt.get(host) ?? Infinity) <= this.sessionSeconds;
 		return hosts.filter(hasSession).map((host) => this.#addressOf(host));
 	}
 
@@ -77,6 +81,7 @@ export class VirtualCeph {
 		return async (action, address = '') => {
 			await process.sleep(requestSeconds);
 			if (this.isAway || !this.isReachedBy(controller)) return { ok: false, error: 'no answer' };
+			if (action === 'test-health' && !this.canWrite) return { ok: false, error: 'inactive' };
 			if (action === 'block' || action === 'unblock') this.#setBlock(action, address);
 			if (action !== 'clients') return { ok: true, addresses: [...this.blocked] };
 			const [addresses, caps] = [

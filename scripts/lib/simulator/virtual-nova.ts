@@ -71,6 +71,8 @@ export class VirtualNova {
 	clockErrorSeconds = 0;
 	/** Its API answers 503: to all, or to these controllers. */
 	isAway = false;
+	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. */
+	forecast: Readonly<Record<string, boolean>> | null = null;
 	readonly lostByControllers = new Set<string>();
 	/** RabbitMQ is away, so Nova gets no heartbeat and moves no VM. */
 	isBrokerAway = false;

@@ -24,8 +24,13 @@ import { type Controllers, createControllers, type Installation } from './contro
 import { buildGuestImage, followGuest, type Guest, isStored } from './guest.ts';
 import { checkout, createMachine, type LabDirs } from './machine.ts';
 
-/** What watches the hosts: hostmonitor with one of three kinds of fencing, or only Consul. */
-export type Monitoring = 'no-fencing' | 'power-off' | 'power-off-or-block' | 'consul-only';
+/** What watches the hosts: hostmonitor with one of four kinds of fencing, or only Consul. */
+export type Monitoring =
+	| 'no-fencing'
+	| 'power-off'
+	| 'power-off-or-block'
+	| 'block-after'
+	| 'consul-only';
 
 /** A running cloud. */
 export interface Lab {
@@ -80,9 +85,16 @@ function installationFor(
 		name,
 		{ agent: 'fence_ipmilan', options: { ...bmc.options, ipmitool_path: '/usr/bin/ipmitool' } },
 	]);
-	const canBlock = monitoring === 'power-off-or-block';
+	const canBlock = monitoring !== 'power-off';
+	const fencing = { mode: 'power-off', ...(canBlock && { block: 'storage' }) };
+	// With the controllers, two hosts are a third of those that are monitored.
+	const darkRacks = monitoring === 'block-after' && {
+		storm: { at_once: 1, per_hour: 100 },
+		hosts: { servers: true },
+		fencing: { ...fencing, block_after: '5m' },
+	};
 	return {
-		settings: { storm, fencing: { mode: 'power-off', ...(canBlock && { block: 'storage' }) } },
+		settings: { storm, fencing, ...darkRacks },
 		fencingFile: {
 			hosts: Object.fromEntries(entries),
 			...(canBlock && { block: { ...ceph.access, command: '/usr/bin/ceph' } }),

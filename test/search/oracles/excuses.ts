@@ -40,6 +40,7 @@ export const excuses = {
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
 	'joins-a-paged-outage': 'docs/events.md#hosts-that-fail-together',
+	'dark-for-block-after': 'docs/ceph-block.md#a-dark-rack',
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,

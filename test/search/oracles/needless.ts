@@ -83,9 +83,31 @@ export function judgeAction(
 	) {
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
 			...always,
+			'dark-for-block-after': () => action === 'block' && mayBeBlockedAsDark(world, host),
 			...switchExcuses(world, host, delay),
 		});
 	}
+}
+
+/** Whether the host has been without its disks for `block_after`, up to its last block or until now. */
+function wasDark({ history, now, setup }: World, host: string): boolean {
+	const at = history('blocked', host).was(3600) ? history('blocked', host).beganAt : now;
+	const isLongEnough = (to: number) =>
+		history('without-disks', host).longestBetween(to - 320, to) >= 300;
+	return setup.features.includes('block-after') && (isLongEnough(at) || isLongEnough(now));
+}
+
+/** The conditions of the manual, each with the time that its loss may take to be noticed. */
+function mayBeBlockedAsDark(world: World, host: string): boolean {
+	const { history, hosts } = world;
+	const down = hosts.filter((one) => history('without-disks', one).age > 30);
+	return (
+		wasDark(world, host) &&
+		history('bmc-silent', host).was(70) &&
+		3 * down.length <= hosts.length &&
+		history('ceph-cannot-write').age < 100 &&
+		history('nova-away').age < 10
+	);
 }
 
 const hasFailedBesideAnother = (world: World, host: string) =>
@@ -117,6 +139,9 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 	// A rack without power does not count, nor in mode `verify` any host that is off.
 	const counts = (one: string) =>
 		!history('recover', one).was() &&
+		!(
+			wasDark(world, one) && (one === host ? action !== 'power-off' : history('block', one).was())
+		) &&
 		!(
 			history('off', one).was() &&
 			(world.setup.fencing === 'verify' || hasFailedBesideAnother(world, one))

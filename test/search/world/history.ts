@@ -14,6 +14,7 @@ export type CloudCondition =
 	| 'masakari-refuses'
 	| 'engine-away'
 	| 'ceph-monitors-away'
+	| 'ceph-cannot-write'
 	| 'pause'
 	| 'kv-lost'
 	/** The management and storage clusters have a leader. */

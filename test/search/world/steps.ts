@@ -117,6 +117,8 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'power-loss': (world, name) => losePower(world, name),
 	'power-loss-with-bmc': (world, name) => losePower(world, name, world.history('bmc-silent', name)),
 	'link-down': linkDown,
+	'switch-down-with-bmcs': (world, name, step) =>
+		holding(world, [world.history('bmc-silent', name)], linkDown(world, name, step)),
 	// The port of the step's host comes back late.
 	'core-switch-down': (world, late, { seconds = 0 }) => {
 		const endings = world.machines.map(({ name }) => {
@@ -165,6 +167,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'masakari-refuses': outageOf('masakari-refuses'),
 	'engine-away': outageOf('engine-away'),
 	'ceph-monitors-away': outageOf('ceph-monitors-away'),
+	'ceph-cannot-write': outageOf('ceph-cannot-write'),
 	'consul-stalls': (world, _, { networks: [network = ''] = [] }) => {
 		const [stalls, { stalledNetworks }] = [
 			world.history('consul-stalls', network),

@@ -175,6 +175,7 @@ export class World {
 		nova.isBrokerAway = history('rabbitmq-away').isTrue;
 		cloud.engine.isAway = history('engine-away').isTrue;
 		cloud.ceph.isAway = history('ceph-monitors-away').isTrue;
+		cloud.ceph.canWrite = !history('ceph-cannot-write').isTrue;
 		for (const controller of cloud.controllers) {
 			const { name } = controller;
 			controller.reachesMasakari =

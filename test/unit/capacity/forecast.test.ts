@@ -265,6 +265,15 @@ for (const [cloud, spare, fatal] of [
 	});
 }
 
+test('hosts that are down fit only as far as the VMs of all of them do', () => {
+	const fitOf = (cloud: Cloud) => {
+		const hosts = cloud.hosts.map((one) => ({ ...one, isUp: !['n1', 'n2'].includes(one.name) }));
+		return forecastCloud({ ...cloud, hosts }).down_hosts_fit;
+	};
+	assert.deepEqual(fitOf(fourHosts(4, 4)), { n1: true, n2: true });
+	assert.deepEqual(fitOf(fourHosts(4, 3)), { n1: true, n2: false });
+});
+
 test('two failed hosts do not share a reserved host', () => {
 	const vms = [vm('a', 1), vm('b', 1, { host: 'n2' })];
 	const { pairs } = forecastCloud(

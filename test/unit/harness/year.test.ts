@@ -40,16 +40,18 @@ const resultOf = (outage: Partial<Outage>, outcome: Partial<Outcome>, weight = 1
 });
 const reportedAt = (at: number, host = 'n01') => ({ notifications: [{ host, at }] });
 
-test("an evacuation is needless if the link was back within 2 min, or the fault was a switch's", () => {
-	const { needless } = tally([
+test('an evacuation is needless if the link was back within 2 min, or its switch within 10', () => {
+	const { needless, behindDeadSwitch } = tally([
 		resultOf({ cause: 'blip', seconds: 20 }, { poweredOff: new Set(['n01']) }, 0.5),
 		resultOf({ cause: 'blip', seconds: 20 }, {}),
 		resultOf({ cause: 'link', seconds: 119 }, reportedAt(80), 2),
 		resultOf({ cause: 'link', seconds: 121 }, reportedAt(80)),
-		resultOf({ cause: 'switch' }, reportedAt(80), 3),
+		resultOf({ cause: 'switch', seconds: 599 }, reportedAt(80), 3),
+		resultOf({ cause: 'switch' }, reportedAt(80), 5),
 		resultOf({ cause: 'switch', node: 'c1' }, reportedAt(80, 'n07'), 4),
 	]);
 	assert.deepEqual(needless, { blip: 0.5, link: 2, switch: 7 });
+	assert.equal(behindDeadSwitch, 5);
 });
 
 test('dead hosts, their delays and the pages count with the weight of their sample', () => {
@@ -61,6 +63,7 @@ test('dead hosts, their delays and the pages count with the weight of their samp
 		resultOf({ seconds: 200 }, {}),
 	]);
 	assert.deepEqual(figures, {
+		behindDeadSwitch: 0,
 		dead: 8,
 		waitedForOperator: 2,
 		waitedAlone: 2,

@@ -97,3 +97,42 @@ test("Ceph's key is in no argument and in no error (I7)", async (t) => {
 	assert.doesNotMatch(await ceph('status'), /c2VjcmV0/);
 	await assert.rejects(ceph('fail'), /bad --key=KEY$/);
 });
+
+const active = { state_name: 'active+undersized+degraded', count: 9 };
+const statusWith = (checks = {}, states = [active], available = true) => ({
+	health: { checks },
+	mgrmap: { available },
+	pgmap: { pgs_by_state: states },
+});
+const check = (name: string, message: string) => ({ [name]: { summary: { message } } });
+
+for (const [what, status, error] of [
+	['OSDs are down, and all data is writable', statusWith(check('OSD_DOWN', '4 osds down')), null],
+	[
+		'a flag is set that stops no write',
+		statusWith(check('OSDMAP_FLAGS', 'noout flag(s) set')),
+		null,
+	],
+	['writes are paused', statusWith(check('OSDMAP_FLAGS', 'pauserd,pausewr flag(s) set')), /pause/],
+	['an OSD is full', statusWith(check('OSD_FULL', '1 full osd(s)')), /full/],
+	[
+		'too few copies are left',
+		statusWith({}, [active, { state_name: 'undersized+peered', count: 2 }]),
+		/2 placement/,
+	],
+	[
+		'all copies are gone',
+		statusWith({}, [{ state_name: 'stale+active+clean', count: 1 }]),
+		/stale/,
+	],
+	['no manager knows', statusWith({}, [active], false), /no manager/],
+] as const) {
+	test(`Ceph ${error ? 'cannot' : 'can'} write if ${what}`, async () => {
+		const answer = answerCephRequest(
+			{ action: 'test-health', access },
+			async () => JSON.stringify(status),
+			now,
+		);
+		await (error ? assert.rejects(answer, error) : assert.doesNotReject(answer));
+	});
+}

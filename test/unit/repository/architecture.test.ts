@@ -175,7 +175,7 @@ test('the kernel loads no findings, events, metrics, capacity forecast or client
 test('the kernel is small enough to be read in a day', () => {
 	const lines = kernel.map((file) => (sources.get(file) ?? '').split('\n').length - 1);
 	const total = lines.reduce((sum, count) => sum + count, 0);
-	assert.ok(kernel.length <= 91 && total <= 13_500, `${kernel.length} files, ${total} lines`);
+	assert.ok(kernel.length <= 92 && total <= 13_700, `${kernel.length} files, ${total} lines`);
 });
 
 const guide = readText('handlers/README.md');

@@ -19,6 +19,14 @@ testInvalidConfigs([
 		],
 	},
 	{
+		name: 'a block_after that is too short, and without a block',
+		text: `${minimalConfig}fencing: { mode: power-off, block_after: 1m }\n`,
+		expected: [
+			'6:42: fencing.block_after: expected a duration with its unit, such as 15s, from 5m to 24h',
+			'6:42: fencing.block_after: needs fencing.block. See docs/ceph-block.md',
+		],
+	},
+	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [

@@ -36,6 +36,7 @@ import {
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
 import { hasConfirmedBlock, isWaitingForBlock } from '../recovery/block.ts';
+import { isDarkForLongEnough } from '../recovery/dark-hosts.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
@@ -62,6 +63,8 @@ interface Gate {
 	 * force-down and the notification. It never does for a power-off.
 	 */
 	readonly isOpenedByPowerOff?: true;
+	/** The gate is open for a host that has been dark for `fencing.block_after` (I20). */
+	readonly isOpenedByBlockAfter?: true;
 	/**
 	 * An operator asked for this hold, so the host's finding is only a warning, unless we
 	 * have sent it a power-off or blocked it.
@@ -140,6 +143,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
+		isOpenedByBlockAfter: true,
 	},
 	// The host failed while this controller could not observe whether others did, too (I6).
 	gap: {
@@ -148,6 +152,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
+		isOpenedByBlockAfter: true,
 	},
 	// `storm.per_hour` other hosts were recovered within the last hour (I6).
 	'hourly-limit': {
@@ -156,6 +161,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
+		isOpenedByBlockAfter: true,
 	},
 	// Nova still receives the heartbeats of a host that Consul has down on all networks (I1).
 	heartbeat: {
@@ -266,12 +272,14 @@ export function evaluateGates(
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
+	const isDark = isDarkForLongEnough(facts, context);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
+		if (gate.isOpenedByBlockAfter && isDark) continue;
 		// Operators see one cause for each code.
 		if (closedGates.some((hold) => codeOfGate(hold.gate) === codeOfGate(name))) continue;
 		const cause = gate.check(facts, context);

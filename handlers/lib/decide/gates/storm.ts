@@ -4,7 +4,7 @@
  *
  * - `together`, the storm gate, if at least `storm.at_once` other hosts failed at about the same
  *   time. That is a storm. The hold ends once the others have been back for `stormCooldown`, or the
- *   host is proven off (`isProvenOffInStorm`). It has no timeout.
+ *   host is proven off (`isProvenOffInStorm`). Its only timeout is `fencing.block_after`.
  * - `gap`, if it failed while this controller could not observe whether others did, too. The hold
  *   ends `stormCooldown` after the gap.
  * - `hourly-limit`, if `storm.per_hour` other hosts were recovered within the last hour.
@@ -250,11 +250,12 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  *   storm takes longer (`stormPowerOffProof`).
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
- *   other. Neither is a host whose proof is a block in Ceph.
+ *   other. Neither is a blocked host, unless it was dark: only then is no power-off tried first.
  */
 function isExemptPowerLoss(incident: Incident): boolean {
 	const { fencing, failed_at = -Infinity } = incident;
-	if (nonPowerProofOf(incident) !== null) return false;
+	const proof = nonPowerProofOf(incident);
+	if (proof !== null) return proof === 'block' && fencing?.offs === 0;
 	if (fencing?.proven_at === undefined) return false;
 	if (fencing.offs > 0) return false;
 	const readAfterMs = (lastReadingAt(fencing) ?? Infinity) - failed_at;

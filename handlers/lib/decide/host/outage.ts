@@ -23,8 +23,9 @@ import { vectorWithUpFromPeers } from './vote.ts';
 const signOfLifeFactor = 4;
 
 /** Returns how long a host with this vector must stay failed before it is recovered. */
-export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }: Settings): number {
-	const unreachableMs = unreachableGraceMs ?? confirmMs;
+export function gracePeriodMs(vector: Vector, settings: Settings): number {
+	const { confirmMs, unreachableGraceMs = confirmMs } = settings;
+	const unreachableMs = settings.gracePeriodMs ?? unreachableGraceMs;
 	return isUpNowhere(vector) ? unreachableMs : signOfLifeFactor * confirmMs;
 }
 
@@ -38,7 +39,10 @@ export const acceptsConnections = (host: string, { probes }: Pick<World, 'probes
  */
 export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
 	acceptsConnections(facts.host, world)
-		? signOfLifeFactor * world.settings.confirmMs
+		? Math.max(
+				signOfLifeFactor * world.settings.confirmMs,
+				gracePeriodMs(facts.vector, world.settings),
+			)
 		: gracePeriodMs(vectorWithUpFromPeers(facts, world), world.settings);
 
 /**

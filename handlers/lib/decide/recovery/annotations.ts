@@ -75,6 +75,10 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'crash-kernel',
 			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,
 		),
+		...outdatedOfKind(
+			'dark-hosts',
+			({ at }) => Math.abs(now - at) < 2 * timersMs.darkHostSurveyLifetime,
+		),
 		// An event that sums up the recovery may still follow, and names its power-offs.
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {
 			const closed = lastClosedIncident(host, stored)?.record;

@@ -8,8 +8,10 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import type { CephClients } from '../../model/annotations.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
-import type { World } from '../../model/world.ts';
+import type { Settings } from '../../model/settings.ts';
+import type { HostFacts, World } from '../../model/world.ts';
 import { liveViews } from '../host/state.ts';
 import { parseAddress } from '../network/reading.ts';
 import { addressIn, snapshotLists } from '../network/snapshot.ts';
@@ -24,6 +26,10 @@ export function hostIpIn(snapshot: Snapshot | undefined, host: string): string |
 	const agentAddress = addressIn(snapshot, host);
 	return agentAddress ? ipOf(agentAddress) : null;
 }
+
+/** A network that cannot be read does not matter, unless it is the hub or that of the block (I18). */
+export const isDownForBlock = ({ vector }: HostFacts, { hub, fencing }: Settings): boolean =>
+	isUpNowhere(vector) && vector[hub] === 'down' && vector[fencing.block ?? hub] === 'down';
 
 /** Returns the addresses of clients that belong to no monitored host. */
 export function unknownClients(

@@ -9,7 +9,6 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Block } from '../../model/annotations.ts';
-import { isUpNowhere } from '../../model/health.ts';
 import {
 	closedIncidentsOf,
 	finalStatuses,
@@ -27,12 +26,9 @@ import { evaluateHost } from '../host/evaluate.ts';
 import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { snapshotLists } from '../network/snapshot.ts';
 import { vmsRunningBefore } from './baseline.ts';
-import { hostIpIn } from './block-address.ts';
+import { hostIpIn, isDownForBlock } from './block-address.ts';
+import { isDarkForLongEnough } from './dark-hosts.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
-
-/** A network that cannot be read does not matter, unless it is the hub or that of the block (I18). */
-const isDownForBlock = ({ vector }: HostFacts, { hub, fencing }: Settings): boolean =>
-	isUpNowhere(vector) && vector[hub] === 'down' && vector[fencing.block ?? hub] === 'down';
 
 export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
 	lifting_at !== undefined && Math.abs(now - lifting_at) < timersMs.blockLifting;
@@ -59,6 +55,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
 function isBlockCandidate(facts: HostFacts, world: World): boolean {
+	if (isDarkForLongEnough(facts, world)) return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (
 		world.settings.fencing.block === undefined ||

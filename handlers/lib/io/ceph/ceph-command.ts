@@ -10,6 +10,7 @@ import { shorten } from '../../messages/text.ts';
 import {
 	type CephAccess,
 	type CephRequest,
+	parseCephStatus,
 	parseOsdDump,
 	parseQuorumStatus,
 	parseSessions,
@@ -109,12 +110,29 @@ async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswe
 	return { addresses: [...new Set(sessions.map(({ address }) => address))], sessions };
 }
 
+/** Throws unless Ceph can write to all its placement groups. */
+async function testHealth(ceph: RunCeph): Promise<CephAnswer> {
+	const { health, mgrmap, pgmap } = parseCephStatus(...(await readJson(ceph, 'status')));
+	if (!mgrmap.available) throw new Error('it has no manager');
+	for (const { state_name, count } of pgmap.pgs_by_state) {
+		const states = state_name.split('+');
+		if (!states.includes('active') || states.includes('stale'))
+			throw new Error(`${count} placement groups are ${state_name}`);
+	}
+	for (const [name, { summary }] of Object.entries(health.checks)) {
+		const isPaused = name === 'OSDMAP_FLAGS' && summary.message.includes('pause');
+		if (isPaused || name === 'OSD_FULL' || name === 'POOL_FULL') throw new Error(summary.message);
+	}
+	return { addresses: [] };
+}
+
 export async function answerCephRequest(
 	request: CephRequest,
 	ceph: RunCeph,
 	now: number,
 ): Promise<CephAnswer> {
 	if (request.action === 'clients') return readClients(ceph, request.access);
+	if (request.action === 'test-health') return testHealth(ceph);
 	return { addresses: await applyToBlocklist(request, ceph, now) };
 }
 

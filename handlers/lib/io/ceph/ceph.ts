@@ -18,8 +18,8 @@ export type CephResult =
 	| { readonly ok: false; readonly error: string };
 
 /**
- * `clients` returns the addresses from which VMs use Ceph. The other actions return those that are
- * blocked afterwards. It never rejects.
+ * `clients` returns the addresses from which VMs use Ceph. `test-health` fails unless Ceph can write.
+ * The other actions return the addresses that are blocked afterwards. It never rejects.
  */
 export type Ceph = (action: CephRequest['action'], address?: string) => Promise<CephResult>;
 

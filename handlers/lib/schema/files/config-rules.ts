@@ -28,6 +28,8 @@ function textAt(source: OperatorFile, path: string): string | undefined {
 function* durationProblems(source: OperatorFile): Generator<Problem> {
 	const limits = [
 		['/confirm', durationBounds.confirm],
+		['/grace_period', durationBounds.confirm],
+		['/fencing/block_after', durationBounds.blockAfter],
 		['/fencing/timeout', durationBounds.fencing],
 	] as const;
 	for (const [path, limit] of limits) {
@@ -126,6 +128,8 @@ function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
 function* blockProblems(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
 	const path = '/fencing/block';
 	const network = textAt(source, path);
+	if (!network && textAt(source, '/fencing/block_after'))
+		yield { path: '/fencing/block_after', message: 'needs fencing.block. See docs/ceph-block.md' };
 	if (!network) return;
 	if (!networks.includes(network)) {
 		const message = `${quote(network)} is not a configured network, expected one of: ${networks.join(', ')}`;

@@ -27,7 +27,7 @@ export interface Outage {
 	/** Seconds after the start of the sample's fault. */
 	readonly after: number;
 	readonly seconds: number;
-	/** What its BMC reports from then on, unless that is `on`. `nothing` is a dead BMC. */
+	/** What its BMC reports from then on, unless that is `on`. `nothing` is a dead BMC, or one behind the failed switch. */
 	readonly bmc?: 'off' | 'nothing';
 }
 
@@ -65,11 +65,19 @@ function death(node: string, after: number, { quantile, random }: Draw): Outage 
 	return quantile < 0.7 ? outage : { ...outage, bmc: quantile < 0.9 ? 'off' : 'nothing' };
 }
 
-function switchRestart(nodes: readonly string[], { quantile, random }: Draw): Outage[] {
+/** In half of the faults of a switch, the BMCs are behind it. */
+const bmcsBehindSwitch = ({ variant }: Draw) => variant < 0.5 && ({ bmc: 'nothing' } as const);
+
+const switchOutage = (seconds: number, draw: Draw): Outage[] =>
+	rack.map((node) => ({ node, cause: 'switch', after: 0, seconds, ...bmcsBehindSwitch(draw) }));
+
+function switchRestart(nodes: readonly string[], draw: Draw): Outage[] {
+	const { quantile, random } = draw;
 	const portSeconds = () =>
 		random.between(0, 10) + (random.chance(0.05) ? random.between(30, 50) : 0);
 	return nodes.map((node) => {
-		return { node, cause: 'switch', after: 0, seconds: 120 + 120 * quantile + portSeconds() };
+		const seconds = 120 + 120 * quantile + portSeconds();
+		return { node, cause: 'switch', after: 0, seconds, ...bmcsBehindSwitch(draw) };
 	});
 }
 
@@ -120,9 +128,9 @@ export const faultKinds: readonly FaultKind[] = [
 		name: "a rack's switch dies",
 		perYear: 0.9,
 		source: 'the other half of those failures',
-		sampleCount: 3,
+		sampleCount: 6,
 		isNetworkFault: true,
-		outages: () => rack.map((node) => ({ node, cause: 'switch', after: 0, seconds: Infinity })),
+		outages: (draw) => switchOutage(Infinity, draw),
 	},
 	{
 		name: "a rack's switch restarts",
@@ -171,6 +179,14 @@ export const faultKinds: readonly FaultKind[] = [
 			{ node: 'n01', cause: 'blip', after: 0, seconds: 5 * 10 ** quantile },
 		],
 	},
+	{
+		name: "a rack's switch is down for 4 to 60 min",
+		perYear: 1,
+		source: 'assumed rate and duration, short ones more often',
+		sampleCount: 9,
+		isNetworkFault: true,
+		outages: (draw) => switchOutage(240 * 15 ** draw.quantile, draw),
+	},
 ];
 
 /** What the table of kinds does not show. */
@@ -181,6 +197,7 @@ export const assumptions = [
 	'Assumed: of single deaths 35 % reboot after 3 to 10 min, 35 % hang, 20 % are off, and 10 % take their BMC along.',
 	'Assumed: with kdump, the hosts that reboot have had a panic, and announce their crash kernel after 20 s.',
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
+	'Assumed: in half of the faults of a switch that carries the management network, the BMCs are behind it.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
 	'Assumed: a host that reboots starts its VMs again.',
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
@@ -207,7 +224,7 @@ function secondsToSimulate(outages: readonly Outage[]): number {
 	const isSingleHost = outages.length === 1 && outages.every(({ node }) => hosts.includes(node));
 	const secondsFor = ({ cause, seconds }: Outage) => {
 		if (isSingleHost) return Math.min(seconds, 150) + 70;
-		return cause === 'death' ? operatorSeconds : Math.min(seconds, 600) + 90;
+		return cause === 'death' ? operatorSeconds : Math.min(seconds, 750) + 90;
 	};
 	return Math.max(...outages.map((outage) => outage.after + secondsFor(outage)));
 }

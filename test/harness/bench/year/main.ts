@@ -20,7 +20,13 @@ import {
 	type Wiring,
 } from './faults.ts';
 import { type Polling, simulateHostmonitor, simulateUpstream } from './simulate.ts';
-import { type Outcome, type Result, shortOutageSeconds, tally } from './tally.ts';
+import {
+	deadSwitchSeconds,
+	type Outcome,
+	type Result,
+	shortOutageSeconds,
+	tally,
+} from './tally.ts';
 
 /** `config` has the lines that a row adds to a minimal hostmonitor.yaml. */
 type Row = { readonly name: string } & (
@@ -39,6 +45,14 @@ const rows: readonly Row[] = [
 		name: 'power-off-kdump-block',
 		kind: 'hostmonitor',
 		config: ['fencing: { mode: power-off, kdump: true, block: storage }'],
+	},
+	{
+		name: 'dark-racks-110s',
+		kind: 'hostmonitor',
+		config: [
+			'fencing: { mode: power-off, kdump: true, block: storage, block_after: 10m }',
+			'grace_period: 110s',
+		],
 	},
 	{ name: 'confirm-15s', kind: 'hostmonitor', config: [confirm] },
 	{ name: 'power-off-confirm-15s', kind: 'hostmonitor', config: [fencing, confirm] },
@@ -86,6 +100,7 @@ function printFigures(name: string, results: ResultsByWiring): void {
 	printCells([
 		name,
 		...needlessCells,
+		`${bond.behindDeadSwitch.toFixed(1)} / ${cables.behindDeadSwitch.toFixed(1)}`,
 		`${waitedForOperator.toFixed(1)} of ${dead.toFixed(0)} (${waitedAlone.toFixed(1)} alone)${rebooted}`,
 		seconds ? `${seconds.median.toFixed(0)} / ${seconds.worst.toFixed(0)}` : '-',
 		`${bond.pages.toFixed(0)} / ${cables.pages.toFixed(0)}`,
@@ -114,7 +129,8 @@ async function runRow(row: Row, seed: number, printsKinds: boolean): Promise<voi
 
 function printDefinitionsAndSources(): void {
 	const definitions = [
-		`Needless: a living host was reported or powered off, although its link was back within ${shortOutageSeconds} s or the fault was a switch's. In brackets: blips + link faults + switch faults.`,
+		`Needless: a living host was reported or powered off, although its link was back within ${shortOutageSeconds} s or its switch within ${deadSwitchSeconds / 60} min. In brackets: blips + link faults + switch faults.`,
+		'Behind a dead switch: a living host was reported or powered off, and its switch stayed down for longer.',
 		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min. Alone: no other host had an outage.`,
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
@@ -144,6 +160,7 @@ async function main(args: readonly string[]): Promise<number> {
 		'Rule',
 		'Needless evacuations: one bond',
 		'Three cables',
+		'Evacuated behind a dead switch: bond / cables',
 		'Dead hosts that waited for an operator',
 		'Seconds to the notification: median / worst',
 		'Pages: bond / cables',

@@ -67,8 +67,12 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 		else cutLink(cloud.networks, outage, sample);
 	}
 	cloud.power.bmcReading = (host) => {
-		const isDead = sample.outages.some(({ node, bmc }) => node === host && bmc === 'nothing');
-		return isDead && cloud.machine(host).state === 'off' ? 'nothing' : 'on';
+		const outage = sample.outages.find(({ node, bmc }) => node === host && bmc === 'nothing');
+		const isSilent =
+			outage?.cause === 'death'
+				? cloud.machine(host).state === 'off'
+				: outage && !cloud.networks.on('management').isOnline(host);
+		return isSilent ? 'nothing' : 'on';
 	};
 	for (const controller of cloud.controllers) controller.hasWatches = true;
 	const pages: string[] = [];

@@ -22,6 +22,8 @@ export interface Result {
 export interface Tally {
 	/** Living hosts that were reported or powered off for nothing, by the cause of their outage. */
 	readonly needless: Readonly<Record<'blip' | 'link' | 'switch', number>>;
+	/** Living hosts that were evacuated behind a switch which stayed down for at least `deadSwitchSeconds`. */
+	readonly behindDeadSwitch: number;
 	readonly dead: number;
 	/** Dead hosts that were not reported in time, and did not reboot by themselves. */
 	readonly waitedForOperator: number;
@@ -38,6 +40,9 @@ export interface Tally {
 
 /** A living host whose link is back within this time gains nothing from a restart of its VMs. */
 export const shortOutageSeconds = 120;
+
+/** VMs that are without network and disks for this long are better off on another host. */
+export const deadSwitchSeconds = 600;
 
 interface Delay {
 	readonly seconds: number;
@@ -58,6 +63,7 @@ function medianAndWorst(delays: readonly Delay[]): Tally['seconds'] {
 export function tally(results: readonly Result[]): Tally {
 	const needless = { blip: 0, link: 0, switch: 0 };
 	const sums = {
+		behindDeadSwitch: 0,
 		dead: 0,
 		waitedForOperator: 0,
 		waitedAlone: 0,
@@ -83,8 +89,10 @@ export function tally(results: readonly Result[]): Tally {
 					if (!outcome.pagedHosts.has(host)) sums.waitedWithoutPage += weight;
 				}
 			} else if (notifiedAt < Infinity || outcome.poweredOff.has(host)) {
+				if (outage?.cause === 'switch' && outage.seconds >= deadSwitchSeconds)
+					sums.behindDeadSwitch += weight;
 				// A host without an outage of its own was hit by a fault at a controller.
-				if (!outage || outage.cause === 'switch') needless.switch += weight;
+				else if (!outage || outage.cause === 'switch') needless.switch += weight;
 				else if (outage.seconds < shortOutageSeconds) needless[outage.cause] += weight;
 			}
 		}

@@ -79,6 +79,11 @@ hostmonitor_kdump: false
 # The section `block` of fencing.yaml, with the key from a vault. If it is set, a host whose BMC
 # fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`.
 hostmonitor_block: {}
+# With `hostmonitor_block`: the time after which hosts that have failed together with their BMCs are
+# blocked and evacuated, such as `10m`. If it is empty, they wait for an operator.
+hostmonitor_block_after: ""
+# How long a host that is down on all networks waits for its recovery, such as `110s`. Empty means 45 s.
+hostmonitor_grace_period: ""
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has
 # a `hostmonitor_bmc`.
 hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.get('pkg_mgr') == 'apt' else ['fence-agents-all'] }}"

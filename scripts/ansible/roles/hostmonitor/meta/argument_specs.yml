@@ -109,6 +109,13 @@ argument_specs:
           hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself."
         type: bool
         default: false
+      hostmonitor_block_after:
+        description: "With C(hostmonitor_block): the time after which hosts that have failed together with their BMCs are
+          blocked and evacuated, such as C(10m). If it is empty, they wait for an operator."
+        type: str
+      hostmonitor_grace_period:
+        description: How long a host that is down on all networks waits for its recovery, such as C(110s). Empty means 45 s.
+        type: str
       hostmonitor_fence_packages:
         description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a
           C(hostmonitor_bmc).

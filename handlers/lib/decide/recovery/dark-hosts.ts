@@ -1,0 +1,90 @@
+/**
+ * `fencing.block_after` (I20). A host is "dark" if it is down on all networks, and its BMC does not
+ * answer. Silence cannot tell a rack without power from one behind a dead switch, but a block in Ceph
+ * makes both safe to evacuate. So once a host has been dark for that long, the gates against mass
+ * evacuations open for it, unless there is a sign that it still serves or that its VMs could not run
+ * elsewhere. What needs Ceph or the forecast is stored by `act/survey-dark-hosts.ts`.
+ *
+ * Times are seconds since boot.
+ */
+
+import { reasons } from '../../messages/reasons.ts';
+import { timers, timersMs } from '../../model/timers.ts';
+import type { HostState } from '../../model/view.ts';
+import type { HostFacts, World } from '../../model/world.ts';
+import { hasRecentHeartbeat, receivesNoHeartbeats } from '../host/heartbeats.ts';
+import {
+	graceStartOf,
+	isLastKnownFailed,
+	lastOutageStart,
+	liveViews,
+	ownView,
+} from '../host/state.ts';
+import { addressObjection, isDownForBlock } from './block-address.ts';
+
+/** Returns since when a failed host has shown no sign of life. */
+const silentSince = (state: HostState): number =>
+	Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0);
+
+/** Returns the last answers of the host's BMC, one for each controller that has read it lately. */
+const bmcAnswers = (host: string, world: World) =>
+	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
+
+/**
+ * Returns when `block_after` ends for a host, or null if it does not apply. Hosts that failed at the
+ * same moment get the same time, so that they are blocked together.
+ */
+export function blockAfterEnd(facts: HostFacts, world: World): number | null {
+	const { host, verdict, last, incident } = facts;
+	const { blockAfterMs } = world.settings.fencing;
+	if (blockAfterMs === undefined || verdict !== 'recovery' || !last || !isLastKnownFailed(last))
+		return null;
+	// A host that we have tried to power off was not held, and is recovered as a single one.
+	if (last.isPlanned || incident?.fencing?.offs || incident?.state === 'notified') return null;
+	if (!isDownForBlock(facts, world.settings)) return null;
+	if (bmcAnswers(host, world).some((answer) => answer !== 'nothing')) return null;
+	const own = silentSince(last);
+	const starts = [...(ownView(world)?.hosts.values() ?? [])]
+		.filter(isLastKnownFailed)
+		.map(silentSince)
+		.filter((start) => start <= own + timers.detectionSkew);
+	return Math.max(own, ...starts) + blockAfterMs / 1000;
+}
+
+/** If more hosts are down, the controllers may be the ones that are cut off. */
+function tooManyHostsDown({ settings, snapshots }: World): string | null {
+	const { up = {}, down, left, vanished, unknown } = snapshots[settings.hub] ?? {};
+	const withCeph = snapshots[settings.fencing.block ?? '']?.up ?? {};
+	const total = Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown }).length;
+	const downCount = total - Object.keys(up).filter((host) => host in withCeph).length;
+	return 3 * downCount > total ? reasons.tooManyHostsDown(downCount, total) : null;
+}
+
+function novaObjection(host: string, world: World): string | null {
+	const { services } = world;
+	if (!services?.ok) return reasons.novaDoesNotAnswer;
+	const hearsOthers = [...services.byHost.values()].some(({ isUp }) => isUp);
+	if (!hearsOthers || receivesNoHeartbeats(services, world)) return reasons.novaHasNoHost;
+	const isUp = services.byHost.get(host)?.isUp !== false || hasRecentHeartbeat(host, world);
+	return isUp ? reasons.notDownInNova : null;
+}
+
+function surveyObjection(host: string, { settings, stored, now }: World): string | null {
+	const survey = stored.annotations['dark-hosts'][settings.fencing.block ?? '']?.value;
+	const isFresh = survey && Math.abs(now - survey.at) <= timersMs.darkHostSurveyLifetime;
+	const objection = isFresh ? survey.objections[host] : undefined;
+	return objection === undefined ? reasons.cephNotQueried : objection;
+}
+
+/** Returns why a host is not blocked although `block_after` has ended, or null if it is. */
+export const darkHostObjection = ({ host }: HostFacts, world: World): string | null =>
+	tooManyHostsDown(world) ??
+	novaObjection(host, world) ??
+	addressObjection(host, world) ??
+	surveyObjection(host, world) ??
+	(bmcAnswers(host, world).length === 0 ? reasons.bmcNotRead : null);
+
+/** Whether the host may be blocked and reported, although it has failed with others. */
+export const isDarkForLongEnough = (facts: HostFacts, world: World): boolean =>
+	world.uptime >= (blockAfterEnd(facts, world) ?? Infinity) &&
+	darkHostObjection(facts, world) === null;

@@ -1,0 +1,12 @@
+/** The part of a cached capacity report that a cycle reads. A report without a forecast does not parse. */
+
+import * as shape from '../../shape.ts';
+import { parserOf } from '../parse.ts';
+
+export const parseDownHostsForecast = parserOf(
+	'down-hosts-forecast',
+	shape.object({
+		read_at: shape.time,
+		outlook: shape.object({ down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)) }),
+	}),
+);

@@ -1,0 +1,50 @@
+/** `fencing.block_after` on the simulator (I20). `test/simulation/blocks.ts` has its other conditions. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cloud } from '../../../scripts/lib/simulator/cloud.ts';
+import { loadConfigFor } from '../../search/world/setup.ts';
+import { hostNames } from '../../simulation/scenario.ts';
+
+const rack = hostNames(3);
+
+/** Cuts off three of nine hosts with their BMCs, and returns what is done to them until after `block_after`. */
+async function actionsOnDarkRack(change: (cloud: Cloud) => void = () => {}) {
+	const { settings } = await loadConfigFor({
+		fencing: 'power-off',
+		features: ['block', 'block-after'],
+	});
+	const cloud = new Cloud(1, hostNames(9), settings);
+	const actions: { action: string; at: number }[] = [];
+	cloud.journal.on('action', (action) => actions.push({ action, at: cloud.time.seconds }));
+	cloud.power.bmcReading = () => 'nothing';
+	for (const [i, host] of rack.entries()) cloud.networks.cut(host, 100 + 4 * i);
+	change(cloud);
+	await cloud.time.runUntil(560);
+	assert.deepEqual(cloud.bugs, []);
+	return actions;
+}
+
+test('a dark rack is blocked in one round, and then reported although that exceeds the hourly limit', async () => {
+	const actions = await actionsOnDarkRack();
+	const timesOf = (name: string) =>
+		actions.flatMap(({ action, at }) => (action === name ? [at] : []));
+	const [first = 0, ...others] = timesOf('block');
+	assert.ok(first > 400, `blocked at ${first} s`);
+	assert.deepEqual(
+		others.map((at) => at - first < 1),
+		[true, true],
+	);
+	assert.equal(timesOf('report').length, 3);
+});
+
+test('a dark rack is left alone while Ceph has its sessions', async () => {
+	assert.deepEqual(
+		await actionsOnDarkRack(({ ceph }) => Object.assign(ceph, { sessionSeconds: 3600 })),
+		[],
+	);
+});
+
+test('a dark rack is left alone if over a third of the hosts are down', async () => {
+	assert.deepEqual(await actionsOnDarkRack(({ networks }) => networks.cut('n09', 100)), []);
+});
