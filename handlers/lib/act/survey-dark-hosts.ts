@@ -1,5 +1,5 @@
 /**
- * Asks Ceph and the capacity forecast about the hosts whose `fencing.block_after` is about to end,
+ * Asks Ceph and the capacity forecast about the hosts whose `fencing.block_after` has ended,
  * and stores the answers for all controllers. The rules are in `decide/recovery/dark-hosts.ts`.
  */
 
@@ -9,18 +9,18 @@ import { hostIpIn } from '../decide/recovery/block-address.ts';
 import { blockAfterEnd } from '../decide/recovery/dark-hosts.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
-import { timers, timersMs } from '../model/timers.ts';
+import { timersMs } from '../model/timers.ts';
 import { putAnnotation } from '../store.ts';
 
 export async function surveyDarkHosts({ hosts, world }: Plan, context: Context): Promise<void> {
 	const { settings, stored, snapshots, services, uptime, now } = world;
 	const { ceph } = context;
 	const network = settings.fencing.block ?? '';
-	const dueSoon = [...hosts.values()].filter(
-		(facts) => (blockAfterEnd(facts, world) ?? Infinity) < uptime + timers.darkHostSurveyLifetime,
+	const due = [...hosts.values()].filter(
+		(facts) => (blockAfterEnd(facts, world) ?? Infinity) <= uptime,
 	);
 	const ageMs = Math.abs(now - (stored.annotations['dark-hosts'][network]?.value.at ?? 0));
-	if (!ceph || dueSoon.length === 0 || ageMs < timersMs.darkHostSurveyLifetime / 3) return;
+	if (!ceph || due.length === 0 || ageMs < timersMs.darkHostSurveyLifetime / 3) return;
 	const [clients, health] = await Promise.all([ceph('clients'), ceph('test-health')]);
 	const fitsElsewhere = context.readForecast?.() ?? null;
 	const objectionTo = (host: string): string | null => {
@@ -35,6 +35,6 @@ export async function surveyDarkHosts({ hosts, world }: Plan, context: Context):
 			? 'its VMs would not fit on the other hosts'
 			: 'the capacity forecast is older than this outage';
 	};
-	const objections = Object.fromEntries(dueSoon.map(({ host }) => [host, objectionTo(host)]));
+	const objections = Object.fromEntries(due.map(({ host }) => [host, objectionTo(host)]));
 	await putAnnotation(context, stored, 'dark-hosts', network, { version: 1, at: now, objections });
 }

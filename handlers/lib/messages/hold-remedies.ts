@@ -1,8 +1,8 @@
 /** The advice that several holds share, such as when `recover` is safe. */
 
 import type { HeldHostFacts, Situation } from '../model/finding.ts';
-import { diskLossNote, onlyIf, recoveredText } from './parts.ts';
-import { fixes } from './text.ts';
+import { diskLossNote, onlyIf, recoveredText, type Wording } from './parts.ts';
+import { fixes, timeText } from './text.ts';
 
 /** The facts about a held host that its remedy depends on. `dead` is false in a what-if. */
 export type HeldHost = Omit<HeldHostFacts, 'holds' | 'dead'> & Situation & { dead?: boolean };
@@ -74,3 +74,18 @@ export const diskLossRemedy = (host: HeldHost) => ({
 		},
 	),
 });
+
+/** Returns what `fencing.block_after` changes in the wording of hosts that the storm gates hold. */
+export function withDarkHosts<W extends Pick<Wording, 'outlook' | 'evidence'>>(
+	wording: W,
+	dark: readonly NonNullable<HeldHostFacts['dark']>[],
+): W {
+	const times = dark.flatMap(({ at, objection }) => (objection === null ? [at] : []));
+	const objections = [...new Set(dark.flatMap(({ objection }) => objection ?? []))];
+	const reasons = objections.slice(0, 2).map((text) => `no block_after: ${text}`);
+	const evidence = [wording.evidence, ...reasons].filter(Boolean).join('; ');
+	if (times.length === 0) return { ...wording, evidence };
+	const which = times.length < dark.length ? ` ${times.length} of them` : '';
+	const outlook = `Blocking${which} in Ceph and evacuating at ${timeText(Math.min(...times))}, unless you run hostmonitor pause.`;
+	return { ...wording, evidence, outlook };
+}

@@ -14,6 +14,7 @@ import {
 	isHealthy,
 	lastResort,
 	releaseWarning,
+	withDarkHosts,
 } from './hold-remedies.ts';
 import {
 	clearOnMaintenanceText,
@@ -315,5 +316,7 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 		? 'Not reporting it again'
 		: `Not evacuating${until ? ` until ${until}` : ''}`;
 	const outlook = `${isHealthy(host) ? 'The reason' : action}: ${cause}.`;
-	return { ...remedy, summary, outlook, evidence: evidence.filter(Boolean).join('; ') };
+	const wording = { ...remedy, summary, outlook, evidence: evidence.filter(Boolean).join('; ') };
+	const isOnlyStorm = hold.gate === 'together' && others.length === 0;
+	return withDarkHosts(wording, isOnlyStorm && host.dark ? [host.dark] : []);
 }

@@ -51,7 +51,7 @@ export const reasons = {
 	novaHasNoHost: "Nova receives no other host's heartbeats",
 	notDownInNova: 'Nova does not have it down',
 	stillConnectedToCeph: 'its VMs are still connected to Ceph',
-	cephNotQueried: 'Ceph has not answered lately',
+	cephNotQueried: 'the answer of Ceph is awaited',
 	bmcNotRead: 'its BMC has not been tried lately',
 	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
 	blockNotListed: 'Ceph has accepted the block, but does not list it',

@@ -34,6 +34,8 @@ export type HeldHostFacts = AboutHost<{
 	answers?: true;
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
+	/** When `fencing.block_after` ends for it, in wall ms, and what forbids its block. */
+	dark?: { at: number; objection: string | null };
 }>;
 
 /** A host of which Masakari has accepted a notification. */

@@ -22,6 +22,11 @@ import { hasConfirmedBlock } from '../decide/recovery/block.ts';
 import { isBlockable } from '../decide/recovery/block-address.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import {
+	blockAfterEnd,
+	darkHostObjection,
+	earlyDarkHostObjection,
+} from '../decide/recovery/dark-hosts.ts';
+import {
 	earlyReturnOf,
 	isRunningAgain,
 	keepsIncidentOpen,
@@ -300,6 +305,16 @@ function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }
 const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
+function darkFactsOf(facts: HostFacts, world: World): Pick<HeldHostFacts, 'dark'> {
+	const { host } = facts;
+	const end = blockAfterEnd(facts, world);
+	if (end === null) return {};
+	const objection = (world.uptime < end ? earlyDarkHostObjection : darkHostObjection)(host, world);
+	// Rounded up to the minute, since a check's output must not change with each run.
+	const at = Math.ceil((world.now + (end - world.uptime) * 1000) / 60_000) * 60_000;
+	return { dark: { at, objection } };
+}
+
 /**
  * Returns the facts that the remedy for a held host depends on: whether it is partly reachable,
  * whether its address answers, and whether `forget` would accept it.
@@ -316,6 +331,7 @@ export function remedyFactsOf(
 		...(isForgettable(host, world) && { gone: true }),
 		...(answeringOldAddress(facts, world) && { answers: true }),
 		...(isBlockable(host, world) && { blockable: true }),
+		...darkFactsOf(facts, world),
 	};
 }
 

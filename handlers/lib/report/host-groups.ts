@@ -11,6 +11,7 @@ import { mayOmitFlappingHosts } from '../decide/host/flapping.ts';
 import { graceStartOf } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingWording, stormWording } from '../messages/groups.ts';
+import { withDarkHosts } from '../messages/hold-remedies.ts';
 import { lineOf } from '../messages/parts.ts';
 import type { Finding, GroupFacts } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -190,9 +191,10 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	// The storm message warns of a later evacuation, which would be wrong with `mode: observe`.
 	const holds = holdsOf(worst);
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
+	const dark = members.flatMap(({ why: facts }) => ('dark' in facts && facts.dark) || []);
 	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan) };
 	const wording = isStorm
-		? stormWording(group, worst, readings, situation)
+		? withDarkHosts(stormWording(group, worst, readings, situation), dark)
 		: sameFindingWording(group, worst, situation);
 	return { ...worst, ...wording, text: lineOf({ ...worst, ...wording }), host: null, group };
 }

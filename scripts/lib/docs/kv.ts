@@ -175,7 +175,8 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 		value: { version: 1, boot_id: 'b0f6c1de', booted_at: exampleTime, uptime: 60 },
 	},
 	'dark-hosts/NETWORK/': {
-		summary: 'Why Ceph or the forecast forbid to block each host whose `fencing.block_after` ends.',
+		summary:
+			'Why Ceph or the forecast forbid to block each host whose `fencing.block_after` has ended.',
 		details: 'Null for a host if they do not.',
 		writer: 'Any controller, every 30 s while there are such hosts.',
 		deletion: 'Any time. It is written again.',

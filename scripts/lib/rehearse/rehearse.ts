@@ -237,7 +237,7 @@ export const rehearse: Command = {
 	],
 	summary: 'simulate host, rack and switch failures with your settings',
 	help: [
-		"Simulates up to 17 failures with this cloud's hosts and settings, and shows which hosts would be",
+		"Simulates up to 18 failures with this cloud's hosts and settings, and shows which hosts would be",
 		"reported to Masakari, how soon, and which would need an operator. It runs the controllers' own",
 		'code in simulated time. It reads the configuration and Consul KV, and changes nothing.',
 		'',

@@ -2,14 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { Cloud } from '../../../scripts/lib/simulator/cloud.ts';
+import { Programs } from '../../../scripts/lib/simulator/programs.ts';
 import { loadConfigFor } from '../../search/world/setup.ts';
 import { hostNames } from '../../simulation/scenario.ts';
 
 const rack = hostNames(3);
 
 /** Cuts off three of nine hosts with their BMCs, and returns what is done to them until after `block_after`. */
-async function actionsOnDarkRack(change: (cloud: Cloud) => void = () => {}) {
+async function playDarkRack(change: (cloud: Cloud) => void = () => {}) {
 	const { settings } = await loadConfigFor({
 		fencing: 'power-off',
 		features: ['block', 'block-after'],
@@ -19,14 +21,20 @@ async function actionsOnDarkRack(change: (cloud: Cloud) => void = () => {}) {
 	cloud.journal.on('action', (action) => actions.push({ action, at: cloud.time.seconds }));
 	cloud.power.bmcReading = () => 'nothing';
 	for (const [i, host] of rack.entries()) cloud.networks.cut(host, 100 + 4 * i);
+	const pages: string[] = [];
+	new Programs(cloud).startChecks(({ level, text }) => level === 'critical' && pages.push(text));
 	change(cloud);
 	await cloud.time.runUntil(560);
 	assert.deepEqual(cloud.bugs, []);
-	return actions;
+	return { actions, pages };
 }
 
 test('a dark rack is blocked in one round, and then reported although that exceeds the hourly limit', async () => {
-	const actions = await actionsOnDarkRack();
+	const { actions, pages } = await playDarkRack();
+	assert.match(
+		pages.join(),
+		/^3 hosts .* evacuating at \S+T00:0[78]:00Z, unless you run hostmonitor pause/,
+	);
 	const timesOf = (name: string) =>
 		actions.flatMap(({ action, at }) => (action === name ? [at] : []));
 	const [first = 0, ...others] = timesOf('block');
@@ -39,12 +47,14 @@ test('a dark rack is blocked in one round, and then reported although that excee
 });
 
 test('a dark rack is left alone while Ceph has its sessions', async () => {
-	assert.deepEqual(
-		await actionsOnDarkRack(({ ceph }) => Object.assign(ceph, { sessionSeconds: 3600 })),
-		[],
+	const { actions } = await playDarkRack(({ ceph }) =>
+		Object.assign(ceph, { sessionSeconds: 3600 }),
 	);
+	assert.deepEqual(actions, []);
 });
 
 test('a dark rack is left alone if over a third of the hosts are down', async () => {
-	assert.deepEqual(await actionsOnDarkRack(({ networks }) => networks.cut('n09', 100)), []);
+	const { actions, pages } = await playDarkRack(({ networks }) => networks.cut('n09', 100));
+	assert.deepEqual(actions, []);
+	assert.ok(pages.join().includes(reasons.tooManyHostsDown(4, 9)));
 });

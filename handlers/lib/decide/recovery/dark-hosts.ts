@@ -76,15 +76,18 @@ function surveyObjection(host: string, { settings, stored, now }: World): string
 	return objection === undefined ? reasons.cephNotQueried : objection;
 }
 
+/** Returns the objections that can be known before `block_after` ends. */
+export const earlyDarkHostObjection = (host: string, world: World): string | null =>
+	tooManyHostsDown(world) ?? addressObjection(host, world);
+
 /** Returns why a host is not blocked although `block_after` has ended, or null if it is. */
-export const darkHostObjection = ({ host }: HostFacts, world: World): string | null =>
-	tooManyHostsDown(world) ??
+export const darkHostObjection = (host: string, world: World): string | null =>
+	earlyDarkHostObjection(host, world) ??
 	novaObjection(host, world) ??
-	addressObjection(host, world) ??
 	surveyObjection(host, world) ??
 	(bmcAnswers(host, world).length === 0 ? reasons.bmcNotRead : null);
 
 /** Whether the host may be blocked and reported, although it has failed with others. */
 export const isDarkForLongEnough = (facts: HostFacts, world: World): boolean =>
 	world.uptime >= (blockAfterEnd(facts, world) ?? Infinity) &&
-	darkHostObjection(facts, world) === null;
+	darkHostObjection(facts.host, world) === null;
