@@ -56,7 +56,8 @@ export class Testbed {
 		const unmonitored = new Set(unmonitoredHostsOf(input));
 		const bystanders = input.healthyHosts
 			.filter((host) => !involved.has(host) && !unmonitored.has(host))
-			.slice(0, maxBystanders);
+			// `block_after` acts only while two thirds of the hosts are up.
+			.slice(0, maxBystanders + (input.settings.fencing.blockAfterMs ? 2 * involved.size : 0));
 		const hosts = input.healthyHosts.filter(
 			(host) => involved.has(host) || bystanders.includes(host),
 		);
