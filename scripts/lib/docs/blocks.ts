@@ -9,7 +9,6 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { renderWatchesAndChecks } from '../install/agent-config.ts';
 import { helpBlock } from './commands.ts';
 import { examples } from './examples.ts';
-import { kvExampleBlock } from './kv.ts';
 import { code, codeBlock, requireDescriptions, table } from './markdown.ts';
 import { minimalConfig, standardNetworks } from './settings.ts';
 
@@ -91,7 +90,6 @@ const blocks: Readonly<Record<string, Block>> = {
 	watches: watchesTable,
 	checks: checksTable,
 	'default-matrix': defaultMatrixTable,
-	kv: kvExampleBlock,
 	help: helpBlock,
 	example: (name) => examples[name],
 	finding: (findingCode, samples) => {

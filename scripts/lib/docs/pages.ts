@@ -7,7 +7,6 @@ import { ansiblePage, argumentSpecs } from './ansible.ts';
 import { withBlocksFilled } from './blocks.ts';
 import { commandsPage } from './commands.ts';
 import { findingsPage } from './findings.ts';
-import { kvPage } from './kv.ts';
 import { metricsPage } from './metrics.ts';
 import { readRepositoryFile, root } from './repository.ts';
 import { settingsPage } from './settings.ts';
@@ -23,14 +22,13 @@ const handWrittenPages = () => [
 
 /**
  * Returns the new text of each page that differs from the code, by its path. Throws if a setting, a
- * variable, a metric or a KV key has no description.
+ * variable or a metric has no description.
  */
 export function stalePages(samples: readonly Finding[]): Map<string, string> {
 	const pages: [string, string][] = [
 		['docs/reference/settings.md', settingsPage()],
 		['docs/reference/commands.md', commandsPage()],
 		['docs/reference/metrics.md', metricsPage()],
-		['docs/reference/kv.md', kvPage()],
 		['docs/reference/findings.md', findingsPage(samples)],
 		['docs/reference/ansible.md', ansiblePage()],
 		['scripts/ansible/roles/hostmonitor/meta/argument_specs.yml', argumentSpecs()],

@@ -2,11 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
+import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
+import { annotationShapes } from '../../../handlers/lib/model/annotations.ts';
+import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { knownTopLevelKeys } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { variableRows } from '../../../scripts/lib/docs/ansible.ts';
 import { withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
-import { kvExampleBlock, kvKeys } from '../../../scripts/lib/docs/kv.ts';
 import { requireDescriptions } from '../../../scripts/lib/docs/markdown.ts';
 import { metricSources } from '../../../scripts/lib/docs/metrics.ts';
 import { stalePages } from '../../../scripts/lib/docs/pages.ts';
@@ -33,16 +35,26 @@ test('an Ansible variable needs a comment of its own', () => {
 	);
 });
 
-test("today's code reads each example of a KV value", () => {
-	const exampleOf = (key: string) => (kvExampleBlock(key) ?? '').replace(/^```.*$/gm, '');
-	const entries = Object.entries(kvKeys).map(([key, { example }]) => ({
-		Key: example,
-		Value: Buffer.from(exampleOf(key)).toString('base64'),
-		ModifyIndex: 1,
-		Flags: 0,
-	}));
+test("the page of KV keys has an example of each, which today's code reads", () => {
+	const examples = readRepositoryFile('docs/reference/kv.md').matchAll(
+		/^`consul kv get hostmonitor\/(\S+)` prints.*\n\n```json\n([^`]+)```/gm,
+	);
+	const values = new Map([...examples].map(([, key = '', json = '']) => [key, json]));
+	const topLevelsOf = (keys: readonly string[]) => new Set(keys.map((key) => key.split('/')[0]));
+	assert.deepEqual(
+		topLevelsOf([...values.keys()]),
+		topLevelsOf([
+			...knownTopLevelKeys,
+			...Object.keys(annotationShapes),
+			deviceLockFolder,
+			outboxKey,
+		]),
+	);
+	const entries = [...values].map(([Key, json]) => {
+		return { Key, Value: Buffer.from(json).toString('base64'), ModifyIndex: 1, Flags: 0 };
+	});
 	assert.deepEqual(parseStored(entries, 1).unreadable, []);
-	parseOutbox(JSON.parse(exampleOf('events/')), 'events/');
+	parseOutbox(JSON.parse(values.get(outboxKey) ?? ''), outboxKey);
 });
 
 test('the documented labels are those of the metrics that a real cloud exported', () => {

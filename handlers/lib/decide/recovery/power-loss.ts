@@ -63,8 +63,9 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		// dead BMC would delay every check while a rack is being recovered.
 		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
 		if (needsNoBmc && hasRecoverOverride(world, host)) return false;
-		if (!isFailedOrUnknown(state) || world.stored.annotations.blocked[host]?.value.confirmed_at)
-			return false;
+		const { confirmed_at, opened_at } = world.stored.annotations.blocked[host]?.value ?? {};
+		const isBlocked = confirmed_at && opened_at === world.stored.incidents[host]?.value.opened_at;
+		if (!isFailedOrUnknown(state) || isBlocked) return false;
 		return isVanishedAndUnhandled(host, world) || (needsReading && awaitsNotification(world, host));
 	});
 	const lastReadAt = ({ power }: HostState) => power?.lastAt ?? 0;
