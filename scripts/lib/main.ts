@@ -34,7 +34,7 @@ import { status } from './operate/status.ts';
 import { rehearse } from './rehearse/rehearse.ts';
 
 /** Returns the output of `hostmonitor --help`. */
-export const generalHelp = (columns?: number): string => overviewOf(commands, columns);
+export const generalHelp = (columns?: number): string => overviewOf(commandGroups, columns);
 
 const wantsHelp = (argv: readonly string[]): boolean => {
 	const end = argv.indexOf('--');
@@ -96,12 +96,13 @@ const slowCommands = ['return', 'protect', 'tokens', 'rotate', 'rehearse', 'even
 
 /**
  * Returns the deadline of the whole run. It exceeds the slowest Masakari response that the command
- * waits for. `status --watch` may run for weeks, and `fence` waits for a host to boot.
+ * waits for. `status --watch` may run for weeks, `fence` waits for a host to boot, and
+ * `acknowledge` for an answer.
  */
 export function deadlineSecondsOf(argv: readonly string[]): number {
 	const name = argv[commandIndex(argv)] ?? '';
 	if (name === 'status' && argv.includes('--watch')) return 14 * 86_400;
-	if (name === 'fence') return 3600;
+	if (name === 'fence' || name === 'acknowledge') return 3600;
 	const isSlow = slowCommands.includes(name) || (name === 'validate' && argv.includes('--online'));
 	return isSlow ? 700 : 40;
 }
@@ -191,31 +192,18 @@ const auditedCommands = [
 	acknowledge,
 ];
 
-/** All subcommands, in the order of the help. A new one needs its own file and a line here. */
-export const commands: Readonly<Record<string, Command>> = {
-	status,
-	explain,
-	history,
-	recover,
-	return: returnHost,
-	pause,
-	resume,
-	maintenance,
-	forget,
-	acknowledge,
-	fence,
-	metrics,
-	events,
-	validate,
-	rehearse,
-	protect,
-	render,
-	installer,
-	tokens,
-	rotate,
-	import: importCommand,
-	'shutting-down': shuttingDown,
+/** All subcommands under the headings of the help. A new one needs its own file and an entry here. */
+const commandGroups = {
+	'On call': { status, explain, history, recover, acknowledge, return: returnHost },
+	'Planned work': { maintenance, pause, resume, forget, fence, rotate },
+	'Set-up': { validate, rehearse, events, metrics, protect, installer, import: importCommand },
+	'Called by the installation': { render, tokens, 'shutting-down': shuttingDown },
 };
+
+export const commands: Readonly<Record<string, Command>> = Object.assign(
+	{},
+	...Object.values(commandGroups),
+);
 
 /**
  * All commands that can be run. The help does not list `names`, which is for shell completion.

@@ -305,7 +305,7 @@ const assertProtected = async (output: string, count: number) => {
 	assert.ok(output.includes(`${count} of ${count} hosts are protected.`), output);
 	// A warning about the added host is allowed. Nova has that host before it is added, and after its
 	// removal it stays in its segment until an operator deletes it.
-	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(warning: .*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n)?\n`;
+	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(WARNING +.*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n( {4}.*\n)+)?\n`;
 	await eventually(
 		async () => {
 			assert.match(await hosts.sh('h2', 'hostmonitor status'), new RegExp(expectedStatus));

@@ -37,14 +37,14 @@ describe('hostmonitor', () => {
 	test('status shows how many hosts are protected, and that none is while recoveries are paused', async () => {
 		assert.match(
 			await runCli(0, 'status'),
-			/^0 of 2 hosts are protected\.\nwarning: .* \[no-controller-works\]/,
+			/^0 of 2 hosts are protected\.\nWARNING +.* \[no-controller-works\]/,
 		);
 		await shared.run('checks/pipeline', [], config);
 		assert.match(await runCli(0, 'status'), /^2 of 2 hosts are protected\.\n/);
 		await runCli(0, 'pause --name night --reason switch');
 		assert.match(
 			await runCli(0, 'status'),
-			/^0 of 2 .*\n.*hostmonitor resume night.* \[paused\]$/m,
+			/^0 of 2 .*\n.* \[paused\]\n(?: .*\n)* +Next: .*hostmonitor resume night$/m,
 		);
 		assert.deepEqual(Object.keys(JSON.parse(await runCli(0, 'status --json')).paused), ['night']);
 		assert.equal(await runCli(0, 'resume'), 'Ended the pause night.');
@@ -130,7 +130,7 @@ describe('hostmonitor', () => {
 		});
 		await shared.run('checks/pipeline', [], file);
 		const text = await runCli(0, 'status', file);
-		assert.match(text, /^999 of 1000 hosts are protected\.\n(warning|critical): .*\bn001\b/);
+		assert.match(text, /^999 of 1000 hosts are protected\.\n(WARNING|CRITICAL) +.*\bn001\b/);
 		assert.match(text, /^storage +999 +1 /m);
 		assert.ok(text.split('\n').length <= 24, text);
 	});

@@ -12,6 +12,7 @@ import type { Kv } from '../io/consul/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { Outbox, QueuedEvent } from '../model/event.ts';
+import type { Vm } from '../model/openstack.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import type { EventObservation } from '../report/event-triggers.ts';
 import { decideQueue, eventAfterTry, nextEventWithLease } from '../report/outbox.ts';
@@ -102,43 +103,48 @@ export async function queueAndSendEvents(
 }
 
 /**
- * Returns the VMs on an event's host, and those that its recovery has moved away. Returns null if
- * Nova does not answer: the event is then sent without VMs.
+ * Returns the VMs on a host and, with `isRecovery`, those that its recovery has moved away. Returns
+ * null if Nova does not answer.
  */
-export async function readEventVms(
-	{ host, kind }: Pick<QueuedEvent, 'host' | 'kind'>,
-	{ stored, masakari }: World,
+export async function readHostVms(
+	host: string,
+	isRecovery: boolean,
+	{ stored, masakari }: Pick<World, 'stored' | 'masakari'>,
 	nova: Pick<Nova, 'readVms' | 'readEvacuations'> | null,
-): Promise<EventVm[] | null> {
-	if (host === null || nova === null) return null;
+): Promise<(Vm & { host: string; hasMoved: boolean })[] | null> {
+	if (nova === null) return null;
 	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
-	const name = (masakari?.ok && masakari.hosts.get(host)?.name) || (incident?.name ?? host);
-	const isRecovery = incident && (kind === 'host-recovered' || kind === 'recovery-failed');
-	const evacuations = isRecovery ? await nova.readEvacuations(name) : null;
+	const knownName = incident?.name ?? stored.annotations['vm-watch'][host]?.value.name ?? host;
+	const name = (masakari?.ok && masakari.hosts.get(host)?.name) || knownName;
+	const evacuations = incident && isRecovery ? await nova.readEvacuations(name) : null;
 	if (evacuations?.ok === false) return null;
 	const moves = successfulEvacuations(
 		evacuations?.value ?? [],
 		incident && vmsRunningBefore(host, incident, stored),
 	);
 	const hostNames = [...new Set([name, ...moves.flatMap(({ to }) => to ?? [])])];
-	const answers = await Promise.all(
-		hostNames.map(async (hostName) => ({ hostName, vms: await nova.readVms(hostName) })),
+	const answers = await Promise.all(hostNames.map((hostName) => nova.readVms(hostName)));
+	if (!answers.every((answer) => answer.ok)) return null;
+	return hostNames
+		.flatMap((on, i) => answers[i]?.value.map((vm) => ({ ...vm, host: on, hasMoved: i > 0 })) ?? [])
+		.filter(({ id, hasMoved }) => !hasMoved || moves.some(({ vm }) => vm === id));
+}
+
+/** Returns the VMs of an event's host, or null: the event is then sent without VMs. */
+export async function readEventVms(
+	{ host, kind }: Pick<QueuedEvent, 'host' | 'kind'>,
+	world: World,
+	nova: Pick<Nova, 'readVms' | 'readEvacuations'> | null,
+): Promise<EventVm[] | null> {
+	const isRecovery = kind === 'host-recovered' || kind === 'recovery-failed';
+	const vms = host === null ? null : await readHostVms(host, isRecovery, world, nova);
+	return (
+		vms?.map(({ id, name, status, project = null, host }) => ({
+			id,
+			name,
+			status,
+			project,
+			host,
+		})) ?? null
 	);
-	const eventVms: EventVm[] = [];
-	for (const { hostName, vms } of answers) {
-		if (!vms.ok) return null;
-		const relevant = vms.value.filter(
-			({ id }) => hostName === name || moves.some(({ vm }) => vm === id),
-		);
-		eventVms.push(
-			...relevant.map(({ id, name, status, project = null }) => ({
-				id,
-				name,
-				status,
-				project,
-				host: hostName,
-			})),
-		);
-	}
-	return eventVms;
 }

@@ -41,14 +41,15 @@ export const textWithCode = ({ text, code }: Finding): string => `${text} [${cod
 export const findingLine = (found: Finding, maxLength = Infinity): string =>
 	`${levelNames[found.level]}: ${lineOf(found, maxLength)} [${found.code}]`;
 
-/** Formats a finding for `status`. `notes` are further lines below its evidence. */
+/** Formats a finding for `status` and `explain`. `notes` are further lines below its evidence. */
 export function findingBlock(found: Finding, notes: readonly string[] = []): string[] {
-	const { level, summary, code, evidence, outlook, next, more } = found;
+	const { level, summary, code, evidence, outlook, next, more, details } = found;
 	const rows = [
 		[levelNames[level].toUpperCase(), `${summary} [${code}]`],
 		...[evidence, ...notes, outlook].map((line) => ['', line]),
 		['    Next:', next],
 		['    More:', more],
+		['', details],
 	];
 	return rows.flatMap(([label = '', text]) => (text ? label.padEnd(10) + shorten(text, 1e6) : []));
 }

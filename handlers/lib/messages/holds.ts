@@ -132,7 +132,7 @@ const remedies: {
 		...bmcRemedy('This hold ends if the BMC reports on; a power-off may follow.', host),
 	}),
 	'fell-together': ({ power, others }, host) => {
-		const evidence = `with ${nameListText(others)}`;
+		const evidence = `failed at the same time: ${nameListText(others)}`;
 		if (power === 'off')
 			return {
 				evidence,

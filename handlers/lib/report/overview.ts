@@ -94,7 +94,7 @@ export function decideOverview(
 /** Findings that need their own fix, and so are shown even if their host has a worse one. */
 const alwaysShownCodes: readonly Code[] = ['recover-ignored'];
 
-/** A finding, and the names of the other hosts that have the same problem. */
+/** A finding, and the names of the other hosts, controllers or watches that have the same problem. */
 export interface FindingGroup {
 	readonly first: Finding;
 	readonly others: string[];
@@ -107,18 +107,20 @@ export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
 	for (const found of worstFirst(findings)) {
 		const { code, host, why: facts } = found;
 		for (const name of found.group?.names ?? []) shownHosts.add(hostIdOf(name));
-		if (found.group || !('name' in facts)) {
+		const { name, controller, watch } = facts as Record<string, string | undefined>;
+		const subject = name ?? controller ?? watch;
+		if (found.group) {
 			groups.set(found, { first: found, others: [] });
 			continue;
 		}
-		if (!alwaysShownCodes.includes(code)) {
+		if ('name' in facts && !alwaysShownCodes.includes(code)) {
 			if (shownHosts.has(host)) continue;
 			shownHosts.add(host);
 		}
-		const key = `${found.level} ${problemKey(found)}`;
+		const key = `${'name' in facts && found.level} ${problemKey(found)}`;
 		const group = groups.get(key);
-		if (group) group.others.push(facts.name);
-		else groups.set(key, { first: found, others: [] });
+		if (!group) groups.set(key, { first: found, others: [] });
+		else if (subject) group.others.push(subject);
 	}
 	return [...groups.values()];
 }

@@ -57,21 +57,23 @@ export function helpOf(name: string, command: Command, columns = maxColumns): st
 	return [usageOf(name, command, columns), reflow(command.help, columns), common].join('\n\n');
 }
 
-/** Returns the output of `hostmonitor --help` for these commands. */
+/** Returns the output of `hostmonitor --help` for these groups of commands. */
 export function overviewOf(
-	commands: Readonly<Record<string, Command>>,
+	groups: Readonly<Record<string, Readonly<Record<string, Command>>>>,
 	columns = maxColumns,
 ): string {
-	const list = Object.entries(commands).map(([name, { summary }]) => `  ${name}  ${summary}`);
+	const list = Object.entries(groups).flatMap(([heading, commands]) => [
+		`${heading}:`,
+		...Object.entries(commands).map(([name, { summary }]) => `  ${name}  ${summary}`),
+		'',
+	]);
 	const lines = [
 		'usage: hostmonitor [--config FILE] COMMAND [ARGUMENTS]',
 		'',
 		'hostmonitor detects failed compute hosts with Consul and reports them to OpenStack Masakari, which',
 		'evacuates their VMs. Run this command on a controller.',
 		'',
-		'Commands:',
 		...list,
-		'',
 		'Options:',
 		'  --config FILE  the configuration file. Default: the variable HOSTMONITOR_CONFIG, or else',
 		'                 /etc/hostmonitor/hostmonitor.yaml',

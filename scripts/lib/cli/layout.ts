@@ -10,9 +10,9 @@ export interface Terminal {
 
 /** The SGR parameters of each colour, and the start of a line or cell that gets it. */
 const colours: readonly (readonly [sgr: string, pattern: RegExp])[] = [
-	['1;31', /^(?:critical:|hostmonitor:|HOLDS$)|NEEDS? AN OPERATOR|REPORTED NEEDLESSLY/g],
+	['1;31', /^(?:critical:|CRITICAL$|hostmonitor:|HOLDS$)|NEEDS? AN OPERATOR|REPORTED NEEDLESSLY/g],
 	['1;31', /(?<=^(?:powered off, )?)evacuation (?:failed|stalled)(?=$|,)/g],
-	['33', /^(?:warning:|warnings$|WOULD HOLD$)/g],
+	['33', /^(?:warning:|WARNING$|warnings$|WOULD HOLD$)/g],
 	['32', /^ok$|(?<=^\S+ )is valid$/g],
 ];
 
@@ -148,6 +148,14 @@ function wrapTable(rows: readonly string[], columns: number, colour: (cell: stri
 	});
 }
 
+/** A finding in `status`: its level, and then lines whose text also begins in column 11. */
+const findingPattern = /^(?:CRITICAL {2}|WARNING {3}).*(?:\n(?: {10}| {4}\w{4}: ).*)*/m;
+
+const wrapFindingLine = (line: string, columns: number, colour: (cell: string) => string) =>
+	wrap(line.slice(10), columns - 10).map(
+		(part, i) => (i === 0 ? line.slice(0, 10).replace(/\S+/, colour) : ' '.repeat(10)) + part,
+	);
+
 /** Groups the lines into tables, and single lines of text. */
 function blocksOf(lines: readonly string[]) {
 	const blocks: { isTable: boolean; lines: string[] }[] = [];
@@ -166,8 +174,15 @@ function blocksOf(lines: readonly string[]) {
 }
 
 /** Returns the text as a terminal should show it. Only white space and colours differ. */
-export function layOut(text: string, { columns, hasColour }: Terminal): string {
+export function layOut(text: string, terminal: Terminal): string {
+	const { columns, hasColour } = terminal;
 	const colour = hasColour ? colourCell : (cell: string) => cell;
+	const found = findingPattern.exec(text);
+	if (found) {
+		const lines = found[0].split('\n').flatMap((line) => wrapFindingLine(line, columns, colour));
+		const [before, after] = [text.slice(0, found.index), text.slice(found.index + found[0].length)];
+		return layOut(before, terminal) + lines.join('\n') + layOut(after, terminal);
+	}
 	const colourLine = (line: string) => line.replace(/\S+(?: \S+)*/g, colour);
 	return blocksOf(text.split('\n'))
 		.flatMap(({ isTable, lines }) => {

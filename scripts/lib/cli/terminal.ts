@@ -1,5 +1,6 @@
 /** Writes to stdout and stderr in the way that suits a terminal, or unchanged to anything else. */
 
+import { createInterface } from 'node:readline';
 import { escapeBidiControls } from '../../../handlers/lib/messages/text.ts';
 import { layOut, type Terminal } from './layout.ts';
 
@@ -30,17 +31,29 @@ export const printToStdout = (line: string): void =>
 
 export const printToStderr = (line: string): void => console.error(textFor(process.stderr, line));
 
-/** A command's access to the terminal: its width, and a progress line. */
+/** A command's access to the terminal: its width, a progress line, and questions. */
 export interface Screen {
 	/** The width to which the command's result will be wrapped. Undefined for a pipe or a file. */
 	readonly columns: number | undefined;
 	/** Shows one line on stderr in place of the last, if that is a terminal. '' removes it. */
 	showProgress(text: string): void;
+	/** Asks a question. Absent unless all three streams are terminals, so that no script waits. */
+	readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
+}
+
+async function confirm(question: string): Promise<boolean> {
+	process.stderr.write(question);
+	const lines = createInterface({ input: process.stdin });
+	const { value = '' } = await lines[Symbol.asyncIterator]().next();
+	lines.close();
+	return /^y(es)?$/i.test(value.trim());
 }
 
 /** Returns the screen of this process. */
 export const openScreen = (): Screen => ({
 	columns: terminalOf(process.stdout)?.columns,
+	confirm:
+		process.stdout.isTTY && process.stderr.isTTY && process.stdin.isTTY ? confirm : undefined,
 	showProgress: (text) => {
 		const terminal = terminalOf(process.stderr);
 		if (terminal === null || process.env['TERM'] === 'dumb') return;

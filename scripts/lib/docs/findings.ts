@@ -19,7 +19,7 @@ export function findingsPage(samples: readonly Finding[]): string {
 		'Finding codes',
 		'handlers/lib/messages/ and test/fixtures/samples/every-finding.ts',
 		[
-			'A finding is one line in the output of a health check or of `hostmonitor status`: `LEVEL: MESSAGE [code]`. The code is stable, and also appears in `status --json`, in events and in metrics. The wording may change, so scripts should match the code.',
+			'A finding is one line in the output of a health check: `LEVEL: MESSAGE [code]`. `hostmonitor status` prints its parts on separate lines. The code is stable, and also appears in `status --json`, in events and in metrics. The wording may change, so scripts should match the code.',
 			'Each code links to its entry in the [runbook](../../checks/README.md). The level is that of the example: many findings about a host start as a warning, and become critical if they last.',
 			table(['Code', 'Level', 'Example'], rows),
 		],

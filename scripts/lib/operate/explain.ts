@@ -6,17 +6,20 @@
 import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
+import { findingBlock } from '../../../handlers/lib/messages/findings.ts';
 import { healthText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Health, Vector } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari, readVmsIntoWorld } from '../../../handlers/lib/observe.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { countText, jsonText, sectionText, tableText } from '../cli/tables.ts';
+import { readDownVmsText, withServices } from './affected.ts';
 import { placementsText, vmForecasts } from './capacity.ts';
 import { type Explanation, explainHost } from './explanation.ts';
 import { type Outage, outagesIn } from './outages.ts';
@@ -43,8 +46,8 @@ export function parseHealthVector(args: readonly string[], { networks }: Setting
 	return Object.fromEntries(pairs);
 }
 
-/** Describes the decision about a host, followed by its gates. */
-export function decisionText({ health, decision, gates: gateStates }: Explanation): string {
+/** Describes the decision about a host, followed by its closed gates, or by all. */
+export function decisionText({ health, decision, gates }: Explanation, showAll = false): string {
 	const { premise, assumed, text } = decision;
 	const heading = {
 		now: decision.outcome === 'notified' ? '' : 'Now: ',
@@ -52,11 +55,14 @@ export function decisionText({ health, decision, gates: gateStates }: Explanatio
 		assumed: `With ${healthText(assumed)}: `,
 	}[premise];
 	const closedLabel = premise === 'now' ? 'HOLDS' : 'WOULD HOLD';
-	const rows = gateStates.flatMap(({ gate, holds, text, advice }) => [
+	const shown = gates.filter(({ holds }) => holds || showAll);
+	const rows = shown.flatMap(({ gate, holds, text, advice }) => [
 		[gate, holds ? closedLabel : 'ok', text],
 		...(advice?.split('\n') ?? []).map((line) => ['', '', line]),
 	]);
-	return [health.text, heading + text, ...(rows.length > 0 ? [tableText(rows)] : [])].join('\n');
+	// The finding of a failed host is printed above.
+	const outcome = premise === 'now' && decision.finding ? '' : heading + text;
+	return [health.text, outcome, tableText(rows)].filter(Boolean).join('\n');
 }
 
 /** Returns the timelines of these outages. Each event shows the seconds since the first. */
@@ -87,6 +93,7 @@ const maxTimelines = 3;
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {
 		if: { type: 'string', multiple: true },
+		all: { type: 'boolean' },
 		json: { type: 'boolean' },
 	});
 	const name = requireOneArgument(positionals, 'HOST');
@@ -96,19 +103,31 @@ async function run(call: Call): Promise<CommandResult> {
 	const faults = notifierFaults(masakariFindings(world, operator));
 	const host = resolveOneHost(name, knownHosts(world));
 	const [currentPlan, capacity] = await Promise.all([
-		readVmsIntoWorld(world, operator, world.vms, [host]).then(plan),
+		readVmsIntoWorld(world, operator, world.vms, [host]).then((read) =>
+			withServices(plan(read), operator),
+		),
 		readForecast(host, world, operator),
 	]);
 	const { kvPrefix } = operator.config;
 	const explanation = explainHost(host, assumedHealth, currentPlan, faults, kvPrefix);
 	const outages = outagesIn(world.stored, world.now).filter((outage) => outage.host === host);
-	if (values.json) return { text: jsonText({ ...explanation, capacity, outages }) };
+	const findings = decidePipelineFindings(currentPlan, kvPrefix).filter((one) => one.host === host);
+	if (values.json) return { text: jsonText({ ...explanation, findings, capacity, outages }) };
+	const blocks = (values.if ? [] : findings).flatMap((found) => {
+		// The details of a hold stand beside its gate.
+		const isHeld = 'holds' in found.why && found.why.holds.length > 0;
+		return findingBlock({ ...found, more: '', details: isHeld ? '' : found.details });
+	});
+	const hasDownVms = findings.some(({ code }) => /^recovery-|^vms-stopped|^died-again/.test(code));
 	// The gates above already describe a hold that is in force.
 	const timelines = outages.filter(({ outcome, end }) => outcome !== 'held' || end !== null);
 	const earlierCount = timelines.length - maxTimelines;
 	const sections = [
-		decisionText(explanation),
-		...(capacity ? [capacity.text] : []),
+		blocks.join('\n'),
+		hasDownVms ? await readDownVmsText(host, world, operator) : '',
+		decisionText(explanation, values.all),
+		// During an outage, a missing forecast would look like its cause.
+		capacity && (capacity.vms || values.all || findings.length === 0) ? capacity.text : '',
 		...sectionText('Last outages:', outagesText(timelines.slice(0, maxTimelines))),
 		...(earlierCount > 0
 			? [
@@ -116,20 +135,21 @@ async function run(call: Call): Promise<CommandResult> {
 				]
 			: []),
 	];
-	return { text: sections.join('\n\n') };
+	return { text: sections.filter(Boolean).join('\n\n') };
 }
 
 /** Shows why a host is or is not recovered. */
 export const explain: Command = {
-	usage: ['HOST [--if NETWORK=HEALTH]... [--json]'],
+	usage: ['HOST [--if NETWORK=HEALTH]... [--all] [--json]'],
 	summary: 'show why a host is or is not evacuated, and its last outages',
 	help: [
-		'Lists each safety rule, and whether it holds the host, that is, prevents its evacuation. For a',
-		'healthy host it shows what would happen if it failed now. It also queries Nova, and names each VM',
-		'that would not run again. It changes nothing.',
+		"Shows the host's findings with all their branches, and each safety rule that holds it, that is,",
+		'prevents its evacuation. For a healthy host it shows what would happen if it failed now. It also',
+		'queries Nova, and names each VM that is still down, or would not run again. It changes nothing.',
 		'',
 		'  --if NETWORK=HEALTH  assume this state on that network: up, down, left or unknown',
-		'  --json               print {host, health, decision, gates, capacity, outages}',
+		'  --all                also list the safety rules that do not hold it',
+		'  --json               print {host, health, decision, gates, findings, capacity, outages}',
 	].join('\n'),
 	run,
 };

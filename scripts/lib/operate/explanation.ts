@@ -4,42 +4,32 @@
  */
 
 import { gates, votesOnRecovery } from '../../../handlers/lib/decide/gates/gates.ts';
-import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { gracePeriodMs, hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { contextOf, holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
-import {
-	keepsHeartbeats,
-	needsPowerOff,
-} from '../../../handlers/lib/decide/recovery/still-in-use.ts';
+import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
 import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import { openGateText } from '../../../handlers/lib/messages/open-gates.ts';
-import { diskLossNote } from '../../../handlers/lib/messages/parts.ts';
-import {
-	capitalize,
-	fixes,
-	healthText,
-	networksText,
-} from '../../../handlers/lib/messages/text.ts';
+import { capitalize, healthText, networksText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding, Situation } from '../../../handlers/lib/model/finding.ts';
-import { isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
+import type { Vector } from '../../../handlers/lib/model/health.ts';
 import { codeOfGate, type GateCode, gateCodes } from '../../../handlers/lib/model/hold.ts';
 import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
-import { incidentFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
+import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import {
 	decidePipelineFindings,
 	isAboutUnrecoveredHost,
 } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { cloudSituation, inSituation } from '../../../handlers/lib/report/situation.ts';
+import { cloudSituation } from '../../../handlers/lib/report/situation.ts';
 import { durationText } from '../cli/tables.ts';
 
 /** One gate, with the reason why it is open or closed. */
@@ -134,8 +124,8 @@ function gateStatesOf(
 }
 
 /** Returns the outcome for a host. `ifNotHeld` is that of a failed host which no gate holds. */
-function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome, isHypothetical: boolean): Outcome {
-	const { name, verdict, vector } = evaluation.facts;
+function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome): Outcome {
+	const { verdict, vector } = evaluation.facts;
 	if (verdict === 'none') {
 		const text = 'not evacuated, because the matrix prescribes no recovery for this.';
 		return { outcome: verdict, text };
@@ -146,13 +136,7 @@ function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome, isHypothetical: boole
 			unknown.length > 0
 				? `its state on ${networksText(unknown)} is unknown`
 				: 'a Consul node with another name has its address';
-		const mayBeRunning =
-			!isUpNowhere(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
-		const advice =
-			isHypothetical || mayBeRunning
-				? ''
-				: ` Only if it is powered off${diskLossNote(evaluation.context.settings)}, run: ${fixes.recover({ name })}`;
-		return { outcome: verdict, text: `not evacuated, because ${reason}.${advice}` };
+		return { outcome: verdict, text: `not evacuated, because ${reason}.` };
 	}
 	if (evaluation.holds.length === 0) return ifNotHeld;
 	return { outcome: 'held', text: 'not evacuated, because a safety rule holds it.' };
@@ -204,7 +188,7 @@ export function explainHost(
 	): Explanation => ({
 		host,
 		health,
-		decision: { premise, assumed, ...outcomeOf(evaluation, ifNotHeld, premise !== 'now') },
+		decision: { premise, assumed, ...outcomeOf(evaluation, ifNotHeld) },
 		gates:
 			evaluation.facts.verdict === 'recovery'
 				? gateStatesOf(evaluation, premise !== 'now', cloudSituation(currentPlan))
@@ -218,9 +202,7 @@ export function explainHost(
 		return explained('assumed', whatIf(host, assumed, context), evacuationWith(assumed));
 	if (facts.incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = facts.incident;
-		const text = needsPowerOff(facts, world)
-			? textWithCode(inSituation(incidentFinding(host, facts.incident, currentPlan), currentPlan))
-			: `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
+		const text = `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
 		const decision = { premise: 'now', assumed, outcome: 'notified', text } as const;
 		return { host, health, decision, gates: [] };
 	}

@@ -47,6 +47,7 @@ import {
 } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
+import { readDownVmsText } from './affected.ts';
 
 /** Returns why a host must not be forgotten, or null if it may be. */
 function reasonNotToForget(host: string, world: World): string | null {
@@ -243,13 +244,18 @@ async function hasAlertFromNetworks(host: string, operator: OperatorContext): Pr
 }
 
 async function runAcknowledge(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptionsWithReason(call.argv, {});
+	const { values, positionals } = parseOptionsWithReason(call.argv, { yes: { type: 'boolean' } });
 	const name = requireOneArgument(positionals, 'HOST');
 	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
 	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = resolveOneHost(name, hostsInKv(stored));
+	const downVms = await readDownVmsText(host, { stored, masakari: null }, operator);
+	if (downVms) call.printToStderr(downVms);
+	const question = 'This starts no VM. End the alert all the same? [y/N] ';
+	if (downVms && !values.yes && (await call.screen?.confirm?.(question)) === false)
+		throw new InputError('Nothing was changed.');
 	const poweredOffAndBack = powerOffsWithoutNotification({ stored, now }).filter(
 		({ needsOperator }) => needsOperator,
 	);
@@ -313,16 +319,18 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 
 /** Records that an operator is handling a recovery that Masakari could not complete. */
 export const acknowledge: Command = {
-	usage: ['HOST [--reason "TEXT"]'],
+	usage: ['HOST [--reason "TEXT"] [--yes]'],
 	summary: 'end the alert of a failed evacuation that you are handling',
 	help: [
 		'For an evacuation that has failed or is stuck, also after the host is back or may have failed',
 		'again. Also for a fenced host that still sends heartbeats, or that came back before its VMs were',
 		'moved, and for a host that is back with stopped VMs. The finding is no longer critical. No VM is',
 		'moved or started, and the incident stays open until the host is back. A fenced host that boots',
-		'during its evacuation is then no longer powered off again.',
+		'during its evacuation is then no longer powered off again. It first lists the VMs that are still',
+		'down, and on a terminal then asks.',
 		'',
 		'  --reason "TEXT"  why; stored in the history',
+		'  --yes            do not ask',
 	].join('\n'),
 	run: runAcknowledge,
 };

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
+import { otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import {
 	emptySnapshot,
 	snapshotLists,
@@ -12,7 +13,7 @@ import {
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
-import { findingLine, levelNames } from '../../../handlers/lib/messages/findings.ts';
+import { findingBlock, levelNames } from '../../../handlers/lib/messages/findings.ts';
 import { groupNamesText } from '../../../handlers/lib/messages/groups.ts';
 import {
 	countText,
@@ -47,6 +48,7 @@ import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
 import { textFor } from '../cli/terminal.ts';
+import { hostTableLines, withServices } from './affected.ts';
 import { capacityLines } from './capacity.ts';
 
 /** One network's hosts, grouped by their state in its last snapshot. */
@@ -74,7 +76,7 @@ interface Status {
 	/** The limits of the configuration, which are no problems. */
 	readonly notes: readonly Note[];
 	/** The hosts that have failed together. `findings` has each of them, too. */
-	readonly groups: readonly (GroupFacts & Pick<Finding, 'code' | 'level' | 'fix' | 'text'>)[];
+	readonly groups: readonly (GroupFacts & Omit<Finding, 'host' | 'why' | 'group'>)[];
 	readonly controllers: Readonly<Record<string, StoredView>>;
 	readonly networks: Readonly<Record<string, NetworkStatus>>;
 	readonly hosts: Readonly<Record<string, HostStatus>>;
@@ -134,8 +136,8 @@ export function composeJsonStatus(
 		protection: Object.fromEntries(protection),
 		findings,
 		notes: powerOffNotes(settings),
-		groups: withHostGroups(findings, currentPlan).flatMap(({ code, level, group, fix, text }) =>
-			group ? [{ code, level, ...group, fix, text }] : [],
+		groups: withHostGroups(findings, currentPlan).flatMap(({ host, why, group, ...rest }) =>
+			group ? [{ ...rest, ...group }] : [],
 		),
 		controllers: Object.fromEntries(views.map(([name, view]) => [name, viewCodec.encode(view)])),
 		networks: Object.fromEntries(networks),
@@ -145,45 +147,38 @@ export function composeJsonStatus(
 	};
 }
 
-/** Returns a problem's line, and one with further hosts. `listsAll`: no list of names is cut. */
-function linesOf({ first, others }: FindingGroup, listsAll = false): string[] {
+/** Returns the lines of a problem. `showAll` adds its details, and cuts no list of names. */
+export function problemLines({ first, others }: FindingGroup, showAll = false): string[] {
 	const names = first.group?.names.join(', ');
 	const isCut = first.group !== undefined && groupNamesText(first.group.names) !== names;
-	const otherNames = listsAll ? others.join(', ') : nameListText(others);
-	return [
-		findingLine(first),
-		...(listsAll && isCut ? [`  All of these hosts: ${names}.`] : []),
-		...(others.length > 0 ? [`  The same finding applies to ${otherNames}.`] : []),
-	];
+	const lead =
+		first.code === 'masakari-unreadable' ? 'These cannot notify it either:' : 'The same applies to';
+	return findingBlock(showAll ? first : { ...first, details: '' }, [
+		showAll && isCut ? `All of these hosts: ${names}.` : '',
+		others.length > 0 ? `${lead} ${showAll ? others.join(', ') : nameListText(others)}.` : '',
+	]);
 }
 
-/**
- * Returns a line for each problem, the most severe first. Hosts with the same problem are grouped.
- */
-export const problemLines = (findings: readonly Finding[], { listsAll = false } = {}): string[] =>
-	groupFindings(findings).flatMap((problem) => linesOf(problem, listsAll));
+/** So many problems and rows of hosts fit on a screen. */
+const [maxProblems, maxHostRows] = [5, 4];
 
-/** The limit of problem lines, so that the whole status fits on a screen. */
-const maxProblemLines = 12;
-
-/** Returns the lines of the first problems, and says which others there are. */
-function problemLinesThatFit(findings: readonly Finding[]): string[] {
-	const shown: string[] = [];
-	const hiddenCodes = new Set<string>();
-	let hiddenCount = 0;
-	for (const problem of groupFindings(findings)) {
-		const lines = linesOf(problem);
-		if (shown.length < maxProblemLines) shown.push(...lines);
-		else {
-			hiddenCount += lines.length;
-			hiddenCodes.add(`${problem.first.code} (${levelNames[problem.first.level]})`);
-		}
-	}
-	if (hiddenCount === 0) return shown;
+/** Returns the problems, the worst first. If Masakari is unreadable here, the peers join that one. */
+function problemsText(findings: readonly Finding[], { world }: Plan, showAll: boolean): string[] {
+	const problems = groupFindings(findings);
+	const own = problems.find(({ first }) => first.code === 'masakari-unreadable');
+	for (const [name] of otherViews(world))
+		if (world.stored.notifiers[name]?.value.faults.length) own?.others.push(name);
+	if (showAll) return problems.flatMap((problem) => problemLines(problem, true));
+	const distinct = problems.filter(
+		({ first }) => !own || first.code !== 'controller-cannot-notify',
+	);
+	const hidden = distinct
+		.slice(maxProblems)
+		.map(({ first }) => `${first.code} (${levelNames[first.level]})`);
+	const hint = `Not shown: ${[...new Set(hidden)].join(', ')}. To see ${countText(hidden.length, 'more finding')}, run: hostmonitor status --all`;
 	return [
-		...shown,
-		`Not shown: ${[...hiddenCodes].join(', ')}.`,
-		`To see ${countText(hiddenCount, 'more line')}, run: hostmonitor status --all`,
+		...distinct.slice(0, maxProblems).flatMap((problem) => problemLines(problem)),
+		...(hidden.length > 0 ? [hint] : []),
 	];
 }
 
@@ -223,8 +218,8 @@ function lastOutageLines({ history, held }: Stored): string[] {
 }
 
 /**
- * Returns the status as text: the number of protected hosts, then the problems, then the host
- * counts of each network.
+ * Returns the status as text: the number of protected hosts, the problems, the hosts in trouble, and
+ * the host counts of each network.
  */
 export function statusText(
 	currentPlan: Plan,
@@ -245,7 +240,8 @@ export function statusText(
 		protectedCount === 0 && hasLessAccessThanChecks(world)
 			? 'Cannot tell which hosts are protected: this command has less access than the checks.'
 			: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`,
-		...(showAll ? problemLines(grouped, { listsAll: true }) : problemLinesThatFit(grouped)),
+		...problemsText(grouped, currentPlan, showAll),
+		...hostTableLines(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',
 		networksText(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
@@ -254,7 +250,9 @@ export function statusText(
 			: []),
 		...blockedAddresses(stored).map(([host, address]) => `blocked in Ceph: ${host} (${address})`),
 		...lastOutageLines(stored),
-		...powerOffNotes(world.settings).map(({ text }) => `note: ${text}`),
+		...(showAll || findings[0]?.level !== 2 ? powerOffNotes(world.settings) : []).map(
+			({ text }) => `note: ${text}`,
+		),
 	].join('\n');
 }
 
@@ -287,7 +285,7 @@ async function readStatusJson(operator: OperatorContext): Promise<CommandResult>
 	const { kvPrefix, vmDisks = null } = operator.config;
 	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
 	const output = {
-		...composeJsonStatus(plan(world), findings, kvPrefix),
+		...composeJsonStatus(await withServices(plan(world), operator), findings, kvPrefix),
 		room: capacity,
 		vm_disks: vmDisks,
 	};
@@ -316,9 +314,15 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 		// to it.
 		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
 		const { kvPrefix, vmDisks } = operator.config;
+		const currentPlan = await withServices(plan({ ...world, masakari }), operator);
+		const report = operator.diagnostics?.readCapacityReport() ?? null;
+		// During an incident, a missing forecast would look like its cause.
+		const hasIncident =
+			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
+		const isShown = report?.outlook || values.all || !hasIncident;
 		return [
-			statusText(plan({ ...world, masakari }), findings, { showAll: values.all, kvPrefix }),
-			...capacityLines(operator.diagnostics?.readCapacityReport() ?? null, vmDisks, world.now),
+			statusText(currentPlan, findings, { showAll: values.all, kvPrefix }),
+			...capacityLines(isShown ? report : null, vmDisks, world.now),
 		].join('\n');
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
@@ -351,15 +355,15 @@ export const status: Command = {
 	summary: 'show which hosts are protected, what is wrong, and what to do',
 	help: [
 		'A host is protected if Masakari would be notified if it alone failed now, unless Ceph shows that',
-		'its VMs could not write afterwards. The findings follow that count, the worst first. The [code] at',
-		'the end of each is an entry of the runbook, checks/README.md. The line `capacity:` shows whether',
+		'its VMs could not write afterwards. The findings follow that count, the worst first. The [code] of',
+		'each is an entry of the runbook, checks/README.md. Hosts in trouble have a row each. The line `capacity:` shows whether',
 		'the VMs of a failed host would fit on the other hosts, and is updated every 10 min. For one host,',
 		'use `hostmonitor explain HOST`.',
 		'',
-		'  --all    show all findings and names, even if they do not fit on a screen',
+		'  --all    show all findings, their details and all hosts in trouble',
 		'  --watch  refresh every 10 s',
 		'  --json   print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
-		'           blocked, room, vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value',
+		'           blocked, room, vm_disks}. The runbook lists the keys of a finding. If a KV value',
 		'           cannot be parsed, it is named on stderr, and the exit code is 65',
 	].join('\n'),
 	run: async (call) => {

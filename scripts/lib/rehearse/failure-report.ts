@@ -9,6 +9,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import { timers } from '../../../handlers/lib/model/timers.ts';
+import { groupFindings } from '../../../handlers/lib/report/overview.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { problemLines } from '../operate/status.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
@@ -236,11 +237,15 @@ function explainDeadHosts({ outcomes, repairOnly }: FinishedRun): string[] {
 	];
 }
 
-/** Returns the check's lines for its worst findings, grouped as `status` groups them. */
+/** Returns the check's worst findings, as `status` shows them. */
 function worstFindingLines(findings: readonly Finding[]): string[] {
 	const worst = findings.filter(({ level }) => level === findings[0]?.level);
-	const lines = problemLines(worst.sort((a, b) => compareNaturally(a.host ?? '', b.host ?? '')));
-	return lines.length > 5 ? [...lines.slice(0, 4), '…'] : lines;
+	const sorted = worst.sort((a, b) => compareNaturally(a.host ?? '', b.host ?? ''));
+	return groupFindings(sorted)
+		.slice(0, 3)
+		.flatMap(({ first, others }, i) =>
+			i < 2 ? problemLines({ first: { ...first, more: '' }, others }) : '…',
+		);
 }
 
 function describeOperatorAction(

@@ -35,6 +35,19 @@ test('a command stands alone on its line, with the spaces in its quotes', () => 
 	assert.equal(fitted(`    ${command}`, 30), `    ${command}`);
 });
 
+test('the parts of a finding wrap beside their labels, and its command stays whole', () => {
+	const block = `WARNING   n1 is up, but on maintenance [x]\n    Next: if it is fit, run: hostmonitor return n1\n\nend`;
+	assert.equal(
+		fitted(block, 32),
+		`WARNING   n1 is up, but on
+          maintenance [x]
+    Next: if it is fit, run:
+            hostmonitor return n1
+
+end`,
+	);
+});
+
 test('the cells of a table wrap within their columns', () => {
 	const table = tableText([
 		['paused', 'ok', 'recoveries are not paused'],

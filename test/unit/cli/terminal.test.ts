@@ -38,5 +38,5 @@ test('on a terminal, rehearse shows its progress, erases it, and prints a colour
 test('a pipe gets no progress, no colour and no narrower lines, also from a terminal', async () => {
 	const output = await onTerminal(`${rehearse} 2>&1 | cat`);
 	assert.equal(output, stripVTControlCharacters(output));
-	assert.match(output, /^4 hosts in 2 racks.*\n(.*\n)*.{120}/);
+	assert.match(output, /^4 hosts in 2 racks.*\n(.*\n)*.{110}/);
 });

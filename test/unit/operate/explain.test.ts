@@ -29,16 +29,17 @@ import {
 	viewOf,
 } from '../../fixtures/memory/world.ts';
 
-test('explain shows every gate in order, and treats a healthy host as if it crashed now', async () => {
+test('explain --all shows every gate in order, and treats a healthy host as if it crashed now', async () => {
 	const sandbox = createSandbox(healthyHosts);
 	await runOneCycle(sandbox);
-	const output = await runOperatorCommand(sandbox, 'explain', 'N1');
+	const output = await runOperatorCommand(sandbox, 'explain', 'N1', '--all');
 	assert.match(
 		output,
 		/^n1: management up, tenant up, storage up\.\nIf it failed now: evacuated after a grace period of 15s\.$/m,
 	);
 	const shown = [...output.matchAll(/^ {2}(\w+) +ok /gm)].map(([, gate]) => gate);
 	assert.deepEqual(shown, gateCodes);
+	assert.doesNotMatch(await runOperatorCommand(sandbox, 'explain', 'n1'), / ok /);
 });
 
 test('explain shows what holds a failed host, for how long it has been failed, and the command to run', async () => {

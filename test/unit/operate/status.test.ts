@@ -157,17 +157,51 @@ test('every host that is not protected is named, with the reason and the command
 	for (const line of [
 		findingLinePattern('segment-host-unseen', 1, 'n2'),
 		findingLinePattern('held-by-leaving', 1, 'n3'),
-		/--clear w001.* \[held-by-maintenance\]\n {2}The same finding applies to w002, w003\.$/m,
+		/ w001 .* \[held-by-maintenance\]\n.*\n +The same applies to w002, w003\.$/m,
 	]) {
 		assert.match(text, line);
 	}
 	assert.match(text, / n1 /);
 });
 
+test('each host in trouble has a row, the unreachable first, and a group adds up its VMs', () => {
+	const spec = healthyExcept({ n1: 'up/up/down', n2: 'up/up/down', n3: 'down/down/down' });
+	const currentPlan = planAfter(120, spec, { c2: viewOf(spec), c3: viewOf(spec) });
+	const { world } = currentPlan;
+	const watchOf = (name: string, count: number) => ({
+		value: { version: 1, name, at: world.now, running: hostNames(count), stopped: [] } as const,
+		index: 1,
+	});
+	const watches = { n1: watchOf('n1', 4), n2: watchOf('n2', 5) };
+	const stored = {
+		...world.stored,
+		annotations: { ...world.stored.annotations, 'vm-watch': watches },
+	};
+	const text = statusText({ ...currentPlan, world: { ...world, stored } });
+	assert.match(text, findingLinePattern('held-by-together', 2, '9 VMs'));
+	const table = `
+host  management  tenant  storage  power  VMs  for    what happens next
+n3    down        down    down     ?      ?    2 min  held (together)
+n1    up          up      down     on     4    2 min  held (together)
+n2    up          up      down     on     5    2 min  held (together)
+`;
+	assert.ok(text.includes(table), text);
+});
+
+test('an expired password is one finding, with all its controllers', () => {
+	const notifiers = { c2: ['c2/clouds.yaml: 401'], c3: ['c3/clouds.yaml: 401'] };
+	const text = statusTextAfterOneMinute({
+		masakari: { ok: false, error: '401' },
+		kv: { notifiers },
+	});
+	assert.equal(text.match(/^(CRITICAL|WARNING)/gm)?.length, 1, text);
+	assert.match(text, findingLinePattern('masakari-unreadable', 2, 'c2, c3'));
+});
+
 test('a pause is shown once, not once for each host', () => {
 	const { version: _, ...pause } = overrideOf();
 	const text = statusTextAfterOneMinute({ kv: { pauses: { night: pause } } });
-	assert.match(text, /^0 of 23 hosts are protected\.\nwarning: .* \[paused\]\n\n/);
+	assert.match(text, /^0 of 23 hosts are protected\.\nWARNING +.* \[paused\]\n( {4}.*\n)+\n/);
 });
 
 test('status names other controllers that have no view, cannot read a network, or yield to their peers', () => {
@@ -201,7 +235,7 @@ test('the status of a thousand hosts fits on a screen when a whole switch is dea
 	};
 	const currentPlan = planAfter(60, { hosts }, controllers);
 	const text = statusText(currentPlan);
-	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
+	assert.match(text, /^952 of 1000 hosts are protected\.\nCRITICAL +.* \[held-by-together\]\n/);
 	assert.match(text, literalPattern(hostNames(48).join(', ')));
 	assert.ok(text.split('\n').length <= 24, text);
 });
@@ -215,11 +249,10 @@ test('lines that do not fit are counted, and --all shows them', () => {
 	});
 	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
 	const text = statusTextOfPlan({ ...currentPlan, world: disabled });
-	assert.match(text, /^Not shown: segment-disabled \(\w+\)\.$/m);
-	assert.match(text, /^To see 18 more lines, run: hostmonitor status --all$/m);
+	assert.match(text, /^Not shown: segment-disabled \(\w+\)\. To see 25 more findings, run: /m);
 	assert.doesNotMatch(
 		statusTextOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),
-		/more lines/,
+		/more findings/,
 	);
 });
 

@@ -107,7 +107,7 @@ describe('rehearse', () => {
 		assert.match(text, /^ +0 s +r1-n1: power lost/m);
 		assert.match(
 			text,
-			/\[not-reported-yet\]\n.*\n +hostmonitor recover r1-n1 --is-off --reason "TEXT"\n +Result: 1 host reported/,
+			/\[not-reported-yet\]\n(.*\n){4} +hostmonitor recover r1-n1 --is-off --reason "TEXT"\n +Result: 1 host reported/,
 		);
 	});
 

@@ -69,13 +69,10 @@ test('1,000 hosts without storage are one line, one trigger and one series, and 
 		[500, crash],
 	]);
 
-	const statusLines = statusText(plan)
-		.split('\n')
-		.filter((line) => /^(critical| {2}\w)/.test(line));
-	assert.equal(statusLines.length, 2, statusLines.join('\n'));
-	assert.match(statusLines[0] ?? '', findingLinePattern('to-be-reported', 2, 'z'));
-	assert.match(statusLines[1] ?? '', findingLinePattern('held-by-together', 2, '952 more'));
-	assert.deepEqual(checkOutput(groupedIn(plan), '').text.split('\n').slice(1, 3), statusLines);
+	assert.equal(statusText(plan).match(/^CRITICAL/gm)?.length, 2);
+	const lines = checkOutput(groupedIn(plan), '').text.split('\n');
+	assert.match(lines[1] ?? '', findingLinePattern('to-be-reported', 2, 'z'));
+	assert.match(lines[2] ?? '', findingLinePattern('held-by-together', 2, '952 more'));
 	assert.ok(statusText(plan, [], { showAll: true }).includes('n999, n1000'));
 
 	const { triggers } = decideTriggers(plan);

@@ -151,8 +151,8 @@ test('no finding suggests recover for a partly reachable host, or forget where i
 	const findingOf = (hosts: Record<string, string>) =>
 		decidePipelineFindings(planAfter(1900, { hosts })).find(({ host }) => host === 'n1');
 	assert.equal(findingOf(withSameHealth(['n1', 'n2'], 'up/up/down'))?.fix, null);
-	assert.match(findingOf({ n1: 'left/left/left' })?.text ?? '', /forget/);
-	assert.doesNotMatch(findingOf({ n1: 'left/left/down' })?.text ?? 'forget', /forget/);
+	assert.match(findingOf({ n1: 'left/left/left' })?.details ?? '', /forget/);
+	assert.doesNotMatch(findingOf({ n1: 'left/left/down' })?.details ?? 'forget', /forget/);
 });
 
 test('an unreachable host is undecided while a node of another name has one of its addresses (I1)', () => {

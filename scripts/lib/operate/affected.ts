@@ -1,0 +1,106 @@
+/** Shows the hosts and VMs that an outage affects, for `status`, `explain` and `acknowledge`. */
+
+import { readHostVms } from '../../../handlers/lib/act/send-events.ts';
+import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
+import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
+import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
+import { recoveryProblem } from '../../../handlers/lib/decide/recovery/problems.ts';
+import { shorten } from '../../../handlers/lib/messages/text.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { isUpNowhere } from '../../../handlers/lib/model/health.ts';
+import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
+import { readServices } from '../../../handlers/lib/observe.ts';
+import { standingProof } from '../../../handlers/lib/report/host-findings.ts';
+import { vmCountOf } from '../../../handlers/lib/report/situation.ts';
+import type { OperatorContext } from '../cli/operator.ts';
+import { tableText } from '../cli/tables.ts';
+
+function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
+	if (incident?.state === 'notified') {
+		if (recoveryProblem(incident, plan.world.now)) return 'waits for you';
+		return incident.masakari_status === 'finished'
+			? 'waits for its return'
+			: 'Masakari evacuates it';
+	}
+	const [hold] = holdsOn(host, plan);
+	return hold ? `held (${hold.gate})` : verdict === 'recovery' ? 'evacuation' : 'no evacuation';
+}
+
+function hostRow(facts: HostFacts, plan: Plan): string[] {
+	const { host, name, vector, incident } = facts;
+	const { world, view } = plan;
+	const state = view.hosts.get(host);
+	const isOff = incident && standingProof(incident, false) === 'power';
+	const power = isUpNowhere(vector) ? (state?.power?.answer ?? (isOff ? 'off' : '?')) : 'on';
+	const start = lastOutageStart(state) ?? state?.undecidedSince ?? null;
+	const age = start === null ? '?' : `${Math.round((world.uptime - start) / 60)} min`;
+	const healths = world.settings.networks.map((network) => vector[network] ?? 'unknown');
+	const vms = `${vmCountOf(host, world) ?? '?'}`;
+	return [
+		name,
+		...healths,
+		power === 'nothing' ? '?' : power,
+		vms,
+		age,
+		whatHappensNext(facts, plan),
+	];
+}
+
+/** Returns a row for each host that has a finding and has lost a network, the worst first. */
+export function hostTableLines(
+	findings: readonly Finding[],
+	plan: Plan,
+	maxRows: number,
+): string[] {
+	const rankOf = ({ level, host }: Finding) =>
+		2 * level + Number(isUpNowhere(plan.hosts.get(host ?? '')?.vector ?? {}));
+	const sorted = findings.toSorted((a, b) => rankOf(b) - rankOf(a));
+	const hosts = [...new Set(sorted.flatMap(({ host }) => plan.hosts.get(host ?? '') ?? []))].filter(
+		({ vector, incident }) => incident || Object.values(vector).some((health) => health !== 'up'),
+	);
+	if (hosts.length === 0) return [];
+	const head = [
+		'host',
+		...plan.world.settings.networks,
+		'power',
+		'VMs',
+		'for',
+		'what happens next',
+	];
+	const table = tableText([head, ...hosts.slice(0, maxRows).map((one) => hostRow(one, plan))], '');
+	const more = hosts.length - maxRows;
+	return ['', table, ...(more > 0 ? [`To see ${more} more, run: hostmonitor status --all`] : [])];
+}
+
+/** After a failed evacuation, adds Nova's services, which show whether any host could take VMs. */
+export async function withServices(plan: Plan, { nova }: OperatorContext): Promise<Plan> {
+	const { world } = plan;
+	const incidents = Object.values(world.stored.incidents);
+	const isNeeded =
+		!world.services && incidents.some(({ value }) => recoveryProblem(value, world.now));
+	const services = nova && isNeeded ? await readServices(nova, world) : null;
+	return services?.ok ? { ...plan, world: { ...world, services } } : plan;
+}
+
+/** Lists the VMs of a host that do not run again, with Nova's reasons. Empty if there are none. */
+export async function readDownVmsText(
+	host: string,
+	world: Pick<World, 'stored' | 'masakari'>,
+	{ nova }: OperatorContext,
+): Promise<string> {
+	const vms = await readHostVms(host, true, world, nova);
+	if (vms === null) return `Nova does not list the VMs of ${host}, so some may still be down.`;
+	const { incidents, annotations } = world.stored;
+	const ran = (annotations.before[host] ?? annotations['vm-watch'][host])?.value.running;
+	const rows = vms
+		.filter((vm) => ran?.includes(vm.id) ?? (wasRunning(vm) || vm.status === 'ERROR'))
+		// Nova shows the VMs of a failed host as ACTIVE.
+		.filter(({ status, hasMoved }) => status !== 'ACTIVE' || (!hasMoved && host in incidents))
+		.map(({ name, id, status, fault, hasMoved, bootsFromVolume }) => [
+			shorten(name, 40),
+			id,
+			bootsFromVolume ? 'boots from a volume' : 'boots from an image',
+			shorten(fault ?? (hasMoved || status !== 'ACTIVE' ? status : 'not moved'), 200),
+		]);
+	return rows.length > 0 ? `VMs that are still down:\n${tableText(rows)}` : '';
+}
