@@ -65,6 +65,8 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			history('heard', host).age < (world.has('rare-heartbeats') ? 130 : 30),
 		'refences-are-limited': () =>
 			history('power-off-sent', host).periods.length > 3 ||
+			// Those that its BMC has ignored count, too.
+			history('bmc-ignores', host).longestBetween(history('running', host).beganAt, now) > 45 ||
 			now - (world.lastReportOf(host)?.createdAt ?? now) > 7200,
 		'history-lost-with-kv': () => history('kv-lost').was(),
 	});
