@@ -59,6 +59,46 @@ const noUrlHasTag = 3;
 const runApprise = (file: string, options: readonly string[], body = '') =>
 	runTool('apprise', [`--config=${file}`, ...options], body, { ...process.env, PYTHONUTF8: '1' });
 
+const levels = ['critical', 'warning', 'info'];
+const logLine = /^[\d :,-]+ - ([A-Z ]+) - (.*)$/gm;
+/** Apprise warns of these, and still loads every URL. */
+const harmlessWarning = /^(Ignored|Invalid) asset|^Ignored entry|^Ignoring invalid token/;
+
+/**
+ * Has Apprise list its URLs, with their passwords hidden. `skipped` is what it says about the rest of
+ * the file and of its includes: it does not load those, and succeeds all the same.
+ */
+async function readUrls(file: string) {
+	const { stdout } = await runApprise(file, ['--dry-run', '--tag=all', '-vvv']);
+	const skipped = [...stdout.matchAll(logLine)].flatMap(([, level = '', text = '']) => {
+		const isProblem = /^(WARNING|ERROR)$/.test(level) || text.startsWith('Recursion limit');
+		return isProblem && !harmlessWarning.test(text) ? [text] : [];
+	});
+	const [, ...entries] = stdout.replace(logLine, '').split(/^ *\d+\. /m);
+	const urls = entries.map((entry) => {
+		const [url = '', ...details] = entry.split('\n');
+		const tags = details.join(' ').split(/[\s,]+/);
+		return {
+			url,
+			levels: levels.filter((level) => tags.includes(level) || tags.includes('always')),
+		};
+	});
+	return { urls, skipped };
+}
+
+/**
+ * Names the URLs that have failed. Apprise's log names only their services, so it is matched with the
+ * order in which they were sent, if it has one result for each.
+ */
+function failedUrls(urls: readonly string[], log: string): string[] {
+	const results = [...log.matchAll(logLine)]
+		.filter(([, level, text = '']) => level !== 'INFO' || /^(Sent|Loaded \d+ entries)/.test(text))
+		.map(([, level, text = '']) => ({ isSent: level === 'INFO', text }));
+	const sent = results.slice(results.findLastIndex(({ text }) => text.startsWith('Loaded')) + 1);
+	if (sent.length !== urls.length) return [`one or more of ${urls.join(', ')}: see above`];
+	return sent.flatMap(({ isSent, text }, index) => (isSent ? [] : [`${urls[index]}: ${text}`]));
+}
+
 export const apprise: Receiver = {
 	usage: 'FILE [--by-level]',
 	async deliver({ file, args, subject, readStdin }) {
@@ -71,29 +111,32 @@ export const apprise: Receiver = {
 		const event = parseEvent(await readStdin());
 		const { title, body } = shortForm(event, subject);
 		const isByLevel = args.length > 0;
-		const isTest = event.kind === 'test';
-		const noCriticalUrlError = new DeliveryError(
-			`no URL in ${file} has the tag critical`,
-			noUrlHasTag,
-		);
-		// A test event goes to the URLs of all levels, so it would succeed without a critical URL.
-		if (isByLevel && isTest) {
-			const { exitCode } = await runApprise(file, ['--dry-run', '--tag=critical']);
-			if (exitCode === noUrlHasTag) throw noCriticalUrlError;
-		}
-		const levels = isTest ? ['critical', 'warning', 'info'] : [event.level];
+		const listed = event.kind === 'test' ? await readUrls(file) : null;
+		const tags = isByLevel ? (listed ? levels : [event.level]) : ['all'];
 		const options = [
-			'--verbose',
+			...(listed ? ['-vv', '--disable-async'] : ['--verbose']),
 			`--title=${title}`,
 			`--notification-type=${notificationTypes[event.level] ?? 'info'}`,
-			...(isByLevel ? levels.map((level) => `--tag=${level}`) : []),
+			...tags.map((tag) => `--tag=${tag}`),
 		];
 		const { exitCode, stdout } = await runApprise(file, options, body);
 		process.stderr.write(stdout);
-		if (exitCode === 0) return;
-		if (exitCode !== noUrlHasTag)
-			throw new DeliveryError(`the event did not reach every URL. Check ${file}`, exitCode);
+		const hasFailed = exitCode !== 0 && exitCode !== noUrlHasTag;
 		// An operator may want no events of a lower level, but a critical one must reach somebody.
-		if (event.level === 'critical') throw noCriticalUrlError;
+		const lacksCriticalUrl = listed
+			? isByLevel && !listed.urls.some((one) => one.levels.includes('critical'))
+			: event.level === 'critical' && exitCode === noUrlHasTag;
+		const { urls = [], skipped = [] } = listed ?? {};
+		const untagged = urls.filter((one) => isByLevel && one.levels.length === 0);
+		const tried = urls.filter((one) => !untagged.includes(one)).map(({ url }) => url);
+		const missed = [
+			...skipped.map((text) => `not loaded: ${text}`),
+			...untagged.map(({ url }) => `${url}: has none of the tags ${levels.join(', ')}`),
+			...(hasFailed && tried.length > 0 ? failedUrls(tried, stdout) : []),
+			...(lacksCriticalUrl ? ['no URL has the tag critical'] : []),
+		];
+		if (!hasFailed && missed.length === 0) return;
+		const lines = [`the event did not reach every URL. Check ${file}`, ...missed];
+		throw new DeliveryError(lines.join('; '), exitCode || (lacksCriticalUrl ? noUrlHasTag : 1));
 	},
 };

@@ -56,11 +56,14 @@ const [cannotConnect, httpError] = [7, 22];
 /** Throws unless each URL answered with 2xx. For curl itself, even a redirect is a success. */
 export function requireSuccess({ exitCode, answers }: HttpResult, file: string): void {
 	const refusal = answers.find(({ status }) => status > 0 && !isSuccess(status));
+	// A URL may be a secret, so it is named by its position.
+	const failed = answers.flatMap(({ status }, index) => (isSuccess(status) ? [] : [index + 1]));
+	const which = answers.length > 1 ? ` (url ${failed.join(', ')} of ${answers.length})` : '';
 	if (refusal) {
-		const message = `the server returned HTTP ${refusal.status}. Check the url in ${file}`;
+		const message = `the server returned HTTP ${refusal.status}. Check the url in ${file}${which}`;
 		throw new DeliveryError(message, httpError);
 	}
 	// curl's exit code may be only that of the last URL.
 	if (exitCode !== 0 || answers.some(({ status }) => status === 0))
-		throw new DeliveryError(`a request failed. Check ${file}`, exitCode || cannotConnect);
+		throw new DeliveryError(`a request failed. Check ${file}${which}`, exitCode || cannotConnect);
 }

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
+import { parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
 import { runCurl } from './curl.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';
@@ -27,15 +28,16 @@ const [addressRefused, tlsMissing] = [55, 64];
 
 export const mail: Receiver = {
 	usage: 'FILE FROM TO...',
-	async deliver({ file, args: [sender = '', ...lists], subject, message: body, warn }) {
+	async deliver({ file, args: [sender = '', ...lists], subject, message: body, warn, readStdin }) {
+		const missed: string[] = [];
 		const from = parseMailbox(sender);
 		if (!from) throw new UsageError(`the sender "${sender}" is not a mail address`);
 		const to = lists.flatMap(splitAddresses).flatMap((text) => {
 			const mailbox = parseMailbox(text);
-			if (!mailbox) warn(`"${text}" is not a mail address, and gets no mail.`);
+			if (!mailbox) missed.push(`"${text}" is not a mail address, and gets no mail.`);
 			return mailbox ?? [];
 		});
-		if (to.length === 0) throw new UsageError('a recipient is missing');
+		if (to.length === 0) throw new UsageError([...missed, 'a recipient is missing'].join(' '));
 		const options = await readFile(file, 'utf8').catch((error: unknown) => {
 			throw new ConfigError(`${file}: cannot be read: ${codeOf(error)}`);
 		});
@@ -55,9 +57,13 @@ export const mail: Receiver = {
 		if (exitCode === addressRefused && to.length > 1) {
 			for (const recipient of to) {
 				if ((await sendTo([recipient])) === 0) exitCode = 0;
-				else warn(`${recipient.address} did not get the mail.`);
+				else missed.push(`${recipient.address} did not get the mail.`);
 			}
 		}
+		for (const line of missed) warn(line);
+		// A real event counts as delivered, or the others would get it twenty times.
+		if (exitCode === 0 && missed.length > 0 && parseEvent(await readStdin()).kind === 'test')
+			throw new DeliveryError('the test did not reach every recipient', addressRefused);
 		if (exitCode === 0) return;
 		throw new DeliveryError(
 			exitCode === tlsMissing

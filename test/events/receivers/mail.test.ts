@@ -78,6 +78,13 @@ test('a recipient that is refused or malformed does not keep the mail from the o
 	await assert.rejects(toNobody, { exitCode: 55 });
 });
 
+test('the test event fails if one recipient does not get it, and names that one', async () => {
+	for (const missed of ['left@example.org', 'ann at example.org']) {
+		const sent = sendTest('mail', `url = "smtp://${plain}"`, ...addresses, missed);
+		await assert.rejects(sent, new RegExp(`${missed}.*did not reach every recipient`, 's'));
+	}
+});
+
 test('a password is sent only after STARTTLS', async () => {
 	for (const options of [
 		`url = "smtp://${plain}"\nuser = "hm:secret"\nssl`,

@@ -1,6 +1,7 @@
 /** Tests `apprise` with real Apprise, and `webhook`, against a real ntfy with its default limits. */
 
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { before, test } from 'node:test';
 import {
 	eventOf,
@@ -52,6 +53,45 @@ test('an alarm that Apprise sends to nobody is not delivered', async () => {
 	await assert.rejects(send('apprise', closed, eventOf()), /did not reach every URL/);
 	await assert.rejects(send('apprise', urlOf('x'), eventOf(), '--by-level'), /the tag critical/);
 	await assert.rejects(sendTest('apprise', `info = ${urlOf('x')}`, '--by-level'), /tag critical/);
+});
+
+test('without --by-level, a URL with a tag gets every event, also from an included YAML file', async () => {
+	const yaml = `${fileWith('')}.yml`;
+	writeFileSync(yaml, `urls:\n  - ${urlOf('included')}:\n      - tag: oncall\n`);
+	await sendTest('apprise', `# Comment\n\nops = ${urlOf('tagged')}\ninclude ${yaml}\n`);
+	for (const topic of ['tagged', 'included']) assert.equal((await messagesOf(topic)).length, 1);
+});
+
+const missedReceivers: readonly (readonly [string, () => Promise<string>, RegExp, string[]?])[] = [
+	['is mistyped', async () => 'jsno://127.0.0.1/pager', /not loaded: .*on line 2/],
+	['is in a missing file', async () => 'include /nonexistent', /not loaded: .*nonexistent/],
+	[
+		'is included too deeply',
+		async () => `include ${fileWith(`${urlOf('y')}\ninclude deep`)}`,
+		/not loaded: Recursion/,
+	],
+	[
+		'has no level',
+		async () => `critcal = ${urlOf('typo')}`,
+		/typo.*none of the tags/,
+		['--by-level'],
+	],
+	[
+		'is down',
+		async () => urlOf('down', `127.0.0.1:${await freePort()}`),
+		/Check \S+; ntfy:\S+\/down\S*: [^;]*$/,
+	],
+];
+for (const [what, lineOf, named, args = []] of missedReceivers) {
+	test(`the test event fails if one of Apprise's URLs ${what}, and names it`, async () => {
+		const urls = `critical = ${urlOf('x')}\n${await lineOf()}\n`;
+		await assert.rejects(sendTest('apprise', urls, ...args), named);
+	});
+}
+
+test('a webhook names the URL that has failed by its position', async () => {
+	const urls = `url = "http://${address}/x"\nurl = "http://127.0.0.1:${await freePort()}"`;
+	await assert.rejects(sendTest('webhook', urls), /url (1, )?2 of 2/);
 });
 
 test('a webhook that refuses the size of an alarm gets it without its VMs and hosts', async () => {
