@@ -12,6 +12,7 @@
 import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
 import {
 	type AnnotationKind,
+	type Annotations,
 	type AnnotationValues,
 	annotationShapes,
 } from '../../model/annotations.ts';
@@ -114,8 +115,6 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		else history[key] = { ...entry, value };
 	}
 	const standalone = <T>(key: string, parse: Parse<T>) => folder(key, parse)[''] ?? null;
-	const annotations = <Kind extends AnnotationKind>(kind: Kind) =>
-		parseAll(annotationEntries(kind, entries), annotationParsers[kind]);
 	return {
 		index,
 		snapshots,
@@ -128,20 +127,9 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		held,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
-		annotations: {
-			'said-off': annotations('said-off'),
-			'in-repair': annotations('in-repair'),
-			before: annotations('before'),
-			blocked: annotations('blocked'),
-			'bmcs-read': annotations('bmcs-read'),
-			'ceph-clients': annotations('ceph-clients'),
-			clock: annotations('clock'),
-			'crash-kernel': annotations('crash-kernel'),
-			'dark-hosts': annotations('dark-hosts'),
-			'early-return': annotations('early-return'),
-			heartbeats: annotations('heartbeats'),
-			'vm-watch': annotations('vm-watch'),
-		},
+		annotations: byAnnotationKind<Annotations>((kind) =>
+			parseAll<unknown>(annotationEntries(kind, entries), annotationParsers[kind]),
+		),
 		paused: standalone('paused', parsePauses),
 		notifyPermissions: standalone('right-to-notify', parseNotifyPermissions),
 		totals: standalone('totals', parseTotals),
@@ -174,23 +162,15 @@ export const parseNotifier = plainParser('notifier-1', notifyFaultsShape);
 export const parseNotifyPermissions = plainParser('right-to-notify-1', notifyPermissionsShape);
 export const parseTotals = plainParser('totals-1', totalsShape);
 
+function byAnnotationKind<T>(valueFor: (kind: AnnotationKind) => unknown): T {
+	const kinds = Object.keys(annotationShapes) as AnnotationKind[];
+	return Object.fromEntries(kinds.map((kind) => [kind, valueFor(kind)])) as T;
+}
+
 /** Release 0.2.0 never reads annotations, so their shapes can be extended. */
-export const annotationParsers: {
+export const annotationParsers = byAnnotationKind<{
 	readonly [Kind in AnnotationKind]: KvValueParser<AnnotationValues[Kind]>;
-} = {
-	'said-off': plainParser('said-off-note', annotationShapes['said-off']),
-	'in-repair': plainParser('in-repair-note', annotationShapes['in-repair']),
-	before: plainParser('before-note', annotationShapes.before),
-	blocked: plainParser('blocked-note', annotationShapes.blocked),
-	'bmcs-read': plainParser('bmcs-read-note', annotationShapes['bmcs-read']),
-	'ceph-clients': plainParser('ceph-clients-note', annotationShapes['ceph-clients']),
-	clock: plainParser('clock-note', annotationShapes.clock),
-	'crash-kernel': plainParser('crash-kernel-note', annotationShapes['crash-kernel']),
-	'dark-hosts': plainParser('dark-hosts-note', annotationShapes['dark-hosts']),
-	'early-return': plainParser('early-return-note', annotationShapes['early-return']),
-	heartbeats: plainParser('heartbeats-note', annotationShapes.heartbeats),
-	'vm-watch': plainParser('vm-watch-note', annotationShapes['vm-watch']),
-};
+}>((kind) => plainParser<{ version: 1 }>(`${kind}-note`, annotationShapes[kind]));
 
 /** KV `history/<time>-<host>`: a closed incident, or an outage during which gates held the host. */
 export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
