@@ -1558,7 +1558,7 @@
 
 - name: block-short
   breaks: "A block of an hour, which Ceph sets by default, is a proof."
-  find: "Date.parse(end) > now + minSeconds * 1000"
+  find: "Date.parse(String(end)) > now + minSeconds * 1000"
   replace: "Date.parse(end) > now"
   test: "only a long block of a whole address counts"
 

@@ -44,6 +44,8 @@ export const placedVmShape = shape.object({
 	hasVolumes: shape.boolean,
 	/** True if the VM is marked for evacuation: its metadata has `HA_Enabled: True`. */
 	isMarked: shape.boolean,
+	/** Its flavor has a vTPM, so Nova refuses to evacuate it. */
+	hasTpm: shape.optional(shape.boolean),
 	/** Absent if the forecast can check all that the VM's flavor requires. */
 	uncounted: shape.optional(shape.listOf(uncountedShape)),
 });

@@ -19,7 +19,7 @@ import { uncountedOn, withSchedulerResources } from './resources.ts';
 import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 
 /** Why a VM would stay on its failed host, regardless of free capacity. */
-export type StayReason = 'affinity' | 'in-error' | 'unmarked';
+export type StayReason = 'affinity' | 'in-error' | 'unmarked' | 'vtpm';
 
 /** The forecast for one VM: it moves to a host, is not evacuated at all, or is refused by Nova. */
 export type VmForecast = { readonly vm: PlacedVm } & (
@@ -102,7 +102,9 @@ export const isZonePinningUnknown = ({ hosts, vms, settings }: Cloud): boolean =
 	vms.some(({ zone }) => zone === undefined);
 
 const stayReason = (vm: PlacedVm, { cloud, scheduler }: ForecastContext): StayReason | null =>
-	skipReason(vm, cloud.settings) ?? (scheduler.isTiedToHost(vm) ? 'affinity' : null);
+	skipReason(vm, cloud.settings) ??
+	(vm.hasTpm ? 'vtpm' : null) ??
+	(scheduler.isTiedToHost(vm) ? 'affinity' : null);
 
 /**
  * Returns the reserved host that gets all VMs of a failed host, as a list that is empty if none is

@@ -4,7 +4,9 @@
  */
 
 import * as shape from '../shape.ts';
+import { anything } from './answers/lenient.ts';
 import { parserOf } from './parse.ts';
+import { valueAt } from './validate.ts';
 
 const string = (description: string) => ({ ...shape.nonEmpty, description });
 
@@ -57,7 +59,7 @@ export const parseCephResult = parserOf(
 /** `osd dump`. `blocklist` maps each blocked address to the time at which its block expires. */
 export const parseOsdDump = parserOf(
 	'ceph-osd-dump',
-	shape.object({ blocklist: shape.recordOf(shape.string) }),
+	shape.object({ blocklist: shape.recordOf(anything) }),
 );
 
 /** `status`. The states of the placement groups come from the manager, and are stale without one. */
@@ -81,8 +83,7 @@ export const parseQuorumStatus = parserOf(
 
 const endpointShape = shape.object({ addr: shape.string });
 
-/** `tell mon.NAME sessions`. The blocklist is compared with `addrs`. */
-export const parseSessions = parserOf(
+const parseSessions = parserOf(
 	'ceph-sessions',
 	shape.listOf(
 		shape.object({
@@ -93,3 +94,9 @@ export const parseSessions = parserOf(
 		}),
 	),
 );
+
+/** `tell mon.NAME sessions`. Only those of `users` are read. The blocklist is compared with `addrs`. */
+export function parseSessionsOf(users: readonly unknown[], value: unknown, key: string) {
+	const isWanted = (session: unknown) => users.includes(valueAt(session, '/entity_name'));
+	return parseSessions(Array.isArray(value) ? value.filter(isWanted) : value, key);
+}

@@ -85,11 +85,11 @@ export async function checkNova(
 	const forcesDown = fencing.mode !== 'none' && fencing.forceDown;
 	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
 	if (!authorize) return { passed: [], findings: [] };
-	const limits = { signal, ...novaLimits };
-	const longLimits = { ...limits, timeoutMs: 10_000, connectTimeoutMs: 3000 };
+	// With the limits of a cycle, so that a cell that hangs is noticed.
+	const nova = openNova(authorize, { signal, ...novaLimits });
 	const results = [
-		...(forcesDown ? [await checkForceDownPermission(openNova(authorize, longLimits))] : []),
-		...(holdsForDisks ? [await checkVmList(openNova(authorize, limits), services)] : []),
+		...(forcesDown ? [await checkForceDownPermission(nova)] : []),
+		...(holdsForDisks ? [await checkVmList(nova, services)] : []),
 	];
 	return {
 		passed: results.flatMap(({ passed }) => passed),

@@ -116,6 +116,7 @@ const rules: readonly (readonly [
 		cloudOf(emptyHosts, [a, b], withServerGroup('soft-anti-affinity', ['a', 'b'])),
 		{ a: 'n2', b: 'n2' },
 	],
+	['a VM with a vTPM stays', cloudOf(emptyHosts, [{ ...a, hasTpm: true }]), { a: 'vtpm' }],
 	[
 		'even the only VM of an affinity group stays',
 		cloudOf(emptyHosts, [a], withServerGroup('affinity', ['a', 'deleted'])),

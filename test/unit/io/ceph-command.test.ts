@@ -38,6 +38,14 @@ test('only a long block of a whole address counts', async () => {
 	assert.deepEqual(blocked, { addresses: ['10.2.0.5', 'fd00::5'] });
 });
 
+test('values that are no JSON, elsewhere in the dump, do not hide a block', async () => {
+	const pools = '[{"name":"inf, \\"nan\\"","score":inf,"raw":[-nan,-inf],"note":"\t\\x"}]';
+	const ceph: RunCeph = async () =>
+		`{"pools":${pools},"blocklist":{"10.2.0.5:0/0":"${inTenYears}","10.2.0.6:0/0":nan}}`;
+	const blocked = await answerCephRequest({ action: 'blocks', access }, ceph, now);
+	assert.deepEqual(blocked, { addresses: ['10.2.0.5'] });
+});
+
 test('a short block is replaced, and only an IP address is blocked', async () => {
 	const blocklist = { '[fd00::5]:0/0': inAnHour };
 	const block = (address: string) =>
@@ -66,6 +74,7 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 		'mon.a': [
 			session('client.nova', '10.2.0.5:0', 'allow r'),
 			session('client.admin', '10.2.0.1:0'),
+			{ entity_name: 'mgr.a', addrs: null },
 		],
 		'mon.b': [session('client.cinder', '[fd00::6]:0'), session('client.cinder', '10.2.0.2:0')],
 	};
@@ -136,3 +145,15 @@ for (const [what, status, error] of [
 		await (error ? assert.rejects(answer, error) : assert.doesNotReject(answer));
 	});
 }
+
+test('the error of a ceph that cannot use a newer key names block.command', async (t) => {
+	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-ceph-'));
+	t.after(() => rmSync(dir, { recursive: true }));
+	const command = join(dir, 'ceph');
+	const error = '[errno 22] RADOS invalid argument (error connecting to the cluster)';
+	writeFileSync(command, `#!/bin/sh\necho '${error}' >&2; exit 1\n`, { mode: 0o755 });
+	await assert.rejects(
+		openCephCommand({ ...access, command }, t.signal)('status'),
+		/block\.command/,
+	);
+});

@@ -7,13 +7,14 @@ import { isIP } from 'node:net';
 import { execa } from 'execa';
 import { messageOf } from '../../errors.ts';
 import { shorten } from '../../messages/text.ts';
+import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import {
 	type CephAccess,
 	type CephRequest,
 	parseCephStatus,
 	parseOsdDump,
 	parseQuorumStatus,
-	parseSessions,
+	parseSessionsOf,
 } from '../../schema/ceph.ts';
 import type { CephAnswer } from './ceph.ts';
 
@@ -26,6 +27,8 @@ const [blockSeconds, minSeconds] = [3650 * daySeconds, 365 * daySeconds];
 const [connectSeconds, commandTimeoutMs] = [10, 15_000];
 /** The users with which kolla-ansible, openstack-ansible and Ceph's guide let VMs open their disks. */
 const defaultVmUsers = ['nova', 'cinder'];
+
+const oldCommandHint = 'If this ceph is older than the cluster, set block.command to a newer one';
 
 /** Runs one command, and returns what it prints. */
 export type RunCeph = (...args: string[]) => Promise<string>;
@@ -54,14 +57,16 @@ export function openCephCommand(access: CephAccess, signal: AbortSignal): RunCep
 		// Ceph quotes a key that it cannot decode.
 		const lastLine = (result.stderr ?? '').replaceAll(key, 'KEY').trim().split('\n').at(-1);
 		const reason = result.timedOut ? 'timed out' : lastLine || (result.code ?? 'failed');
-		throw new Error(`${command} ${args.slice(0, 3).join(' ')}: ${shorten(reason, 120)}`);
+		// That is all that Ceph 16 says about a key of the type aes256k, which Ceph 20 creates.
+		const hint = /RADOS invalid argument/.test(reason) ? `. ${oldCommandHint}` : '';
+		throw new Error(`${command} ${args.slice(0, 3).join(' ')}: ${shorten(reason, 120)}${hint}`);
 	};
 }
 
 async function readJson(ceph: RunCeph, ...args: string[]): Promise<[unknown, string]> {
 	const [text, name] = [await ceph(...args), `ceph ${args.join(' ')}`];
 	try {
-		return [JSON.parse(text), name];
+		return [parseLenientJson(text), name];
 	} catch (error) {
 		throw new Error(`${name}: ${shorten(messageOf(error), 120)}`);
 	}
@@ -80,7 +85,7 @@ function entryOf(address = ''): string {
 async function readBlocks(ceph: RunCeph, now: number): Promise<string[]> {
 	const { blocklist } = parseOsdDump(...(await readJson(ceph, 'osd', 'dump')));
 	return Object.entries(blocklist).flatMap(([entry, end]) =>
-		entry.endsWith(':0/0') && Date.parse(end) > now + minSeconds * 1000
+		entry.endsWith(':0/0') && Date.parse(String(end)) > now + minSeconds * 1000
 			? [ipOf(entry.slice(0, -2))]
 			: [],
 	);
@@ -93,12 +98,11 @@ async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswe
 	const { quorum_names } = parseQuorumStatus(...(await readJson(ceph, 'quorum_status')));
 	const byMonitor = await Promise.all(
 		quorum_names.map(async (name) =>
-			parseSessions(...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
+			parseSessionsOf(entities, ...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
 		),
 	);
 	const all = byMonitor
 		.flat()
-		.filter(({ entity_name }) => entities.includes(entity_name))
 		.flatMap(({ entity_name: user, addrs, socket_addr, caps }) =>
 			[...addrs.addrvec, socket_addr].map(({ addr }) => {
 				return { address: ipOf(addr), user, caps: caps?.text ?? '' };

@@ -5,6 +5,7 @@
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
 import { messageOf } from '../../errors.ts';
+import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { isTooDeep, tooDeepMessage } from '../../schema/parse.ts';
 import {
@@ -264,9 +265,5 @@ export function parseJsonBody(text: string, type = 'no content type'): unknown {
 		throw new Error(`expected a JSON response, got ${type.slice(0, 60)}`);
 	}
 	if (isTooDeep(text)) throw new Error(`the response is ${tooDeepMessage}`);
-	try {
-		return JSON.parse(text);
-	} catch {
-		throw new Error('the response is not valid JSON');
-	}
+	return parseLenientJson(text);
 }

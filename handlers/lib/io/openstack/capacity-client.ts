@@ -20,6 +20,9 @@ import {
 import { messageOf } from '../../errors.ts';
 import {
 	type Inventory,
+	isHypervisor,
+	isProvider,
+	isServiceState,
 	parseAggregates,
 	parseGroupPage,
 	parseHypervisorPage,
@@ -186,6 +189,7 @@ async function readHypervisors(client: Client): Promise<Inventory['hypervisors']
 	});
 	// Bare metal nodes run no VMs.
 	return rows
+		.filter(isHypervisor)
 		.filter(({ hypervisor_type }) => hypervisor_type !== 'ironic')
 		.map(({ id, service: { host }, vcpus, memory_mb, local_gb }) => {
 			return { id, host, size: { VCPU: vcpus, MEMORY_MB: memory_mb, DISK_GB: local_gb } };
@@ -201,7 +205,8 @@ async function readGroups(client: Client): Promise<ServerGroup[]> {
 		const query = { all_projects: 'True', offset: String(length) };
 		const { server_groups } = await get(client, calls.groups, query, parseGroupPage);
 		const rows = server_groups.map(({ policy, members, rules }) => {
-			return { policy: policy ?? '', members, maxPerHost: Number(rules.max_server_per_host ?? 1) };
+			const maxPerHost = Number(rules?.['max_server_per_host']) || 1;
+			return { policy: policy ?? '', members, maxPerHost };
 		});
 		return [rows, true];
 	});
@@ -217,12 +222,8 @@ async function readGroups(client: Client): Promise<ServerGroup[]> {
  * reveals an unreachable cell: all other lists just omit it.
  */
 async function readHostStates(client: Client) {
-	const { services } = await get(
-		client,
-		calls.services,
-		{ binary: 'nova-compute' },
-		parseServiceStates,
-	);
+	const listed = await get(client, calls.services, { binary: 'nova-compute' }, parseServiceStates);
+	const services = listed.services.filter(isServiceState);
 	const unreachableHosts = services
 		.filter(({ status }) => status === 'UNKNOWN')
 		.map(({ host }) => host);
@@ -240,7 +241,11 @@ async function readHostStates(client: Client) {
 	return {
 		services,
 		aggregates,
-		providers: candidates.provider_summaries,
+		providers: Object.fromEntries(
+			Object.entries(candidates.provider_summaries).flatMap(([id, one]) =>
+				isProvider(one) ? [[id, one] as const] : [],
+			),
+		),
 		groups: await readGroups(client),
 	};
 }
@@ -252,13 +257,13 @@ function hostsOf(
 	const serviceOf = new Map(services.map((service) => [service.host, service]));
 	const zoneOf = new Map(
 		aggregates.flatMap(({ hosts, availability_zone: zone }) =>
-			zone ? hosts.map((host) => [host, zone]) : [],
+			zone && hosts ? hosts.map((host) => [host, zone]) : [],
 		),
 	);
 	const maxVmsOf = new Map<string, number>();
-	for (const { hosts, metadata = {} } of aggregates) {
-		const limit = Number(metadata['max_instances_per_host']);
-		for (const host of Number.isInteger(limit) ? hosts : [])
+	for (const { hosts, metadata } of aggregates) {
+		const limit = Number(metadata?.['max_instances_per_host']);
+		for (const host of Number.isInteger(limit) && hosts ? hosts : [])
 			maxVmsOf.set(host, Math.min(limit, maxVmsOf.get(host) ?? limit));
 	}
 	return hypervisors.map(({ id, host, size }) => {

@@ -6,7 +6,7 @@ import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
 import {
 	type Page,
 	parseHosts,
-	parseNotifications,
+	parseReadableNotifications,
 	parseSegments,
 	type Segment,
 } from '../../schema/answers/masakari-answers.ts';
@@ -108,7 +108,7 @@ export async function readMasakariFacts(
 			getBesideSegments,
 			'/notifications',
 			{ type: 'COMPUTE_HOST', ...query },
-			parseNotifications,
+			parseReadableNotifications,
 		);
 	try {
 		// The other lists are read afterwards, so that only these three wait if Masakari is down.

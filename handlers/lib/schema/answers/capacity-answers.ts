@@ -8,24 +8,18 @@ import { capacityReportShape } from '../../capacity/report.ts';
 import * as shape from '../../shape.ts';
 import { parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
-import {
-	anyObject,
-	extraSpecsOf,
-	flavorShape,
-	numberOrText,
-	resourcesOf,
-	uncountedOf,
-} from './flavor.ts';
-import { imageShape } from './nova-answers.ts';
+import { anyObject, extraSpecsOf, flavorShape, resourcesOf, uncountedOf } from './flavor.ts';
+import { anything, rowTestOf } from './lenient.ts';
 
+/** A list whose rows are tested one by one. The last id leads to the next page. */
+const rows = shape.listOf(shape.object({ id: uuid }));
 const links = shape.optional(shape.listOf(shape.object({ rel: shape.string })));
 
-type Server = shape.TypeOf<typeof server>;
 const server = shape.object({
 	id: uuid,
 	name: shape.orNull(shape.string),
 	status: shape.string,
-	image: imageShape,
+	image: anything,
 	metadata: anyObject,
 	'OS-EXT-SRV-ATTR:host': shape.orNull(shape.string),
 	'os-extended-volumes:volumes_attached': shape.optional(shape.listOf(anyObject)),
@@ -36,14 +30,17 @@ const server = shape.object({
 /** `GET /servers/detail`, from microversion 2.47 on. */
 export const parseServerPage = parserOf(
 	'room-servers',
-	shape.object({ servers: shape.listOf(server), servers_links: links }),
+	shape.object({ servers: rows, servers_links: links }),
 );
+const isServer = rowTestOf('room-server', server);
 
 /**
- * Converts a Nova server for the forecast. Returns null if it is deleted or on no host.
+ * Converts a Nova server for the forecast. Returns null if it is deleted, on no host, or malformed.
+ * The forecast then notices its allocation as that of an unlisted VM.
  * `haMetadataKey` is the metadata key that marks a VM for evacuation, `HA_Enabled` by default.
  */
-export function placedVmOf(vm: Server, haMetadataKey: string): PlacedVm | null {
+export function placedVmOf(vm: unknown, haMetadataKey: string): PlacedVm | null {
+	if (!isServer(vm)) return null;
 	const { id, status, 'OS-EXT-SRV-ATTR:host': host, pinned_availability_zone: zone } = vm;
 	if (!host || status === 'DELETED' || status === 'SOFT_DELETED') return null;
 	const uncounted = uncountedOf(vm.flavor);
@@ -63,6 +60,7 @@ export function placedVmOf(vm: Server, haMetadataKey: string): PlacedVm | null {
 		hasOwnDisk: vm.image !== '' || (vm.flavor.ephemeral ?? 0) > 0,
 		hasVolumes: (vm['os-extended-volumes:volumes_attached'] ?? []).length > 0,
 		isMarked: /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(vm.metadata[haMetadataKey])),
+		...(vm.flavor.extra_specs?.['hw:tpm_version'] !== undefined && { hasTpm: true }),
 		...(uncounted.length > 0 && { uncounted }),
 	};
 }
@@ -79,8 +77,9 @@ const service = shape.object({
  */
 export const parseServiceStates = parserOf(
 	'room-services',
-	shape.object({ services: shape.listOf(service) }),
+	shape.object({ services: shape.listOf(anything) }),
 );
+export const isServiceState = rowTestOf('room-service', service);
 
 const hypervisor = shape.object({
 	id: uuid,
@@ -97,13 +96,14 @@ const hypervisor = shape.object({
  */
 export const parseHypervisorPage = parserOf(
 	'room-hypervisors',
-	shape.object({ hypervisors: shape.listOf(hypervisor), hypervisors_links: links }),
+	shape.object({ hypervisors: rows, hypervisors_links: links }),
 );
+export const isHypervisor = rowTestOf('room-hypervisor', hypervisor);
 
 const aggregate = shape.object({
 	availability_zone: shape.orNull(shape.string),
-	hosts: shape.listOf(shape.string),
-	metadata: shape.optional(anyObject),
+	hosts: shape.orNull(shape.listOf(shape.string)),
+	metadata: shape.optional(shape.orNull(anyObject)),
 });
 
 /** `GET /os-aggregates` */
@@ -115,7 +115,7 @@ export const parseAggregates = parserOf(
 const group = shape.object({
 	policy: shape.orNull(shape.string),
 	members: shape.listOf(shape.string),
-	rules: shape.object({ max_server_per_host: shape.optional(numberOrText) }),
+	rules: shape.optional(shape.orNull(anyObject)),
 });
 
 /** `GET /os-server-groups`, from 2.64 on. */
@@ -132,8 +132,9 @@ const provider = shape.object({
 /** Placement's `GET /allocation_candidates`, from 1.29 on. */
 export const parseProviders = parserOf(
 	'room-providers',
-	shape.object({ provider_summaries: shape.recordOf(provider) }),
+	shape.object({ provider_summaries: shape.recordOf(anything) }),
 );
+export const isProvider = rowTestOf('room-provider', provider);
 
 /**
  * The data that is slow to read, and therefore cached. It only saves time: without it, everything

@@ -5,12 +5,17 @@ import * as shape from '../../shape.ts';
 import { kvEntryShape } from '../kv/entry.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
+import { valueAt } from '../validate.ts';
+import { rowTestOf } from './lenient.ts';
 
 /** Returns a parser for a list. Consul sends `null` for an empty one. */
 function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]> {
 	const parse = parserOf(name, shape.orNull(shape.listOf(items)));
 	return (value, key) => parse(value, key) ?? [];
 }
+
+/** By the id of a check. Other programs' checks may have ids of any length. */
+const byCheckId = <T>(check: shape.Shape<T>) => ({ ...shape.recordOf(check), propertyNames: true });
 
 /** Keys with their values, from the API or a watch's stdin. */
 export const parseKv = listParser('kv', kvEntryShape);
@@ -24,11 +29,17 @@ export const parseAgentSelf = parserOf(
 /** `/v1/agent/checks`: the local agent's checks, by id. */
 export const parseAgentChecks = parserOf(
 	'agent-checks',
-	shape.recordOf(shape.object({ Output: shape.string })),
+	byCheckId(shape.object({ Output: shape.string })),
 );
 
-/** The catalog's checks, from the API or a watch's stdin. */
-export const parseChecks = listParser('checks', catalogCheckShape);
+const parseAllChecks = listParser('checks', catalogCheckShape);
+const isCheck = rowTestOf('check', catalogCheckShape);
+
+/** The catalog's checks, from the API or a watch's stdin. A service's malformed check is left out. */
+export const parseChecks: typeof parseAllChecks = (value, key) => {
+	const isKept = (row: unknown) => !valueAt(row, '/ServiceID') || isCheck(row);
+	return parseAllChecks(Array.isArray(value) ? value.filter(isKept) : value, key);
+};
 
 /** `/v1/agent/members`: the gossip members. */
 export const parseMembers = listParser('members', memberShape);
@@ -104,7 +115,7 @@ const serviceCheck = shape.object({
 });
 
 /** The fields of `/v1/agent/checks` that operator commands use. */
-export const parseAgentCheckDetails = parserOf('own-checks', shape.recordOf(serviceCheck));
+export const parseAgentCheckDetails = parserOf('own-checks', byCheckId(serviceCheck));
 
 /** `/v1/health/service/NAME`: for each node, its node checks and the checks of the service. */
 export const parseServiceHealth = listParser(

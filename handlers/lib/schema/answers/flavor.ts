@@ -8,7 +8,7 @@ import * as shape from '../../shape.ts';
  * make a whole list unreadable.
  */
 export const anyObject: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
-export const numberOrText: shape.Shape<number | string> = { anyOf: [shape.number, shape.string] };
+const numberOrText: shape.Shape<number | string> = { anyOf: [shape.number, shape.string] };
 const amount = shape.optional(shape.orNull(shape.number));
 
 /** A VM's flavor, from microversion 2.47 on. It may be empty for a deleted VM. */
@@ -76,7 +76,7 @@ const uncountedSpecs: readonly (readonly [Uncounted, RegExp])[] = [
 	['isolated-cpus', /^hw:(emulator_threads|cpu_thread)_policy=isolate/],
 	['numa', /^hw:numa_/],
 	['huge-pages', /^hw:mem_page_size=(?!small|any)/],
-	['devices', /^(pci_passthrough:|accel:|hw:(pmem|tpm_version|mem_encryption)|resources[\w-]+:)/],
+	['devices', /^(pci_passthrough:|accel:|hw:(pmem|mem_encryption)|resources[\w-]+:)/],
 	['host-properties', /^(aggregate_instance_extra_specs:|capabilities:|trait[\w-]+:)/],
 ];
 

@@ -5,6 +5,8 @@ import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
+import { valueAt } from '../validate.ts';
+import { anything, rowTestOf, textOrNull } from './lenient.ts';
 
 /** A page of a list. Pass `marker` to request the next one. */
 export interface Page<T> {
@@ -42,25 +44,25 @@ export interface NotificationState {
 }
 
 const notificationFields = { notification_uuid: uuid, status: statusShape };
-const payload: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
 const row = shape.object({
 	...notificationFields,
 	id: shape.count,
 	source_host_uuid: uuid,
 	generated_time: openstackTime,
-	payload: shape.orNull(payload),
+	payload: shape.optional(anything),
 });
+const withId = shape.object({ id: shape.count });
 const listItemFields = { id: shape.count, uuid, name: shape.nonEmpty };
 /** `enabled` is absent in older Masakari releases, which cannot disable segments. */
 const segment = shape.object({
 	...listItemFields,
-	enabled: shape.optional(shape.boolean),
-	recovery_method: shape.optional(shape.string),
+	enabled: shape.optional(shape.orNull(shape.boolean)),
+	recovery_method: shape.optional(anything),
 });
 const host = shape.object({
 	...listItemFields,
-	on_maintenance: shape.boolean,
-	reserved: shape.optional(shape.orNull(shape.boolean)),
+	on_maintenance: shape.orNull(shape.boolean),
+	reserved: shape.optional(anything),
 });
 const notification = shape.object({
 	...notificationFields,
@@ -72,6 +74,8 @@ const parseNotificationList = parserOf(
 	'masakari-notifications',
 	shape.object({ notifications: shape.listOf(row) }),
 );
+const parseIds = parserOf('masakari-ids', shape.object({ notifications: shape.listOf(withId) }));
+const isRow = rowTestOf('masakari-row', row);
 const parseSegmentList = parserOf(
 	'masakari-segments',
 	shape.object({ segments: shape.listOf(segment) }),
@@ -91,23 +95,29 @@ export const parseNotification: Parse<NotificationState> = (value, key) => {
 	};
 };
 
-/** A page of `GET /v1/notifications`. */
+/** A page of `GET /v1/notifications` about all hosts, without its malformed rows. */
+export const parseReadableNotifications: Parse<Page<NotificationRow>> = (value, key) => {
+	const raw = parseIds(value, key).notifications;
+	const rows = raw.filter(isRow).filter(({ generated_time }) => parseTime(generated_time) !== null);
+	return { items: rows.map((one) => toRow(one, key)), marker: raw.at(-1)?.id ?? null };
+};
+
+/** The same for a look-up of our own notification. A row that was left out could be that one (I2). */
 export const parseNotifications: Parse<Page<NotificationRow>> = (value, key) =>
 	pageOf(parseNotificationList(value, key).notifications, (raw) => toRow(raw, key));
 
 /** A page of `GET /v1/segments`. */
 export const parseSegments: Parse<Page<Segment>> = (value, key) =>
-	pageOf(
-		parseSegmentList(value, key).segments,
-		({ uuid, name, enabled = true, recovery_method: recoveryMethod = 'auto' }) => {
-			return { uuid, name, enabled, ...(recoveryMethod !== 'auto' && { recoveryMethod }) };
-		},
-	);
+	pageOf(parseSegmentList(value, key).segments, ({ uuid, name, enabled, recovery_method }) => {
+		const recoveryMethod = textOrNull(recovery_method) ?? 'auto';
+		const method = recoveryMethod !== 'auto' && { recoveryMethod };
+		return { uuid, name, enabled: enabled !== false, ...method };
+	});
 
 /** A page of `GET /v1/segments/{uuid}/hosts`. */
 export const parseHosts: Parse<Page<ListedHost>> = (value, key) =>
 	pageOf(parseHostList(value, key).hosts, ({ uuid, name, on_maintenance, reserved }) => {
-		return { uuid, name, on_maintenance, ...(reserved && { reserved }) };
+		return { uuid, name, on_maintenance: !!on_maintenance, ...(reserved === true && { reserved }) };
 	});
 
 function pageOf<R extends { readonly id: number }, T>(
@@ -118,7 +128,7 @@ function pageOf<R extends { readonly id: number }, T>(
 }
 
 function toRow(raw: shape.TypeOf<typeof row>, key: string): NotificationRow {
-	const { event, host_status } = raw.payload ?? {};
+	const event = valueAt(raw.payload, '/event');
 	const generatedAt = parseTime(raw.generated_time);
 	if (generatedAt === null) throw inputError(key, 'generated_time is not a valid time');
 	return {
@@ -126,7 +136,7 @@ function toRow(raw: shape.TypeOf<typeof row>, key: string): NotificationRow {
 		source_host_uuid: raw.source_host_uuid,
 		generated_time: `${new Date(generatedAt).toISOString().slice(0, 19)}Z`,
 		event: isEvent(event) ? event : null,
-		host_status: typeof host_status === 'string' ? host_status : null,
+		host_status: textOrNull(valueAt(raw.payload, '/host_status')),
 		status: raw.status,
 	};
 }

@@ -3,10 +3,13 @@
  * evacuations.
  */
 
+import { maxTextLength } from '../../limits.ts';
 import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
+import { valueAt } from '../validate.ts';
+import { anything, rowTestOf, textOrNull } from './lenient.ts';
 
 /** A uuid, or a number before Nova 16 (Pike). */
 const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };
@@ -15,27 +18,29 @@ const service = shape.object({
 	host: shape.text,
 	status: shape.oneOf('enabled', 'disabled'),
 	state: shape.oneOf('up', 'down'),
-	forced_down: shape.boolean,
-	disabled_reason: shape.orNull(shape.text),
+	forced_down: shape.orNull(shape.boolean),
+	disabled_reason: shape.optional(anything),
 	updated_at: shape.orNull(openstackTime),
 });
-const fault = shape.object({ message: shape.string });
-/** A server's `image` is an empty string if it boots from a volume. */
-export const imageShape: shape.Shape<string | object> = { anyOf: [shape.string, shape.object({})] };
+/** No VM is ever skipped, because its host could then count as empty. */
 const vm = shape.object({
 	id: uuid,
-	name: shape.text,
-	status: shape.text,
-	tenant_id: shape.optional(shape.text),
-	fault: shape.optional(fault),
-	image: shape.optional(imageShape),
+	name: shape.optional(anything),
+	status: shape.orNull(shape.text),
+	tenant_id: shape.optional(anything),
+	fault: shape.optional(anything),
+	/** An empty string if it boots from a volume. */
+	image: shape.optional(anything),
 });
 const migration = shape.object({
 	id: shape.integer,
-	instance_uuid: uuid,
-	status: shape.text,
+	instance_uuid: shape.orNull(uuid),
+	status: shape.orNull(shape.text),
 	dest_compute: shape.orNull(shape.text),
 });
+
+const isService = rowTestOf('nova-service', service);
+const textOf = (value: unknown) => textOrNull(value)?.slice(0, maxTextLength) ?? null;
 
 const parseServiceList = parserOf(
 	'nova-services',
@@ -47,26 +52,31 @@ const parseMigrationList = parserOf(
 	shape.object({ migrations: shape.listOf(migration) }),
 );
 
-/** `GET /os-services` */
-export const parseServices: Parse<ComputeService[]> = (value, key) =>
-	parseServiceList(value, key).services.map((raw) => ({
+/**
+ * `GET /os-services`. A malformed service is left out, as Nova leaves out those of a slow cell. If
+ * there is no other, as in the answer about one host, that is an error.
+ */
+export const parseServices: Parse<ComputeService[]> = (value, key) => {
+	const rows = [valueAt(value, '/services')].flat().filter(isService);
+	return (rows.length > 0 ? rows : parseServiceList(value, key).services).map((raw) => ({
 		id: String(raw.id),
 		host: raw.host,
 		isUp: raw.state === 'up',
-		isForcedDown: raw.forced_down,
+		isForcedDown: raw.forced_down === true,
 		isEnabled: raw.status === 'enabled',
-		disabledReason: raw.disabled_reason,
+		disabledReason: textOf(raw.disabled_reason),
 		updatedAt: parseTime(raw.updated_at),
 	}));
+};
 
 /** `GET /servers/detail` */
 export const parseVms: Parse<Vm[]> = (value, key) =>
 	parseVmList(value, key).servers.map(({ id, name, status, fault, image, tenant_id: project }) => ({
 		id,
-		name,
-		status,
-		fault: fault?.message.trim() ?? null,
-		...(project && { project }),
+		name: textOf(name) ?? id,
+		status: status ?? 'UNKNOWN',
+		fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
+		...(typeof project === 'string' && project !== '' && { project }),
 		...(image === '' && { bootsFromVolume: true }),
 	}));
 
@@ -74,6 +84,6 @@ export const parseVms: Parse<Vm[]> = (value, key) =>
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>
 	[...parseMigrationList(value, key).migrations]
 		.sort((a, b) => b.id - a.id)
-		.map(({ instance_uuid, status, dest_compute }) => {
-			return { vm: instance_uuid, status, to: dest_compute };
-		});
+		.flatMap(({ instance_uuid: vm, status, dest_compute: to }) =>
+			vm === null ? [] : [{ vm, status: status ?? 'unknown', to }],
+		);

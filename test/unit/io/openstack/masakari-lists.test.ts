@@ -52,6 +52,14 @@ function fakeMasakari(rows: unknown[] = [], unprocessed: unknown[] = []): (url: 
 	};
 }
 
+test("a malformed notification is left out of the facts, and the others' hosts are not held", async (t) => {
+	const time = '2026-11-22T12:10:00';
+	const odd = [row(2, '2026-13-40T12:00:00', null), row(3, time, stopped, 'paused')];
+	const { endpoint } = await serveJson(t, fakeMasakari([row(1, time, 'text'), ...odd], odd));
+	const facts = await readFacts(endpoint);
+	assert.deepEqual(facts.ok && facts.rows.map(({ uuid }) => uuid), ['n-1']);
+});
+
 test('the facts contain all hosts, and the host notifications of the last hour, newest first', async (t) => {
 	const server = await serveJson(
 		t,
@@ -212,11 +220,6 @@ const errors: readonly (readonly [string, Answer, RegExp])[] = [
 		'a uuid that is a path',
 		{ json: { segments: [{ ...segment, uuid: '../../v3' }] } },
 		/^GET \/segments: \/segments\/0\/uuid expected a uuid$/,
-	],
-	[
-		'an invalid date',
-		{ json: { segments: [], notifications: [row(1, '2026-13-40T12:00:00', null)] } },
-		/^GET \/notifications: generated_time is not a valid time$/,
 	],
 ];
 for (const [name, response, error] of errors) {
