@@ -145,9 +145,9 @@ export const suites: Readonly<Record<string, Suite>> = {
 	},
 	fencing: {
 		proves:
-			'A real fence agent powers hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
+			'Real fence agents match our table and power hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
 		tier: 'ci',
-		setup: ['consul', 'build', 'namespaces', 'fencing'],
+		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
 		command: inNamespaces(nodeTest('test/fencing/*.test.ts', 3)),
 		covers: [...clusters, 'test/fencing/', 'test/partition/', 'scripts/setup-fencing'],
 		cores: 1,

@@ -117,7 +117,10 @@ export function findBmcFaults(
 ): BmcFaults['faults'] {
 	const faults: Record<string, BmcFault> = {};
 	for (const [host, reading] of readings) {
-		const readError = reading?.kind === 'error' ? reasons.bmcUnreadable(reading.error) : undefined;
+		const failed = reading?.kind === 'error' ? reading : undefined;
+		const readError = failed?.isInEntry
+			? failed.error
+			: failed && reasons.bmcUnreadable(failed.error);
 		const error = obstacles.get(host) ?? readError;
 		if (error !== undefined) faults[host] = { kind: 'unusable', error };
 		if (isContradicted(host, reading, vectors)) faults[host] = { kind: 'foreign' };

@@ -8,7 +8,7 @@ import { nameListText } from '../messages/text.ts';
 import type { Settings } from '../model/settings.ts';
 
 export interface Note {
-	readonly code: 'needs-power-off' | 'ceph-caps-unchecked';
+	readonly code: 'needs-power-off' | 'ceph-caps-unchecked' | 'fence-agent-unknown';
 	readonly text: string;
 }
 

@@ -18,10 +18,11 @@ import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import { cephCapsNotes, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
+import { cephCapsNotes, type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
+import { allAgentsOf, fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
+import { knownAgentAt } from '../../../handlers/lib/schema/files/known-agents.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
@@ -208,6 +209,14 @@ function fencingWarnings({ settings: { fencing }, fencingFile }: Config): string
 	);
 }
 
+function unknownAgentNotes({ fencingFile }: Config): Note[] {
+	const entries = fencingFile === undefined ? [] : [...loadFencing(fencingFile).values()];
+	const paths = new Set(entries.flatMap(allAgentsOf).map(({ agent }) => agent));
+	const unknown = [...paths].filter((path) => !knownAgentAt(path));
+	const text = `Not checked: whether ${nameListText(unknown)} reads the power of exactly one machine. Its "off" counts as a proof, so try it on an empty host: hostmonitor fence --test HOST`;
+	return unknown.length > 0 ? [{ code: 'fence-agent-unknown', text }] : [];
+}
+
 interface Options {
 	readonly online?: boolean | undefined;
 	readonly json?: boolean | undefined;
@@ -227,7 +236,11 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...eventWarnings(config),
 		...masakari.warnings,
 	];
-	const notes = [...powerOffNotes(config.settings), ...cephCapsNotes(config.settings)];
+	const notes = [
+		...powerOffNotes(config.settings),
+		...cephCapsNotes(config.settings),
+		...unknownAgentNotes(config),
+	];
 	const offline = [
 		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
 		...sectionText('networks', networksText(config)),

@@ -17,7 +17,15 @@ import { join, resolve } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { atExit, withParentDeathSignal } from '../processes.ts';
 
-const fencingToolsDir = resolve(import.meta.dirname, '../../../.cache/fencing');
+export const fencingToolsDir = resolve(import.meta.dirname, '../../../.cache/fencing');
+/** For the other real agents. Some need Python's `requests`, which comes with the receivers. */
+export const agentModulePath = [
+	'usr/share/fence',
+	'usr/lib/python3/dist-packages',
+	'../receivers/usr/lib/python3/dist-packages',
+]
+	.map((path) => join(fencingToolsDir, path))
+	.join(':');
 /** The real fence agent, with the libraries that `npm run test:fencing` has fetched. */
 const fenceAgent = join(fencingToolsDir, 'fence_ipmilan');
 /**

@@ -301,3 +301,9 @@ test('the limits of a configuration are notes, and not warnings', async () => {
 	assert.match(output, /^notes\n .*only after a power-off.*\n Not checked.*'profile rbd'/m);
 	assert.doesNotMatch(output, /^warnings/m);
 });
+
+test('an unknown fence agent gets the advice to test it, and no warning', async () => {
+	const output = await validateWithFencing('hosts: { n1: { agent: fence_x } }\n');
+	assert.match(output, /fence_x .*hostmonitor fence --test/);
+	assert.doesNotMatch(output, /^warnings/m);
+});

@@ -218,3 +218,11 @@ test('a device has one id under its name and its address, and another on a port 
 	assert.deepEqual(await fence.devicesOf('n1'), await fence.devicesOf('n2'));
 	assert.notDeepEqual(await fence.devicesOf('n1'), await fence.devicesOf('n3'));
 });
+
+test('an agent that guesses is never run, so its off is no proof (I10)', async () => {
+	symlinkSync(wrapper, inDirectory('fence_crosslink'));
+	const fence = fenceOf('off', { agent: inDirectory('fence_crosslink') });
+	assert.equal((await fence.readPower('n1')).kind, 'error');
+	assert.equal((await fence.powerOff('n1')).ok, false);
+	assert.equal(existsSync(record), false);
+});

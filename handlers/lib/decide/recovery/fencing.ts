@@ -33,7 +33,13 @@ export type PowerReading =
 	| { readonly kind: 'on' }
 	| { readonly kind: 'off' }
 	/** `isDeviceBusy`: the BMC or PDU was in use until the timeout, so it was not queried. */
-	| { readonly kind: 'error'; readonly error: string; readonly isDeviceBusy?: true };
+	| {
+			readonly kind: 'error';
+			readonly error: string;
+			readonly isDeviceBusy?: true;
+			/** The BMC has answered, and its entry in the fencing file has to change. */
+			readonly isInEntry?: true;
+	  };
 
 /**
  * The result of a power-off command. Success is no proof that the host is off: only readings are.

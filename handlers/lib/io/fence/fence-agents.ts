@@ -10,11 +10,17 @@ import {
 	addressOf,
 	type FenceAgent,
 } from '../../schema/files/fence-options.ts';
-import { type FenceAgents, sharedOutletText } from '../../schema/files/fencing-file.ts';
+import {
+	type FenceAgents,
+	type HostFencing,
+	otherHostFinder,
+	refusalOfAgent,
+} from '../../schema/files/fencing-file.ts';
 import { systemClock } from '../clock.ts';
 import { loadFencing } from '../load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
+import { withOnlySystem } from './redfish.ts';
 import { type FenceLimits, readStatus, switchPower } from './run-fence-agent.ts';
 
 const lookupTimeoutMs = 1000;
@@ -67,12 +73,26 @@ export function openFence(
 		return cachedMatch.agents;
 	};
 	const resolvedNames = new Map<string, Promise<string>>();
-	const toOutlet = (agent: FenceAgent): Outlet => ({
-		...(agent.sharedWith !== undefined && { refusal: sharedOutletText(agent.sharedWith) }),
-		device: () => deviceIdOf(agent, resolvedNames),
-		read: (limitMs) => readStatus(agent, { timeoutMs: limitMs, signal }),
-		switch: (action, limitMs) => switchPower(agent, action, { timeoutMs: limitMs, signal }),
-	});
+	let otherHostOf: ReturnType<typeof otherHostFinder> | undefined;
+	const outletOf = (entry: FenceAgent, own: HostFencing): Outlet => {
+		const prepare = (limitMs: number) =>
+			withOnlySystem(entry, { timeoutMs: limitMs, signal }, (agent) => {
+				otherHostOf ??= otherHostFinder(agents ?? new Map());
+				return otherHostOf(agent, own);
+			});
+		return {
+			refusal: refusalOfAgent(entry),
+			device: () => deviceIdOf(entry, resolvedNames),
+			read: async (limitMs) => {
+				const run = await prepare(limitMs);
+				return run.ok ? readStatus(run.agent, run.limits) : { kind: 'error', ...run.why };
+			},
+			switch: async (action, limitMs) => {
+				const run = await prepare(limitMs);
+				return run.ok ? switchPower(run.agent, action, run.limits) : { ok: false, ...run.why };
+			},
+		};
+	};
 	const outletsOf = (host: string) => {
 		if (file === undefined) return 'fencing is not configured';
 		try {
@@ -82,6 +102,7 @@ export function openFence(
 		}
 		const found = agents.get(host) ?? byConsulName(agents).get(host);
 		if (found === undefined) return 'no fence agent is configured for this host';
+		const toOutlet = (entry: FenceAgent) => outletOf(entry, found);
 		return { primary: found.primary.map(toOutlet), fallback: found.fallback.map(toOutlet) };
 	};
 	return powerControl(outletsOf, { clock: systemClock, timeoutMs, ...options });

@@ -44,7 +44,7 @@ export interface Fence {
 /** A BMC, or one outlet of a PDU or chassis. */
 export interface Outlet {
 	/** Why it must not be used. */
-	readonly refusal?: string;
+	readonly refusal?: string | null;
 	/** Returns the id of the device that is logged in to. */
 	device(): Promise<string>;
 	read(timeoutMs: number): Promise<PowerReading>;

@@ -22,6 +22,8 @@ export interface FenceLimits {
 	readonly signal: AbortSignal;
 }
 
+export const agentEnvironment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
+
 const maxStdoutBytes = 64 * 1024;
 /** How long to wait for the rest of an agent's output after it has exited. */
 const drainMs = 500;
@@ -42,7 +44,7 @@ async function runAgent(
 			});
 		const child = spawn(agent, [], {
 			cwd: '/',
-			env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
+			env: agentEnvironment,
 			// Its own process group, so that its children can be killed with it.
 			detached: true,
 			stdio: ['pipe', 'pipe', 'ignore'],

@@ -4,6 +4,7 @@
  */
 
 import { basename } from 'node:path';
+import { knownAgentAt } from './known-agents.ts';
 
 /** One run of a fence agent: it switches one BMC or one outlet. */
 export interface FenceAgent {
@@ -31,7 +32,7 @@ export function optionName(key: string): string {
 	return optionAliases.get(name) ?? name;
 }
 
-const optionOf = ({ options }: FenceAgent, name: string): string | undefined =>
+export const optionOf = ({ options }: FenceAgent, name: string): string | undefined =>
 	Object.entries(options).find(([key]) => optionName(key) === name)?.[1];
 
 const withoutOption = (options: FenceAgent['options'], name: string) =>
@@ -99,10 +100,16 @@ function canonicalHost(host: string): string {
 	return isAddress ? new URL(url).hostname.replaceAll(/^\[|\]$|\.$/g, '') : host;
 }
 
+/** Returns the address as it was typed. Agents that need `plug` do not take it for their address. */
+export function addressTextOf(agent: FenceAgent): string | undefined {
+	const needsPlug = knownAgentAt(agent.agent)?.required.includes('plug');
+	const isPlugAnAddress = !needsPlug && optionOf(agent, 'port_as_ip') !== undefined;
+	return (isPlugAnAddress ? optionOf(agent, 'plug') : undefined) ?? optionOf(agent, 'ip');
+}
+
 /** Returns the address of an agent's device, or null if its options have none. */
 export function addressOf(agent: FenceAgent): DeviceAddress | null {
-	const isPlugAnAddress = optionOf(agent, 'port_as_ip') !== undefined;
-	const text = (isPlugAnAddress ? optionOf(agent, 'plug') : undefined) ?? optionOf(agent, 'ip');
+	const text = addressTextOf(agent);
 	if (!text) return null;
 	const authority = /^\w+:\/\/(?:[^/]*@)?([^/]+)/.exec(text)?.[1] ?? text;
 	const [, bracketed, plain, portInAddress] =
@@ -115,7 +122,7 @@ export function addressOf(agent: FenceAgent): DeviceAddress | null {
 }
 
 /**
- * Options for how an agent logs in and behaves, as opposed to which device it controls. Two hosts
+ * Options for how any agent logs in and behaves, as opposed to which device it controls. Two hosts
  * that differ only in these share a BMC.
  */
 const nonTargetOptions = [
@@ -143,25 +150,67 @@ function targetOptions({ options }: FenceAgent, except?: RegExp): string[][] {
 	);
 }
 
-/** Identifies an entry that was copied: the same agent, with the same address and outlets. */
+/** Returns a known agent without the options that select no machine, and any other one unchanged. */
+function withSelectorsOnly(agent: FenceAgent): FenceAgent {
+	const known = knownAgentAt(agent.agent);
+	if (!known) return agent;
+	const selectors = [...known.required, ...known.optional].flatMap((name) => {
+		const value = optionOf(agent, name);
+		// IPMI's target 0x20 is the BMC itself, and fence_openstack's `uuid` replaces `plug`.
+		if (!value || (name === 'target' && Number(value) === 0x20)) return [];
+		if (name === 'systems_uri') return [[name, value.toLowerCase().replace(/\/+$/, '')]];
+		return [[name === 'uuid' ? 'plug' : name, value]];
+	});
+	return { ...agent, options: Object.fromEntries(selectors) };
+}
+
+/** Identifies an entry that was copied, which refuses the file. Compat 0.4.0: it ignores the table. */
 export const entryIdOf = (agent: FenceAgent): string =>
 	JSON.stringify([agent.agent, targetOptions(agent)]);
 
 /** Identifies the device of an agent whose options have no address. */
 export const addresslessDeviceIdOf = (agent: FenceAgent): string =>
-	JSON.stringify([basename(agent.agent), targetOptions(agent, /^(plug|switch)|^pcmk_/)]);
+	JSON.stringify([
+		basename(agent.agent),
+		targetOptions(withSelectorsOnly(agent), /^(plug|switch)|^pcmk_/),
+	]);
 
 /** Identifies a BMC or an outlet, whichever agent reaches it, and however its address is spelled. */
-export function outletIdOf(agent: FenceAgent): string {
+export function outletIdOf(entry: FenceAgent): string {
+	const agent = withSelectorsOnly(entry);
 	const [, chained, plug = optionOf(agent, 'plug') ?? ''] =
 		/^(\d+):(\d+)$/.exec(optionOf(agent, 'plug') ?? '') ?? [];
 	// In a chain of PDUs, agents take the first unless `switch` is set.
 	const options = { ...agent.options, switch: chained ?? optionOf(agent, 'switch') ?? '1' };
 	return JSON.stringify([
-		addressOf(agent) ?? agent.agent,
+		addressOf(entry) ?? agent.agent,
 		targetOptions(withPlug({ ...agent, options }, plug), /^(ip|ipport|plug_separator)$|^pcmk_/),
 	]);
 }
+
+/** `all`, a wildcard, or a range of hosts such as `n[1-4]`. */
+const severalPlugs = /^all$|\*|\[\d/i;
+
+/** Returns why the `off` of a known agent would prove nothing about one machine, or null. */
+export function reasonNoProofOf(agent: FenceAgent): string | null {
+	const [name, known] = [basename(agent.agent), knownAgentAt(agent.agent)];
+	if (!known) return null;
+	const { required, guess, guessesWith } = known;
+	if (guess && !guessesWith) return `${name} ${guess}. Use the agent of a BMC or a PDU`;
+	const lines = Object.entries(agent.options).map(([key, value]) => `${optionName(key)}=${value}`);
+	const [option] = lines.find((line) => guessesWith?.test(line))?.split('=') ?? [];
+	if (option) return `with the option ${option}, ${name} ${guess}. Remove it`;
+	const isGiven = (key: string) => (key === 'ip' ? addressTextOf(agent) : optionOf(agent, key));
+	const missing = required.find((key) => !isGiven(key));
+	if (missing) return `${name} names no machine without the option ${missing}. Add it`;
+	return severalPlugs.test(optionOf(withSelectorsOnly(agent), 'plug') ?? '')
+		? `the option plug of ${name} may name several machines. List the host's own outlets`
+		: null;
+}
+
+/** Whether only the BMC can tell if the entry names one machine. */
+export const lacksRedfishSystem = (agent: FenceAgent): boolean =>
+	!!knownAgentAt(agent.agent)?.optional.includes('systems_uri') && !optionOf(agent, 'systems_uri');
 
 // Options that get in the way of a power-off
 
@@ -173,10 +222,6 @@ export const withoutDelay = (agent: FenceAgent): FenceAgent => ({
 	...agent,
 	options: withoutOption(agent.options, 'delay'),
 });
-
-/** Agents whose action `off` leaves the host running, or that cannot report its power state. */
-const agentsWithoutPowerControl =
-	/^fence_(scsi|mpath|brocade|cisco_mds|sanbox2|ifmib|compute|evacuate|kdump|heuristics_ping|ack_manual)$/;
 
 const isSet = () => true;
 const isOverAMinute = (seconds: string) => Number(seconds) > 60;
@@ -202,8 +247,6 @@ const obstacles: readonly (readonly [
 /** Returns why this agent cannot cut a host's power, or null if nothing in its options says so. */
 export function powerOffObstacleOf(agent: FenceAgent): string | null {
 	const name = basename(agent.agent);
-	if (agentsWithoutPowerControl.test(name))
-		return `${name} does not switch the power. Use the agent of a BMC or a PDU`;
 	const [option, , effect] =
 		obstacles.find(([key, applies]) => {
 			const value = optionOf(agent, key);
