@@ -24,6 +24,7 @@ import {
 	incidentsToLookUp,
 	type NotificationLookUp,
 	notifierFaults,
+	segmentsWithoutSpare,
 	unknownNotificationFindings,
 } from '../report/masakari-check.ts';
 import { masakariMetrics } from '../report/metrics.ts';
@@ -111,6 +112,11 @@ async function compareWithMasakari(
 	const configFindings = decideMasakariFindings(world, masakariFacts, permission);
 	const notifyFaults = notifierFaults(configFindings);
 	await putNotifierFaults(context, notifyFaults.map(textForPeers));
+	// The events check does not read Masakari's segments.
+	const before = stored.annotations['no-spare']['masakari']?.value.segments ?? [];
+	const segments = masakariFacts.ok ? segmentsWithoutSpare(masakariFacts.hosts) : before;
+	if (segments.join() !== before.join())
+		await putAnnotation(context, stored, 'no-spare', 'masakari', { version: 1, segments });
 	const statuses = masakariFacts.ok
 		? await readNotificationStatuses(stored, context)
 		: new Map<string, NotificationLookUp>();

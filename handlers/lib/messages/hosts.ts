@@ -92,6 +92,12 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		? ''
 		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
 	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}.`;
+	// Some releases of Nova leave an evacuated VM stopped.
+	if (facts.status === 'finished' && vms?.failed === 0)
+		return wording(
+			`${proof ? '' : `make sure that ${name} is off. Then `}start the VMs that have moved and are stopped.`,
+			`For each of them: openstack server start ID. Masakari has skipped any that Nova still has on ${name}. ${repair.replace('each VM', 'those')}`,
+		);
 	if (disabledHosts && (proof || !isPartlyReachable)) {
 		const [host] = disabledHosts.returnable;
 		const next = host

@@ -94,6 +94,11 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'Its hosts would not be evacuated after a failure.',
 		...run('unless that is intended', fixes.enableSegment({ segment })),
 	}),
+	'no-reserved-host': ({ segment }) => ({
+		summary: `The failover segment ${segment} has no reserved host left`,
+		outlook: 'Its hosts would not be evacuated after a failure.',
+		next: 'reserve an empty host in Masakari, or use the recovery method rh_priority.',
+	}),
 	'no-segment': ({ name }) => ({
 		summary: `${name} is in no failover segment of Masakari`,
 		outlook: unprotected,

@@ -180,6 +180,8 @@ export const annotationShapes = {
 		/** The controllers that have found Nova away, and have had no answer since. */
 		away_for: shape.optional(shape.listOf(shape.name)),
 	}),
+	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
+	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
 	'vm-watch': vmWatchShape,
 };
 

@@ -232,6 +232,7 @@ export interface OpenStackFindingFacts {
 	/** Nova has the host forced down, and it has no open incident. */
 	'forced-down': AboutHost;
 	'return-waits': AboutHost<{ error: string }>;
+	'no-reserved-host': { segment: string };
 	'segment-disabled': { segment: string; names: readonly string[] };
 	'no-segment': AboutHost;
 	'segment-host-server': AboutHost<{ segment: string }>;

@@ -83,6 +83,8 @@ export interface SegmentHost {
 	readonly on_maintenance: boolean;
 	readonly segment: string;
 	readonly segment_enabled: boolean;
+	/** Its segment evacuates only to a reserved host, and has none left. */
+	readonly lacksSpare?: true;
 }
 
 /** The result of reading Masakari, or why that failed. */

@@ -291,6 +291,9 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	return {
 		triggers: [
 			...controllerTriggers(world),
+			...(stored.annotations['no-spare']['masakari']?.value.segments ?? []).map((segment) =>
+				controllerProblemTrigger(finding('no-reserved-host', 1, { segment }), segment),
+			),
 			...findings
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),

@@ -43,6 +43,9 @@ export function decideMasakariFindings(
 		...clockFindings(masakari),
 		...outOfServiceFindings(comparison),
 		...disabledSegmentFindings(comparison),
+		...segmentsWithoutSpare(masakari.hosts).map((segment) =>
+			finding('no-reserved-host', 1, { segment }),
+		),
 		...refusedNameFindings(comparison),
 		...noSegmentFindings(comparison),
 		...unseenHostFindings(comparison),
@@ -193,6 +196,10 @@ function outOfServiceFindings(comparison: Comparison): Finding[] {
 		host,
 	}));
 }
+
+/** Returns the segments in which Masakari would evacuate nothing, for lack of a reserved host. */
+export const segmentsWithoutSpare = (hosts: ReadonlyMap<string, SegmentHost>): string[] =>
+	[...new Set([...hosts.values()].flatMap((host) => (host.lacksSpare ? host.segment : [])))].sort();
 
 /** Reports disabled segments. Masakari ignores notifications for their hosts. */
 function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {

@@ -145,6 +145,12 @@ function cephCapsReason(host: string, { settings, stored }: World): UnprotectedF
 	return user ? { reason: 'ceph', ...finding('ceph-caps-missing', 2, { name: host, user }) } : null;
 }
 
+function noSpareReason(host: string, { masakari }: World): UnprotectedFinding | null {
+	const listed = masakari?.ok ? masakari.hosts.get(host) : undefined;
+	if (!listed?.lacksSpare) return null;
+	return { reason: 'masakari', ...finding('no-reserved-host', 1, { segment: listed.segment }) };
+}
+
 /** A host on which only a kernel answers has lost its VMs already, and is not being evacuated (I15). */
 function onlyKernelReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const { name = host, onlyKernelOn: networks = [] } = plan.hosts.get(host) ?? {};
@@ -194,7 +200,8 @@ export function decideProtection(
 				cloudWide ??
 				runningHostReason(host, unreadable, context) ??
 				onlyKernelReason(host, plan) ??
-				cephCapsReason(host, world);
+				cephCapsReason(host, world) ??
+				noSpareReason(host, world);
 			return [host, unprotected];
 		}),
 	);

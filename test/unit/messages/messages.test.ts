@@ -216,3 +216,13 @@ test('a handler summarises a cycle in one line', () => {
 		'hosts: 2 failed, 2 held; notified Masakari of n1; attempted to fence n3; closed the incident of n2; another run holds the lock',
 	);
 });
+test('VMs that have moved and are stopped need a start, and no evacuation', () => {
+	const vms = { total: 2, running: 0, failed: 0, why: [] };
+	const { next } = finding('recovery-failed', 2, {
+		name: 'n1',
+		uuid: 'u',
+		status: 'finished',
+		vms,
+	});
+	assert.match(next, /n1 is off.*start the VMs that have moved/);
+});

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { View } from '../../../handlers/lib/model/view.ts';
+import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
@@ -146,5 +147,16 @@ test("protection: one controller's failure to read Masakari does not count for t
 			finding('masakari-unreadable', 2, { error: '401' }),
 		]),
 		{},
+	);
+});
+
+test('a segment without a reserved host causes an event', () => {
+	const plan = planAfter(30, {}, { c1: healthyView });
+	const { stored } = plan.world;
+	const masakari = { index: 1, value: { version: 1, segments: ['az1'] } } as const;
+	const annotations = { ...stored.annotations, 'no-spare': { masakari } };
+	const world = { ...plan.world, stored: { ...stored, annotations } };
+	assert.ok(
+		decideTriggers({ ...plan, world }).triggers.some(({ code }) => code === 'no-reserved-host'),
 	);
 });

@@ -138,9 +138,13 @@ async function readHosts(get: Get, segments: readonly Segment[]) {
 	const hosts = new Map<string, SegmentHost>();
 	const responses: HttpResponse[] = [];
 	for (let i = 0; i < segments.length; i += parallelSegments) {
-		const batch = segments.slice(i, i + parallelSegments).map(async ({ uuid, name, enabled }) => {
+		const batch = segments.slice(i, i + parallelSegments).map(async (listed) => {
+			const { uuid, name, enabled, recoveryMethod } = listed;
 			const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
-			return { segment: { segment: name, segment_enabled: enabled }, ...found };
+			const hasSpare = found.items.some((host) => host.reserved && !host.on_maintenance);
+			const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
+			const segment = { segment: name, segment_enabled: enabled };
+			return { segment: { ...segment, ...(lacksSpare && { lacksSpare }) }, ...found };
 		});
 		for (const { segment, items, responses: segmentResponses } of await Promise.all(batch)) {
 			responses.push(...segmentResponses);

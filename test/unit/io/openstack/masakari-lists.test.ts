@@ -229,3 +229,13 @@ for (const [name, response, error] of errors) {
 		assert.match(facts.ok ? '' : facts.error, error);
 	});
 }
+
+test('a segment with reserved_host lacks a spare unless a reserved host is off maintenance', async (t) => {
+	for (const isUsedUp of [false, true]) {
+		const hosts = [host(1, 'n1'), { ...host(2, 'spare', isUsedUp), reserved: true }];
+		const reserving = [{ ...segments[0], recovery_method: 'reserved_host' }];
+		const json = { segments: reserving, hosts, notifications: [] };
+		const facts = await readFacts((await serveJson(t, () => ({ json }))).endpoint);
+		assert.equal(facts.ok && facts.hosts.get('n1')?.lacksSpare, isUsedUp || undefined);
+	}
+});
