@@ -60,7 +60,7 @@
 
 - name: all-at-once
   breaks: "All hosts that are ready are reported in one cycle, on one observation."
-  find: "if (oldest) steps.push(oldest.step);"
+  find: "if (oldest) steps.push(rackBlockStep(ready, context) ?? oldest.step);"
   replace: "if (oldest) steps.push(...ready.map(({ step }) => step));"
   test: "higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first"
 

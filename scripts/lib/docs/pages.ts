@@ -9,7 +9,6 @@ import { commandsPage } from './commands.ts';
 import { findingsPage } from './findings.ts';
 import { metricsPage } from './metrics.ts';
 import { readRepositoryFile, root } from './repository.ts';
-import { settingsPage } from './settings.ts';
 
 /** The pages that may contain generated blocks. */
 const handWrittenPages = () => [
@@ -21,12 +20,11 @@ const handWrittenPages = () => [
 ];
 
 /**
- * Returns the new text of each page that differs from the code, by its path. Throws if a setting, a
- * variable or a metric has no description.
+ * Returns the new text of each page that differs from the code, by its path. Throws if a variable or
+ * a metric has no description.
  */
 export function stalePages(samples: readonly Finding[]): Map<string, string> {
 	const pages: [string, string][] = [
-		['docs/reference/settings.md', settingsPage()],
 		['docs/reference/commands.md', commandsPage()],
 		['docs/reference/metrics.md', metricsPage()],
 		['docs/reference/findings.md', findingsPage(samples)],
