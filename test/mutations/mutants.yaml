@@ -207,8 +207,8 @@
 
 - name: stopped-vms-unchecked
   breaks: "A host that is back gets an all-clear although its VMs are stopped."
-  find: "const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;"
-  replace: "const vmsWatched = null;"
+  find: "[watchVms(cyclePlan, context), surveyDarkHosts"
+  replace: "[surveyDarkHosts"
   test: "stopped VMs are reported if a host reboots within its grace period"
 
 - name: return-enables-first
@@ -1382,7 +1382,7 @@
 
 - name: kdump-without-hourly-limit
   breaks: "A VM that crashes hosts is moved from one to the next without a limit."
-  find: "if (nonPowerProofOf(incident) !== null) return false;"
+  find: "if (proof !== null) return proof === 'block' && fencing?.offs === 0;"
   replace: ""
   test: "hosts that were reported for their crash kernels count towards the hourly limit"
 
