@@ -51,7 +51,8 @@ const outcomeLegend: Readonly<
 /** Explains the terms in the report and in the check's output. */
 const glossary = Object.entries({
 	held: 'The host has failed, but a safety rule keeps hostmonitor from notifying Masakari.',
-	'grace period': 'How long a failure must last before the host is reported (settings grace_period and confirm).',
+	'grace period':
+		'How long a failure must last before the host is reported (settings grace_period and confirm).',
 	'health check': 'The Consul check hostmonitor-pipeline, which runs on each controller.',
 	BMC: "A host's management controller (IPMI, iDRAC, iLO), which reads and switches its power.",
 	fencing: 'Making sure that a host is powered off before its VMs start elsewhere.',
