@@ -40,6 +40,7 @@ test('a recovery that Masakari has finished is followed until each VM runs or ha
 	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
 	assert.deepEqual(vmCount(), last);
 	sandbox.nova.vms = {};
+	sandbox.nova.evacuations = [];
 	sandbox.nova.service = null;
 	await sandbox.runCycles(1);
 	assert.deepEqual(vmCount(), last, 'an unreachable cell does not change the count');
