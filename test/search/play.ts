@@ -145,6 +145,10 @@ class Play {
 			const hasHub = world.hasQuorum('management');
 			const readsNova = hasHub && !wasNovaAway(world, 0) && !history('masakari-away').isTrue;
 			history('quorum').set(hasHub && world.hasQuorum('storage'));
+			history('nova-unreadable').set(
+				history('nova-away').isTrue ||
+					world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
+			);
 			for (const host of world.hosts)
 				history('shown-alive', host).set(readsNova && history('heard', host).isTrue);
 			watchWriters(world, verdicts);

@@ -44,6 +44,7 @@ export const excuses = {
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,
+	'fails-again-after-another-host': `${failures}#known-limits`,
 	'port-stays-down': `${failures}#known-limits`,
 	'switch-fails-port-by-port': `${failures}#known-limits`,
 

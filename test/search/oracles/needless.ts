@@ -60,8 +60,12 @@ export function judgeAction(
 	const agentFault = history('agent-unreachable', host);
 	const isAgentFault = agentFault.was(delay + lagSeconds);
 	if (outages.length === 0) {
-		const wasShownAlive =
-			history('shown-alive', host).longestBetween(agentFault.beganAt + 25, now) >= 20;
+		// An outage ends when the hub has the host up, whatever its other agents do.
+		const lostAt = Math.max(
+			agentFault.beganAt,
+			history('agent-unreachable', host, 'management').beganAt,
+		);
+		const wasShownAlive = history('shown-alive', host).longestBetween(lostAt + 25, now) >= 20;
 		verdicts.judge('needless/healthy-host', `${what}, whose VMs were serving`, {
 			...always,
 			'heartbeats-not-readable': () =>
@@ -84,6 +88,8 @@ export function judgeAction(
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
 			...always,
 			'dark-for-block-after': () => action === 'block' && mayBeBlockedAsDark(world, host),
+			'history-lost-with-kv': () =>
+				history('kv-lost').beganAt > history('switch-down', host).beganAt,
 			...switchExcuses(world, host, delay),
 		});
 	}
@@ -126,7 +132,8 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 	const isFirstAction = (['power-off-sent', 'block'] as const).every(
 		(name) => history(name, host).beganAt < stoppedAt,
 	);
-	if (isStopped && isFirstAction && !history('kv-lost').was()) {
+	// A block has cut its VMs off, so a shutdown after it ends no recovery.
+	if (isStopped && isFirstAction && !history('blocked', host).isTrue && !history('kv-lost').was()) {
 		const isSeenLeaving =
 			history('left', host).beganAt > history('boot', host).beganAt &&
 			history('quorum').age > now - stoppedAt + 30;

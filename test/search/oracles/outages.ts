@@ -71,7 +71,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
 			(isOnlyStopped &&
-				(history('nova-away').was(age) || (isRunning && !history('heard', host).isTrue))) ||
+				(history('nova-unreadable').was(age) || (isRunning && !history('heard', host).isTrue))) ||
 			(report?.status === 'finished' && nova.answerSeconds > 10),
 		'joins-a-paged-outage': () =>
 			isRunning &&
@@ -129,6 +129,18 @@ function hasFailedTogether(world: World, host: string): boolean {
 	});
 }
 
+/** Whether the host was back only briefly, and another has been down since before that. */
+function hasFailedAgainAfterAnother(world: World, host: string, since: number): boolean {
+	const earlier = outagesOf(world, host).filter(({ to }) => since - 330 < to && to < since);
+	const isDownSince = (other: string, at: number) =>
+		outagesOf(world, other).some(
+			({ from, to }) => from > at && from < since && to > world.now - 330,
+		);
+	return earlier.some(({ from }) =>
+		world.hosts.some((one) => one !== host && isDownSince(one, from)),
+	);
+}
+
 function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
 	const { history, nova, cloud, hosts, controllers, now } = world;
 	const { state } = world.machine(host);
@@ -165,12 +177,11 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'clean-shutdown': () => history('shut-down', host).was(age + 60),
 		'no-quorum': () => !world.hasQuorum('management') || !world.hasQuorum('storage'),
 		'openstack-is-away': () =>
-			(['nova-away', 'rabbitmq-away', 'masakari-away'] as const).some(
+			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
 			// The pause after a refusal grows to 5 min.
-			history('masakari-refuses').was(300) ||
-			world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
+			history('masakari-refuses').was(300),
 		'history-lost-with-kv': () =>
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
@@ -191,6 +202,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
 			(world.has('local-disks') && history('nova-slow').isTrue),
 		'failed-together': () => hasFailedTogether(world, host),
+		'fails-again-after-another-host': () => hasFailedAgainAfterAnother(world, host, since),
 		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,
 		'masakari-has-it-on-maintenance': () => cloud.masakari.isOnMaintenance(host),
 		'server-needed-for-quorum': () =>

@@ -8,6 +8,8 @@ import type {
 /** Conditions of the whole cloud. */
 export type CloudCondition =
 	| 'nova-away'
+	/** It is away, or no working controller reaches it. */
+	| 'nova-unreadable'
 	| 'nova-slow'
 	| 'rabbitmq-away'
 	| 'masakari-away'

@@ -72,7 +72,8 @@ const hideAgents =
 	(world, name, { networks: on = networks }) => {
 		const { history, cloud, now } = world;
 		cloud.networks.cut(name, now, Infinity, on, kind);
-		return holding(world, [history('agent-unreachable', name)], () =>
+		const agents = on.map((network) => history('agent-unreachable', name, network));
+		return holding(world, [history('agent-unreachable', name), ...agents], () =>
 			cloud.networks.reconnect(name, on, kind),
 		);
 	};
