@@ -51,6 +51,7 @@ test('one run reports problems with sessions, BMCs, host patterns, unmonitored h
 	assert.equal(exitCode, 69, all);
 	assert.deepEqual(codesIn(stderr).sort(), ['bmc-unreadable', 'session-refused']);
 	assert.match(stderr, /session_ttl_min is 5m/);
+	assert.match(stdout, /\nnot ready to act.* bmcs\b.* session-refused.*$/);
 	for (const code of [
 		'entry-fits-nobody',
 		'events-not-loaded',

@@ -79,6 +79,25 @@ describe('hostmonitor', () => {
 		assert.doesNotMatch(online, /warning(?!.*\[reaches-missing\])/);
 	});
 
+	test('validate --online is ready to act in mode observe, once no point is open', async () => {
+		const incomplete = await runCli(0, 'validate --online');
+		assert.match(incomplete, /\nchecklist\n(.*\n){7}not ready to act.* alarms, disks$/);
+		const complete = shared.writeConfig({
+			masakari: { endpoint: masakari.url, auth: 'none', wait: '3m' },
+			confirm: '30s',
+			mode: 'observe',
+			vm_disks: 'shared',
+			metrics_dir: 'metrics',
+		});
+		await shared.run('checks/pipeline', [], complete);
+		await runCli(0, 'pause --reason setup');
+		const { online } = JSON.parse(await runCli(0, 'validate --online --json', complete));
+		await runCli(0, 'resume');
+		await shared.run('checks/pipeline', [], config);
+		assert.match(online.checklist.verdict, /^ready to act.*mode: act.*hostmonitor resume$/);
+		assert.match(online.checklist.points[0].text, /^2 of 2 hosts protected/);
+	});
+
 	const addressOf = ([host, network]: readonly [host: string, network: string]) => ({
 		http_addr: shared.cloud.host(host).agent(network).http,
 	});

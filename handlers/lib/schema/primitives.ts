@@ -106,6 +106,7 @@ export const durationBounds = {
 	fencing: ['2s', '2m'],
 	// Ceph keeps the session of a client that is cut off for 5 min.
 	blockAfter: ['5m', '24h'],
+	masakariWait: ['0s', '24h'],
 } satisfies Record<string, DurationBounds>;
 
 /** Describes a valid duration, for error messages. */

@@ -8,7 +8,7 @@ import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib
 import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
 import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { observeWithMasakari } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { openContext } from '../../../handlers/lib/open-context.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
@@ -66,6 +66,12 @@ export async function openOperatorContext(
 		run,
 	);
 	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
+}
+
+/** Observes the world with Masakari, and leaves out the views of controllers that have stopped. */
+export async function observeAsCommand(operator: OperatorContext) {
+	const observed = await observeWithMasakari(operator);
+	return (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;
 }
 
 /** Returns the findings about Masakari, including a missing permission to notify. */

@@ -4,6 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os';
+import { readCachedCapacityReport } from '../../../handlers/lib/act/capacity.ts';
 import { checkPermission } from '../../../handlers/lib/act/permission.ts';
 import {
 	hostMatcher,
@@ -16,6 +17,7 @@ import {
 	sharedDatacenters,
 } from '../../../handlers/lib/decide/network/reading.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import {
@@ -37,14 +39,18 @@ import type { NetworkReadings, Reading } from '../../../handlers/lib/model/healt
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
 import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { isInForce, type Stored } from '../../../handlers/lib/model/world.ts';
 import {
 	otherMonitorFindings,
 	unmonitoredFindings,
 } from '../../../handlers/lib/report/coverage.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
+import {
+	decideMasakariFindings,
+	notifierFaults,
+} from '../../../handlers/lib/report/masakari-check.ts';
 import { unreadableKeyFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import { parseAdvertisedAddress } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -52,8 +58,11 @@ import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import type { Call } from '../cli/command.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
+import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
 import { countText } from '../cli/tables.ts';
+import { type ChecklistFacts, decideChecklist } from './checklist.ts';
 import { checkNova } from './nova-checks.ts';
 import {
 	type CheckResult,
@@ -267,8 +276,10 @@ async function checkMasakari(
 const criticalOnError = (code: `${'hub' | 'masakari' | 'nova'}-unreadable`) => (error: unknown) =>
 	resultWithFindings(finding(code, 2, { error: messageOf(error) }));
 
+type ServicesResult = CheckResult & Pick<ChecklistFacts, 'identities'>;
+
 /** Runs all online checks and merges their results. */
-export async function runOnlineChecks(config: Config, run: Run): Promise<CheckResult> {
+async function checkServices(config: Config, run: Run): Promise<ServicesResult> {
 	const { signal } = run;
 	const hub = config.networks[config.settings.hub];
 	if (hub === undefined) throw new Error(`no agent of the hub ${config.settings.hub}`);
@@ -330,7 +341,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 			nova.services,
 		),
 	);
-	const results = [
+	const results: ServicesResult[] = [
 		...networkResults,
 		checkControllerName(inspections),
 		agentResult,
@@ -340,5 +351,38 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 	return {
 		passed: results.flatMap(({ passed }) => passed),
 		findings: results.flatMap(({ findings }) => findings),
+		identities: results.find(({ identities }) => identities)?.identities,
 	};
+}
+
+/** Observes the hosts as `status` does, but as if all controllers acted, and nothing were paused. */
+async function readProtectionInAct({ file }: Config, call: Call) {
+	const operator = await call.open(call, { config: file });
+	const world = await observeAsCommand(operator);
+	const { settings, stored } = world;
+	const views = Object.entries(stored.views).map(([name, entry]) => {
+		return [name, { ...entry, value: { ...entry.value, mode: 'act' as const } }] as const;
+	});
+	const acting = {
+		...world,
+		settings: { ...settings, mode: 'act' as const },
+		stored: { ...stored, views: Object.fromEntries(views), paused: null },
+	};
+	const pauses = Object.values(stored.paused?.value.pauses ?? {});
+	return {
+		protection: decideProtection(plan(acting), notifierFaults(masakariFindings(world, operator))),
+		isPaused: pauses.some((pause) => isInForce(pause, world.now)),
+	};
+}
+
+/** Returns the results of all online checks, and the checklist that sums them up. */
+export async function runOnlineChecks(config: Config, call: Call) {
+	const [result, hosts] = await Promise.all([
+		checkServices(config, call),
+		// The other checks read the same services, and report why one fails.
+		readProtectionInAct(config, call).catch(() => ({ protection: null, isPaused: false })),
+	]);
+	const now = systemClock.now();
+	const capacity = readCachedCapacityReport(config, now);
+	return { ...result, checklist: decideChecklist({ ...result, ...hosts, config, capacity, now }) };
 }

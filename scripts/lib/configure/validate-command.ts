@@ -25,6 +25,7 @@ import { allAgentsOf, fencingObstacles } from '../../../handlers/lib/schema/file
 import { knownAgentAt } from '../../../handlers/lib/schema/files/known-agents.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
+import { checklistText } from './checklist.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
 import { runOnlineChecks } from './online-checks.ts';
 import { gracePeriodMsIfUpOn, invalidConfigJson, validConfigJson } from './validate-json.ts';
@@ -260,7 +261,7 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 	return {
 		text: values.json
 			? validConfigJson(config, { warnings, notes }, online)
-			: [...offline, ...onlineSection].join('\n\n'),
+			: [...offline, ...onlineSection, checklistText(online.checklist)].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
 }
@@ -304,7 +305,8 @@ export const validate: Command = {
 		'',
 		'  --online  also test the services that the configuration refers to',
 		'  --json    print {file, valid, errors, warnings, notes, digest, settings, online}, also if the',
-		'            configuration is invalid. `online` is {passed, findings}, or null. The exit codes are the same',
+		'            configuration is invalid. `online` is {passed, findings, checklist}, or null.',
+		'            The exit codes are the same',
 		'',
 		'With --online it tests the following. It creates no notification and powers no host off.',
 		'',
@@ -317,6 +319,7 @@ export const validate: Command = {
 		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
 		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
 		'',
+		'It ends with a checklist, and `ready to act` or `not ready to act`. See docs/checklist.md.',
 		'The exit code is 69 if any finding is critical. Most problems of single hosts are only warnings.',
 	].join('\n'),
 	run,

@@ -7,11 +7,13 @@ import { powerOffMode, type Settings } from '../../../handlers/lib/model/setting
 import type { Note } from '../../../handlers/lib/report/notes.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
+import type { Checklist } from './checklist.ts';
 
-/** The result of `--online`: the tests that passed, and the findings of the others. */
+/** The result of `--online`: the tests that passed, the findings of the others, and the verdict. */
 interface OnlineResult {
 	readonly passed: readonly string[];
 	readonly findings: readonly Finding[];
+	readonly checklist: Checklist;
 }
 
 /** Returns the grace period of a host that is down on all networks but `upOn`. */
@@ -55,10 +57,13 @@ function settingsOf(config: Config) {
 		agent_probe: settings.agentProbe,
 		fencing: fencingOf(config),
 		vm_disks: config.vmDisks ?? null,
-		masakari:
-			masakari.auth === 'none'
-				? { auth: masakari.auth, endpoint: masakari.endpoint }
-				: { auth: masakari.auth, cloud: masakari.cloud ?? null },
+		masakari: {
+			auth: masakari.auth,
+			...(masakari.auth === 'none'
+				? { endpoint: masakari.endpoint }
+				: { cloud: masakari.cloud ?? null }),
+			...(config.masakariWaitMs !== undefined && { wait_seconds: config.masakariWaitMs / 1000 }),
+		},
 		events: config.eventProgram?.[0] ?? null,
 		kv_prefix: config.kvPrefix,
 		hub,
@@ -90,7 +95,11 @@ export const validConfigJson = (
 		notes,
 		digest: config.digest,
 		settings: settingsOf(config),
-		online: online && { passed: online.passed, findings: online.findings },
+		online: online && {
+			passed: online.passed,
+			findings: online.findings,
+			checklist: online.checklist,
+		},
 	});
 
 /** Describes an invalid configuration, with the same keys. */

@@ -4,7 +4,6 @@
  */
 
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideMetrics, masakariMetrics } from '../../../handlers/lib/report/metrics.ts';
@@ -13,14 +12,13 @@ import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import manifest from '../../../package.json' with { type: 'json' };
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { masakariFindings } from '../cli/operator.ts';
+import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
 	rejectArguments(positionals);
 	const operator = await call.open(call, values);
-	const observed = await observeWithMasakari(operator);
-	const world = (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;
+	const world = await observeAsCommand(operator);
 	const currentPlan = plan(world);
 	const protection = decideProtection(
 		currentPlan,

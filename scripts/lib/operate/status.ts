@@ -26,7 +26,6 @@ import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
 import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
 import { type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
@@ -45,7 +44,7 @@ import {
 import { type StoredView, viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
-import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
+import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
 import { textFor } from '../cli/terminal.ts';
 import { hostTableLines, withServices } from './affected.ts';
@@ -262,12 +261,11 @@ export function statusText(
  */
 async function observeWithFindings(operator: OperatorContext) {
 	const { diagnostics } = operator;
-	const [observed, nova, events = []] = await Promise.all([
-		observeWithMasakari(operator),
+	const [world, nova, events = []] = await Promise.all([
+		observeAsCommand(operator),
 		diagnostics?.readServices(),
 		diagnostics?.findMissingEventsCheck(),
 	]);
-	const world = (await diagnostics?.withoutStoppedControllers(observed)) ?? observed;
 	const findings = [...masakariFindings(world, operator), ...events];
 	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
 	if (world.masakari.ok) {

@@ -31,10 +31,11 @@ function* durationProblems(source: OperatorFile): Generator<Problem> {
 		['/grace_period', durationBounds.confirm],
 		['/fencing/block_after', durationBounds.blockAfter],
 		['/fencing/timeout', durationBounds.fencing],
+		['/masakari/wait', durationBounds.masakariWait],
 	] as const;
 	for (const [path, limit] of limits) {
 		const text = textAt(source, path);
-		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? 0, limit)) {
+		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? -1, limit)) {
 			yield { path, message: `expected ${expectedDurationText(limit)}` };
 		}
 	}
@@ -94,7 +95,7 @@ function* agentAddressProblems(
 }
 
 function* masakariProblems(source: OperatorFile): Generator<Problem> {
-	const keys = source.keysAt('/masakari');
+	const keys = source.keysAt('/masakari').filter((key) => key !== 'wait');
 	// An empty section is valid: it selects the cloud from OS_CLOUD or the other OS_* variables.
 	const usesKeystone = keys.every((key) => key === 'cloud');
 	const usesNoAuth = keys.includes('endpoint') && keys.includes('auth') && !keys.includes('cloud');
