@@ -33,11 +33,6 @@ export function rejectFaultyHostEntries({ file, settings }: Config): void {
 	throw configError(file, diagnostics);
 }
 
-function matrixFileOf(file: string): string | undefined {
-	const name = valueAt(readConfigYaml(file).value, '/matrix_file');
-	return typeof name === 'string' ? resolve(dirname(file), name) : undefined;
-}
-
 /** Warns of typographic quotes, and of a file that may be truncated although it can be parsed. */
 function damageWarnings(path: string): string[] {
 	const text = readOperatorText(path);
@@ -49,12 +44,19 @@ function damageWarnings(path: string): string[] {
 	return signs.length > 0 ? configError(path, signs).message.split('\n') : [];
 }
 
-/** Warns of damaged files, of a fencing file without hosts, and of an empty matrix file. */
+/** Warns of damaged files, of `fencing.mode: off`, and of an empty fencing file or matrix file. */
 export function misreadInputWarnings({ file, fencingFile }: Config): string[] {
-	const matrixFile = matrixFileOf(file);
+	const { value } = readConfigYaml(file);
+	const matrixName = valueAt(value, '/matrix_file');
+	const matrixFile = typeof matrixName === 'string' && resolve(dirname(file), matrixName);
 	const warnings = [file, fencingFile, matrixFile].flatMap((path) =>
 		path ? damageWarnings(path) : [],
 	);
+	if (valueAt(value, '/fencing/mode') === 'off') {
+		warnings.push(
+			'fencing.mode: off ENABLES fencing: failed hosts are powered off. Write power-off to keep that, or none to disable fencing',
+		);
+	}
 	if (fencingFile && loadFencing(fencingFile).size === 0) {
 		warnings.push(
 			`${fencingFile}: is empty, or has no hosts. No host can be fenced, so every failed host is held. Add the hosts: see docs/fencing.md`,

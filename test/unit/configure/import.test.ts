@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
+import { parse } from 'yaml';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
@@ -138,3 +139,27 @@ test('an empty or encrypted file is called so', () => {
 	assert.throws(() => importText('\n'), /: is empty$/);
 	assert.throws(() => importText('$ANSIBLE_VAULT;1.1;AES256\n6162\n'), /: is encrypted/);
 });
+
+for (const [what, text, variables] of [
+	['Pacemaker', '[host]\nrestrict_to_remotes = true\n[api]\npassword = hunter2\n', {}],
+	[
+		'Consul',
+		`[host]\nmonitoring_interval = 30\n${consulSection}matrix_config_file = matrix.yaml\n`,
+		{
+			hostmonitor_matrix: '/etc/masakarimonitors/matrix.yaml',
+			hostmonitor_config: { confirm: '30s' },
+		},
+	],
+] as const) {
+	test(`--ansible prints the playbook's variables for the ${what} driver`, () => {
+		const { text: yaml = '', error } = convertMonitorsConfig(file, text, () => true, {
+			ansible: true,
+		});
+		assert.equal(error, undefined);
+		assert.deepEqual(parse(yaml, { version: '1.1' }), {
+			...variables,
+			hostmonitor_mode: 'observe',
+		});
+		assert.doesNotMatch(yaml, /hunter2/);
+	});
+}

@@ -40,7 +40,7 @@ const withoutKeystone = minimalConfig.replace(
 /** Validates a configuration with fencing, and with this file of fence agents. */
 function validateWithFencing(
 	agents: string,
-	fencing = 'mode: off, file: agents.yaml',
+	fencing = 'mode: power-off, file: agents.yaml',
 ): Promise<string> {
 	writeFileSync(inDirectory('agents.yaml'), agents);
 	chmodSync(inDirectory('agents.yaml'), 0o600);
@@ -127,6 +127,19 @@ test('validate warns of a matrix that does not recover a host without power', as
 		/^ matrix: the row down\/down\/down/m,
 	);
 });
+
+for (const [mode, isWarned] of [
+	['off', true],
+	['"off"', true],
+	['power-off', false],
+] as const) {
+	test(`validate ${isWarned ? 'warns' : 'does not warn'} that fencing.mode: ${mode} enables fencing`, async () => {
+		const agents = 'hosts: { n1: { agent: fence_x } }\n';
+		const text = await validateWithFencing(agents, `mode: ${mode}, file: agents.yaml`);
+		assert.match(text, /^ fencing power-off: enabled/m);
+		assert.equal(/^ fencing\.mode: off ENABLES .* power-off .* none /m.test(text), isWarned);
+	});
+}
 
 test('validate summarizes fencing, and shows no option of a fence agent (I7)', async () => {
 	const text = await validateWithFencing(
