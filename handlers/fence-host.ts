@@ -19,8 +19,8 @@ const limits = {
 };
 
 void runHandler('fence-host', 900, async (run) => {
-	const { job, knownHosts } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
+	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, {});
-	await runFencingJob(job, await openContext(run, limits, values, new Set(knownHosts)));
+	await runFencingJob(job, await openContext(run, limits, values, known));
 	return `${job.host}: round ${job.round} of fencing has ended`;
 });

@@ -1,6 +1,7 @@
 /** Builds the real `Context` of an executable, from its configuration. */
 
 import type { Context } from './context.ts';
+import { foreignBmcOwners } from './decide/host/vote.ts';
 import { hostsOfConsul } from './decide/network/host-match.ts';
 import { openDeviceLocks } from './device-lock.ts';
 import { openCeph } from './io/ceph/ceph.ts';
@@ -21,6 +22,7 @@ import { openNova } from './io/openstack/nova-client.ts';
 import { hostIdOf, hostNameOfNode } from './model/names.ts';
 import { timersMs } from './model/timers.ts';
 import { parseOptions, type Run } from './run.ts';
+import type { FencingInput } from './schema/fencing-job.ts';
 import type { Config } from './schema/files/config.ts';
 
 /** The time limits that follow from an executable's own deadline. */
@@ -51,14 +53,14 @@ export interface OpenedContext extends Context {
 
 /**
  * Loads the configuration and builds the real context. An executable with options of its own passes
- * the parsed options as the third argument. `initialHosts` is for one that uses a fence agent
+ * the parsed options as the third argument. `known` is for one that uses a fence agent
  * without having read the networks.
  */
 export async function openContext(
 	{ argv, env, signal, log }: Run,
 	limits: Limits,
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
-	initialHosts: ReadonlySet<string> = new Set(),
+	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
 ): Promise<OpenedContext> {
 	const startedAt = systemClock.uptime();
 	const config = await loadConfig(configPath(file, env));
@@ -86,7 +88,8 @@ export async function openContext(
 	// Each call still has its timeout.
 	const neverAborted = allowManyListeners(new AbortController().signal);
 	// The hosts of the latest read of the networks, which are matched with those of the fencing file.
-	let knownHosts = initialHosts;
+	let knownHosts: ReadonlySet<string> = new Set(known.knownHosts);
+	let bmcOwners = new Map(Object.entries(known.bmcOwners ?? {}));
 	const kv = openKv(hub, kvPrefix);
 	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
 	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
@@ -109,7 +112,9 @@ export async function openContext(
 		}),
 		readNetworks: async (stored, { only = settings.networks, before = {} } = {}) => {
 			const reads = await readNetworks(consulAgentOf, self, settings, { stored, only, before });
-			if (config.fencingFile !== undefined) knownHosts = hostsOfConsul({ reads, stored });
+			if (config.fencingFile === undefined) return reads;
+			knownHosts = hostsOfConsul({ reads, stored });
+			bmcOwners = foreignBmcOwners(stored, self);
 			return reads;
 		},
 		readReachChecks: (network, hostNames) =>
@@ -126,9 +131,14 @@ export async function openContext(
 		latestRequestStart: startedAt + limits.latestRequestStartSeconds,
 		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
 			locks,
+			ownerOfForeignBmc: (host) => bmcOwners.get(host),
 		}),
 		startFencingProcess: (job, waitMs) =>
-			startFencingProcess(config.file, { job, knownHosts: [...knownHosts] }, waitMs),
+			startFencingProcess(
+				config.file,
+				{ job, knownHosts: [...knownHosts], bmcOwners: Object.fromEntries(bmcOwners) },
+				waitMs,
+			),
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),

@@ -180,7 +180,7 @@
 
 - name: refence-trusts-doubted-bmc
   breaks: "A BMC that reported off while its host was up may still cut some host's power."
-  find: "if (earlyReturn.doubt) return reasons.bmcForeign;"
+  find: "if (earlyReturn.doubt) return reasons.bmcForeign();"
   replace: ""
   test: "a fenced host that boots during its evacuation pages, and keeps its power, if its BMC has reported off for a minute while it was up"
 
@@ -1291,6 +1291,12 @@
   find: "await recordInRound(context, round, false, withProofWithdrawn);"
   replace: ""
   test: "a reading of on withdraws the proof, even if the BMC misses the next reading"
+
+- name: foreign-bmc-switched
+  breaks: "A BMC with another host's identity is switched and believed."
+  find: "if (owner !== undefined) return reasons.bmcForeign(owner);"
+  replace: ""
+  test: "a BMC with another host's identity is neither read nor switched"
 
 - name: peer-ignores-reading-of-on
   breaks: "Another controller reports a host that one has just found on again."

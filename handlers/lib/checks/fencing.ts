@@ -6,6 +6,7 @@ import type { Context } from '../context.ts';
 import { hostsOfConsul, rekeyByHost } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
 import { textWithCode } from '../messages/findings.ts';
+import type { BmcFaults } from '../model/kv.ts';
 import { isSameJson } from '../model/world.ts';
 import { checkOutput, passingTexts } from '../report/check-output.ts';
 import {
@@ -50,24 +51,28 @@ export async function checkFencing(context: Context, devices: FenceDevices): Pro
 	const lastProgress = stored.annotations['bmcs-read'][context.self]?.value;
 	const order = pollingOrder(hostsToRead, lastProgress);
 	const { block } = settings.fencing;
-	const [{ readings, obstacles, warnings }, cephCheck] = await Promise.all([
+	const [{ readings, obstacles, warnings, owners }, cephCheck] = await Promise.all([
 		devices.checkBmcs(order, consulHosts),
 		block && ceph ? checkCeph(block, { ...context, ceph }, context.self) : null,
 	]);
 	if (isAnyBmcContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
 	const vectors = await readVectors();
-	await updateBmcFaults(context, (previous) =>
-		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors, obstacles)),
-	);
+	const faults = findBmcFaults(readings, vectors, obstacles, owners);
+	const merge = (previous: BmcFaults | null) => mergeBmcFaults(previous, readings, faults, owners);
+	await updateBmcFaults(context, merge);
 	const progress = nextBmcProgress(lastProgress, order, readings);
 	if (!isSameJson(progress, lastProgress))
 		await putAnnotation(context, stored, 'bmcs-read', context.self, progress);
 	// With a block, a host needs no BMC. Its stored fault lets `status` ask whether it can be blocked.
 	const expected = new Map([...readings].filter(([host]) => !block || hostsWithBmc.has(host)));
 	const count = countBmcs(expected);
+	// A BMC that is another host's stays critical while it is not read.
+	const standing = Object.entries(merge(stored.bmcs[context.self]?.value ?? null).faults).filter(
+		([host, { kind }]) => expected.has(host) && (kind === 'foreign' || host in faults),
+	);
 	const findings = [
 		...(cephCheck?.findings ?? []),
-		...decideBmcFindings(expected, vectors, hostsWithBmc, obstacles),
+		...decideBmcFindings(Object.fromEntries(standing), vectors, hostsWithBmc),
 		...warnings,
 		...unreadBmcFindings(progress),
 	];

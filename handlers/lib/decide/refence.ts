@@ -35,7 +35,7 @@ export function reasonNotToRefence(
 	if (facts.incident === undefined) return reasons.incidentClosed;
 	if (world.settings.fencing.mode !== powerOffMode) return reasons.modeSwitchesNothing;
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
-	if (earlyReturn.doubt) return reasons.bmcForeign;
+	if (earlyReturn.doubt) return reasons.bmcForeign();
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
 	const context = { ...world, states: new Map() };
 	const forbidding = Object.values(gates).filter((gate) => gate.forbidsRefence);

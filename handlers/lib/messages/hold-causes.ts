@@ -39,7 +39,7 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 		`it was still down when its maintenance expired (by ${overrideText(said)})`,
 	left: ({ networks }) =>
 		`it left Consul gracefully (${networks.join(', ')}), as in a shutdown, and has not returned`,
-	'bmc-foreign': () => reasons.bmcForeign,
+	'bmc-foreign': ({ owner }) => reasons.bmcForeign(owner),
 	'fell-together': (storm) => `it failed ${stormText(storm)}`,
 	'fell-in-gap': ({ network }) =>
 		`the whole ${network} network could not be observed around that time, which looks like a switch failure`,

@@ -127,9 +127,13 @@ const remedies: {
 					}),
 				}),
 	}),
-	'bmc-foreign': (_, host) => ({
-		cause: "its BMC must be another host's",
-		...bmcRemedy('This hold ends if the BMC reports on; a power-off may follow.', host),
+	'bmc-foreign': ({ owner }, host) => ({
+		cause: `its entry names the BMC of ${owner ?? 'another host'}`,
+		...bmcRemedy(
+			'This hold ends with the next check of the right BMC; a power-off may follow.',
+			host,
+		),
+		...(owner && { next: `correct fencing.yaml on every controller. ${owner} keeps its power.` }),
 	}),
 	'fell-together': ({ power, others }, host) => {
 		const evidence = `failed at the same time: ${nameListText(others)}`;

@@ -375,10 +375,10 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		outlook: 'The node that is up counts, so no VM is affected.',
 		next: 'find the obsolete one in consul members on that network.',
 	}),
-	'bmc-foreign': ({ name }) => ({
-		summary: `${name} cannot be fenced: fencing.yaml names another host's BMC`,
-		evidence: reasons.bmcForeign,
-		outlook: 'It would not be evacuated, and a power-off could hit the wrong machine.',
+	'bmc-foreign': ({ name, owner }) => ({
+		summary: `${name} cannot be fenced: its entry names the BMC of ${owner ?? 'another host'}`,
+		...(!owner && { evidence: reasons.bmcForeign() }),
+		outlook: `If ${name} fails, its VMs are not evacuated.`,
 		next: 'correct its entry in fencing.yaml on every controller.',
 	}),
 	'bmc-unreadable': ({ name }) => ({

@@ -26,7 +26,10 @@ export const reasons = {
 
 	// BMCs
 	bmcUnreadable: (error: string) => `its BMC cannot be queried (${error})`,
-	bmcForeign: "its BMC reported power off while the host was up, so it must be another host's BMC",
+	bmcForeign: (owner?: string) =>
+		owner === undefined
+			? "its BMC reported power off while the host was up, so it must be another host's BMC"
+			: `its entry in fencing.yaml names the BMC of ${owner}`,
 	deviceBusy: 'its BMC or PDU was in use by another login',
 	outletOff: 'it is off while another outlet is on, so it may not feed this host',
 	requestWithdrawn: 'not sent, because a new observation no longer allowed it',

@@ -140,7 +140,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'never-recovered': AboutHost;
 	/** Two Consul nodes map to the same host. */
 	'twin-nodes': { network: string; nodes: readonly string[] };
-	'bmc-foreign': AboutHost;
+	'bmc-foreign': AboutHost & { owner?: string | undefined };
 	'bmc-unreadable': AboutHost<{ error: string }>;
 	/** A reading took `seconds`. `timeout` is null if the limit is that of a power-off. */
 	'bmc-slow': AboutHost<{ seconds: number; timeout: number | null }>;

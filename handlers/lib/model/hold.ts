@@ -54,7 +54,7 @@ export interface Causes {
 	overdue: { said: Override };
 	left: { networks: readonly string[] };
 	/** The host's BMC reports off while the host is up, so it belongs to another host. */
-	'bmc-foreign': unknown;
+	'bmc-foreign': { readonly owner?: string | undefined };
 	/**
 	 * Other hosts failed at about the same time. `others` are the first few of them, and `power` is
 	 * the last reading of the held host's BMC.

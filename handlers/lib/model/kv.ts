@@ -87,8 +87,8 @@ export interface BmcFaults {
 }
 
 export type BmcFault =
-	/** It reported off while the host was up. So it is another host's, and proves nothing. */
-	| { readonly kind: 'foreign' }
+	/** It is another host's: it has the identity of `owner`, or reported off while the host was up. */
+	| { readonly kind: 'foreign'; readonly owner?: string | undefined }
 	/** It does not answer, or something else would prevent a power-off. */
 	| { readonly kind: 'unusable'; readonly error: string };
 

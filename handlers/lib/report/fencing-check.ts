@@ -8,6 +8,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { BmcProgress } from '../model/annotations.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
+import type { BmcOwners } from '../model/identity.ts';
 import type { BmcFault, BmcFaults } from '../model/kv.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
@@ -114,6 +115,7 @@ export function findBmcFaults(
 	readings: BmcReadings,
 	vectors: Vectors,
 	obstacles: ReadonlyMap<string, string> = new Map(),
+	owners: BmcOwners = new Map(),
 ): BmcFaults['faults'] {
 	const faults: Record<string, BmcFault> = {};
 	for (const [host, reading] of readings) {
@@ -124,6 +126,8 @@ export function findBmcFaults(
 		const error = obstacles.get(host) ?? readError;
 		if (error !== undefined) faults[host] = { kind: 'unusable', error };
 		if (isContradicted(host, reading, vectors)) faults[host] = { kind: 'foreign' };
+		const owner = owners.get(host) ?? host;
+		if (owner !== host) faults[host] = { kind: 'foreign', owner };
 	}
 	return faults;
 }
@@ -131,19 +135,20 @@ export function findBmcFaults(
 /**
  * Merges the faults of this run into the stored ones. A BMC that was not polled keeps its stored
  * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
- * detected any more once the host has failed.
+ * detected any more once the host has failed. One that names that host is kept until the BMC has
+ * reported its identity again.
  */
 export function mergeBmcFaults(
 	before: BmcFaults | null,
 	readings: BmcReadings,
 	faults: BmcFaults['faults'],
+	owners: BmcOwners = new Map(),
 ): BmcFaults {
 	const retained = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
 		const reading = readings.get(host);
-		return (
-			reading === null ||
-			(fault.kind === 'foreign' && reading !== undefined && reading.kind !== 'on')
-		);
+		if (!reading || fault.kind === 'unusable') return reading === null;
+		if (fault.owner !== undefined) return !owners.has(host);
+		return reading.kind !== 'on' && (owners.get(host) ?? host) === host;
 	});
 	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
 	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
@@ -153,19 +158,16 @@ export function mergeBmcFaults(
 
 export const bmcFaultFinding = (name: string, fault: BmcFault, level: Level): Finding =>
 	fault.kind === 'foreign'
-		? finding('bmc-foreign', level, { name })
+		? finding('bmc-foreign', level, { name, ...(fault.owner && { owner: fault.owner }) })
 		: finding('bmc-unreadable', level, { name, error: fault.error });
 
 /** Reports BMC problems before fencing is needed. */
 export function decideBmcFindings(
-	readings: BmcReadings,
+	found: BmcFaults['faults'],
 	vectors: Vectors,
 	hostsWithFenceAgent: ReadonlySet<string>,
-	obstacles?: ReadonlyMap<string, string>,
 ): Finding[] {
-	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles)).sort(([a], [b]) =>
-		a < b ? -1 : 1,
-	);
+	const faults = Object.entries(found).sort(([a], [b]) => (a < b ? -1 : 1));
 	const similarHostsOf = hostMatcher(new Set(vectors.keys()));
 	const unknown = [...hostsWithFenceAgent].filter((host) => !vectors.has(host)).sort();
 	return [

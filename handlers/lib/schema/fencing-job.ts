@@ -30,8 +30,13 @@ const jobShape = shape.object({
 	deadline: shape.time,
 });
 
-/** Parses the stdin of `fence-host`. `knownHosts` are matched with the names in the fencing file. */
-export const parseFencingInput = parserOf(
-	'fencing-input',
-	shape.object({ job: jobShape, knownHosts: shape.listOf(shape.string) }),
-);
+/** `knownHosts` are matched with the names in the fencing file. `bmcOwners` are those of foreign BMCs. */
+const inputShape = shape.object({
+	job: jobShape,
+	knownHosts: shape.listOf(shape.string),
+	bmcOwners: shape.optional(shape.recordOf(shape.string)),
+});
+
+/** The stdin of `fence-host`. */
+export type FencingInput = shape.TypeOf<typeof inputShape>;
+export const parseFencingInput = parserOf('fencing-input', inputShape);

@@ -84,7 +84,7 @@ function bmcsPoint({ config, findings, identities }: ChecklistFacts): Point {
 	const text = `${verified.length} of ${verified.length + unverified.length} proven to be their host's`;
 	if (unverified.length === 0) return ok(text);
 	const risk = `A swapped BMC would go unnoticed on ${nameListText(unverified)}`;
-	return note(`${text}. ${risk}`, 'see docs/fencing.md');
+	return note(`${text}. ${risk}`, 'see docs/bmc-identity.md');
 }
 
 /** No API shows that a monitor has stopped, so its last notification blocks only for this long. */

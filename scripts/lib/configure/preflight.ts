@@ -28,6 +28,7 @@ import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { checkWritable } from '../../../handlers/lib/store.ts';
 import { renderReachChecks } from '../install/reach-checks-file.ts';
+import { summarizeIdentities } from './bmc-identities.ts';
 
 /**
  * The result of an online check: a line for each thing that works, and a finding for each problem.
@@ -190,16 +191,16 @@ const bmcQueryLimitSeconds = 45;
 
 /**
  * Reads the BMC of every monitored host. A fault is a warning, like any problem of a single host,
- * but critical if no BMC works.
+ * but critical if no BMC works, or if the BMC has another host's identity.
  */
 export async function checkBmcs(
 	{ settings, fencingFile }: Config,
 	world: Pick<World, 'reads' | 'stored'>,
 	{ kv, self, signal }: { readonly kv: Kv; readonly self: string; readonly signal: AbortSignal },
-): Promise<CheckResult> {
+): Promise<CheckResult & Pick<ReturnType<typeof summarizeIdentities>, 'identities'>> {
 	const vectors = vectorsOf(settings, currentSnapshots(settings, world.reads, world.stored));
 	if (settings.fencing.mode === 'none' || fencingFile === undefined || vectors.size === 0)
-		return { passed: [], findings: [] };
+		return { passed: [], findings: [], identities: { verified: [], unverified: [], foreign: [] } };
 	const fencing = { file: fencingFile, settings: settings.fencing, known: hostsOfConsul(world) };
 	const fenceEndDeadline =
 		systemClock.uptime() + bmcQueryLimitSeconds + checkTimeoutMs(settings.fencing) / 1000;
@@ -207,16 +208,25 @@ export async function checkBmcs(
 	// With a block in Ceph, a host needs no BMC.
 	const listed = rekeyByHost(loadFencing(fencingFile), fencing.known);
 	const hosts = [...vectors.keys()].filter((host) => !settings.fencing.block || listed.has(host));
-	const { readings, obstacles, warnings } = await checkBmcsOf(hosts, fencing, context, signal);
-	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles)).sort();
+	const { readings, obstacles, warnings, owners } = await checkBmcsOf(
+		hosts,
+		fencing,
+		context,
+		signal,
+	);
+	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles, owners)).sort();
+	const { identities, line } = summarizeIdentities(hosts, owners);
+	const levelOf = (name: string) => (working > 0 && !identities.foreign.includes(name) ? 1 : 2);
 	const { total, left: skipped } = countBmcs(readings);
 	const working = total - skipped - faults.filter(([name]) => readings.get(name)).length;
 	return {
 		passed: [
 			`BMCs: ${working} of ${total} passed the power status check${skipped > 0 ? `, ${skipped} not queried within the time limit` : ''}`,
+			line,
 		],
+		identities,
 		findings: [
-			...faults.map(([name, fault]) => bmcFaultFinding(name, fault, working > 0 ? 1 : 2)),
+			...faults.map(([name, fault]) => bmcFaultFinding(name, fault, levelOf(name))),
 			...warnings,
 		],
 	};

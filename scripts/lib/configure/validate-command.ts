@@ -25,6 +25,7 @@ import { allAgentsOf, fencingObstacles } from '../../../handlers/lib/schema/file
 import { knownAgentAt } from '../../../handlers/lib/schema/files/known-agents.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
+import { checkIdentities } from './bmc-identities.ts';
 import { checklistText } from './checklist.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
 import { runOnlineChecks } from './online-checks.ts';
@@ -220,13 +221,26 @@ function unknownAgentNotes({ fencingFile }: Config): Note[] {
 
 interface Options {
 	readonly online?: boolean | undefined;
+	readonly bmcs?: boolean | undefined;
 	readonly json?: boolean | undefined;
+}
+
+async function validateBmcs(config: Config, { json }: Options, call: Call): Promise<CommandResult> {
+	const result = await checkIdentities(config, call.signal);
+	const failures = result.findings.map(textWithCode);
+	return {
+		text: json
+			? validConfigJson(config, { warnings: [], notes: [] }, result)
+			: result.passed.join('\n'),
+		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
+	};
 }
 
 async function validateFile(file: string, values: Options, call: Call): Promise<CommandResult> {
 	const config = await loadConfig(file);
 	rejectFaultyHostEntries(config);
 	requireBlockInBothFiles(config);
+	if (values.bmcs) return validateBmcs(config, values, call);
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
 		...config.deprecationNotes,
@@ -281,6 +295,7 @@ function requireBlockInBothFiles({ file, fencingFile, settings }: Config): void 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {
 		online: { type: 'boolean' },
+		bmcs: { type: 'boolean' },
 		json: { type: 'boolean' },
 	});
 	rejectArguments(positionals, 'specify the configuration file by --config FILE');
@@ -295,7 +310,7 @@ async function run(call: Call): Promise<CommandResult> {
 
 /** Prints the effective configuration, or its errors. */
 export const validate: Command = {
-	usage: ['[--online] [--json] [--config FILE]'],
+	usage: ['[--online | --bmcs] [--json] [--config FILE]'],
 	summary: 'check the configuration, and show the effective settings',
 	help: [
 		'Checks the configuration, its matrix and its OpenStack credentials, and prints the effective',
@@ -304,6 +319,7 @@ export const validate: Command = {
 		"with the caller's environment and home directory.",
 		'',
 		'  --online  also test the services that the configuration refers to',
+		"  --bmcs    only compare each BMC with its host's identity in fencing.yaml. That needs no Consul",
 		'  --json    print {file, valid, errors, warnings, notes, digest, settings, online}, also if the',
 		'            configuration is invalid. `online` is {passed, findings, checklist}, or null.',
 		'            The exit codes are the same',
@@ -313,7 +329,7 @@ export const validate: Command = {
 		"  Consul    every network is readable, the agents' addresses are right, the hosts have reachability",
 		'            checks, and this controller can create a session and write to the KV store',
 		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
-		'  fencing   each BMC reports its power state, and Nova allows forcing a service down.',
+		'  fencing   each BMC reports its power state and its identity, and Nova allows forcing a service down.',
 		'            If configured: the port for kdump is free, Ceph sees the hosts at their addresses, and',
 		"            their VMs' keys may add to its blocklist",
 		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",

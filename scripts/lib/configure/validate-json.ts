@@ -13,7 +13,8 @@ import type { Checklist } from './checklist.ts';
 interface OnlineResult {
 	readonly passed: readonly string[];
 	readonly findings: readonly Finding[];
-	readonly checklist: Checklist;
+	/** Absent with `--bmcs`. */
+	readonly checklist?: Checklist;
 }
 
 /** Returns the grace period of a host that is down on all networks but `upOn`. */

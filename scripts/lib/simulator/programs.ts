@@ -204,7 +204,7 @@ export class Programs {
 				const others = [...order].filter((host) => !plain.includes(host));
 				const { readings } = await readBmcs(context, others);
 				for (const host of plain) readings.set(host, { kind: 'on' });
-				return { readings, obstacles: new Map(), warnings: [] };
+				return { readings, obstacles: new Map(), warnings: [], owners: new Map() };
 			},
 		});
 	}

@@ -76,16 +76,39 @@ export const fenceOptionsFor = (port: number, address = '127.0.0.1'): Bmc['optio
 	lanplus: true,
 	// ipmi_sim does not list its cipher suites, and ipmitool would query them for 10 s.
 	cipher: 3,
-	ipmitool_path: join(fencingToolsDir, 'usr/bin/ipmitool'),
+	ipmitool_path: join(fencingToolsDir, 'ipmitool'),
 });
 
-const lanConf = (dir: string, address: string, port: number) => `name "bmc"
+/** What a BMC reports about its machine. */
+export interface BmcIdentity {
+	/** The machine's UUID. The BMC sends its bytes in reverse, as IPMI prescribes. */
+	readonly uuid?: string;
+	readonly serial?: string;
+}
+
+const guidOf = ({ uuid = 'a123456789abcdefa123456789abcdef' }: BmcIdentity) =>
+	Buffer.from(uuid.replaceAll('-', ''), 'hex').reverse().toString('hex');
+
+/** Returns the command that gives the BMC a FRU whose product area has only a serial number. */
+function fruCommand({ serial }: BmcIdentity): string {
+	if (serial === undefined) return '';
+	const withChecksum = (bytes: number[]) => [...bytes, -bytes.reduce((a, b) => a + b) & 0xff];
+	const fields = ['', '', '', '', serial, '', ''].flatMap((text) => [
+		0xc0 + text.length,
+		...Buffer.from(text),
+	]);
+	const product = [1, 8, 0, ...fields, 0xc1, ...Array(64).fill(0)].slice(0, 63);
+	const bytes = [...withChecksum([1, 0, 0, 0, 1, 0, 0]), ...withChecksum(product)];
+	return `mc_add_fru_data 0x20 0 ${bytes.length} data ${bytes.join(' ')}\n`;
+}
+
+const lanConf = (dir: string, address: string, port: number, identity: BmcIdentity) => `name "bmc"
 set_working_mc 0x20
 startlan 1
 addr ${address} ${port}
 priv_limit admin
 allowed_auths_admin none md2 md5 straight
-guid a123456789abcdefa123456789abcdef
+guid ${guidOf(identity)}
 endlan
 chassis_control "${dir}/chassis"
 user 2 true "admin" "${bmcPassword}" admin 10 none md2 md5 straight
@@ -99,6 +122,7 @@ export async function startBmc(
 	address = '127.0.0.1',
 	signal: 'KILL' | 'STOP' = 'KILL',
 	fixedPort?: number,
+	identity: BmcIdentity = {},
 ): Promise<Bmc> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
 	const cancelCleanup = atExit(() => rmSync(dir, { recursive: true, force: true }));
@@ -106,10 +130,10 @@ export async function startBmc(
 	const path = (name: string) => join(dir, name);
 	mkdirSync(path('state'));
 	copyFileSync(resolve(import.meta.dirname, 'chassis'), path('chassis'));
-	writeFileSync(path('lan.conf'), lanConf(dir, address, port));
+	writeFileSync(path('lan.conf'), lanConf(dir, address, port, identity));
 	writeFileSync(
 		path('cmd'),
-		'mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 1 2\nmc_enable 0x20\n',
+		`mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 1 2\nmc_set_guid 0x20 ${guidOf(identity)}\n${fruCommand(identity)}mc_enable 0x20\n`,
 	);
 	writeFileSync(path('power'), '1\n');
 	writeFileSync(path('signal'), signal);
@@ -122,9 +146,7 @@ export async function startBmc(
 	const bmc: Bmc = {
 		options: fenceOptionsFor(port, address),
 		ipmitoolCommand: [
-			'env',
-			`LD_LIBRARY_PATH=${libraries}`,
-			join(fencingToolsDir, 'usr/bin/ipmitool'),
+			join(fencingToolsDir, 'ipmitool'),
 			...`-I lanplus -C 3 -H ${address} -p ${port} -U admin -E`.split(' '),
 		],
 		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),
@@ -160,8 +182,12 @@ export async function startBmc(
 export function writeFencingFile(
 	file: string,
 	bmcs: Readonly<Record<string, Bmc['options']>>,
+	identities: Readonly<Record<string, BmcIdentity>> = {},
 ): void {
-	const hosts = Object.entries(bmcs).map(([host, options]) => [host, { options }]);
+	const hosts = Object.entries(bmcs).map(([host, options]) => [
+		host,
+		{ options, identity: identities[host] },
+	]);
 	const content = { defaults: { agent: fenceAgent }, hosts: Object.fromEntries(hosts) };
 	writeFileSync(file, JSON.stringify(content, null, '\t'), { mode: 0o600 });
 }

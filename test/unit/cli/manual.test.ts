@@ -34,7 +34,7 @@ const cases: readonly (readonly [line: string, ...words: string[]])[] = [
 	['hostmonitor --v', '--version'],
 	['hostmonitor recover compute-1 --r', '--reason'],
 	['hostmonitor --config a.yaml resume --', '--config', '--dry-run', '--help', '--yes'],
-	['hostmonitor validate ', '--config', '--help', '--json', '--online'],
+	['hostmonitor validate ', '--bmcs', '--config', '--help', '--json', '--online'],
 	['hostmonitor recover n1 --reason '],
 	['hostmonitor import ', 'keys', 'kv 1.json', 'stub'],
 	['hostmonitor rehearse --kv kv', 'kv 1.json'],

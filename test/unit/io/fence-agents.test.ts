@@ -41,14 +41,16 @@ interface Invocation {
  */
 function fenceOf(
 	behave: string,
-	{ timeoutMs = agentTimeoutMs, signal = neverAborted, agent = wrapper } = {},
+	{ timeoutMs = agentTimeoutMs, signal = neverAborted, agent = wrapper, owner = '' } = {},
 ) {
 	rmSync(record, { force: true });
 	const options = { behave, record, password: secret, ip: '10.0.0.1', lanplus: true };
 	const file = inDirectory('fence-agents.yaml');
 	writeFileSync(file, JSON.stringify({ hosts: { n1: { agent, options } } }));
 	chmodSync(file, 0o600);
-	return openFence(file, { timeoutMs, signal });
+	return openFence(file, { timeoutMs, signal }, undefined, {
+		ownerOfForeignBmc: () => owner || undefined,
+	});
 }
 
 const invocations = (): Invocation[] =>
@@ -225,4 +227,11 @@ test('an agent that guesses is never run, so its off is no proof (I10)', async (
 	assert.equal((await fence.readPower('n1')).kind, 'error');
 	assert.equal((await fence.powerOff('n1')).ok, false);
 	assert.equal(existsSync(record), false);
+});
+
+test("a BMC with another host's identity is neither read nor switched (I10)", async () => {
+	const fence = fenceOf('off', { owner: 'n2' });
+	const error = 'its entry in fencing.yaml names the BMC of n2';
+	assert.deepEqual(await fence.readPower('n1'), { kind: 'error', error });
+	assert.deepEqual(await fence.powerOff('n1'), { ok: false, error });
 });

@@ -92,7 +92,7 @@ for (const { name, reading, vector, expected } of cases) {
 	test(name, () => {
 		const vectors = new Map(vector ? [['n1', vector]] : []);
 		const readings = new Map([['n1', reading]]);
-		const found = decideBmcFindings(readings, vectors, new Set(['n1']));
+		const found = decideBmcFindings(findBmcFaults(readings, vectors), vectors, new Set(['n1']));
 		assert.equal(isAnyBmcContradicted(readings, vectors), reading?.kind === 'off' && vector === up);
 		assert.deepEqual(found.map(summarizeFinding), expected);
 	});
@@ -221,7 +221,10 @@ test('the output for a thousand broken BMCs fits into what Consul keeps of a che
 	const hosts = Array.from({ length: 1000 }, (_, i) => `compute-${i}`);
 	const readings = new Map(hosts.map((host) => [host, error]));
 	const vectors = new Map(hosts.map((host) => [host, up]));
-	const { exit, text } = checkOutput(decideBmcFindings(readings, vectors, new Set(hosts)), '');
+	const { exit, text } = checkOutput(
+		decideBmcFindings(findBmcFaults(readings, vectors), vectors, new Set(hosts)),
+		'',
+	);
 	assert.equal(exit, 2);
 	assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 	assert.match(text, /^critical: .*\b1000\b/);
@@ -253,4 +256,15 @@ test('a host is not protected if its outlets take a minute to read in total', ()
 	const faultsWith = (outlets: number) => judgeReadingTimes(runs, settings, () => outlets).tooSlow;
 	assert.deepEqual([...faultsWith(3).keys()], []);
 	assert.deepEqual([...faultsWith(4).keys()], ['n1']);
+});
+
+test("a BMC with another host's identity stays foreign until it has reported its identity again", () => {
+	const stored = { faults: { n1: { kind: 'foreign', owner: 'n2' } } } as const;
+	const readings = new Map([['n1', { kind: 'on' } as const]]);
+	const faultsAfter = (...owners: [string, string | null][]) =>
+		mergeBmcFaults(stored, readings, {}, new Map(owners)).faults;
+	assert.deepEqual(
+		[faultsAfter(), faultsAfter(['n1', 'n1']), faultsAfter(['n1', null])],
+		[stored.faults, {}, {}],
+	);
 });

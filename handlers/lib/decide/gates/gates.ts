@@ -29,6 +29,7 @@ import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
 	blockingVoters,
 	collectVotes,
+	foreignBmcOwners,
 	majorityDigest,
 	otherViews,
 	type Votes,
@@ -128,6 +129,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (settings.fencing.mode === 'none') return null;
 			const contradiction = incident?.fencing?.doubt;
 			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
+			const owner = foreignBmcOwners(stored, self).get(host);
+			if (owner !== undefined) return { kind: 'bmc-foreign', owner };
 			return stored.bmcs[self]?.value.faults[host]?.kind === 'foreign'
 				? { kind: 'bmc-foreign' }
 				: null;

@@ -5,6 +5,7 @@
 
 import { rekeyByHost } from '../../decide/network/host-match.ts';
 import { messageOf } from '../../errors.ts';
+import { reasons } from '../../messages/reasons.ts';
 import {
 	addresslessDeviceIdOf,
 	addressOf,
@@ -20,7 +21,7 @@ import { systemClock } from '../clock.ts';
 import { loadFencing } from '../load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
-import { withOnlySystem } from './redfish.ts';
+import { withOwnSystem } from './redfish.ts';
 import { type FenceLimits, readStatus, switchPower } from './run-fence-agent.ts';
 
 const lookupTimeoutMs = 1000;
@@ -57,12 +58,17 @@ async function deviceIdOf(agent: FenceAgent, resolved: Map<string, Promise<strin
  * `currentHosts` returns the host names in Consul, to match them with short or fully qualified
  * names in the file. `readsAllOutlets` is for the fencing check: `readPower` then reads every outlet, also
  * those of the fallback. Without `locks`, only the calls of this process take turns at a device.
+ * A host for which `ownerOfForeignBmc` names another one is neither read nor switched (I10).
  */
 export function openFence(
 	file: string | undefined,
 	{ timeoutMs, signal }: FenceLimits,
 	currentHosts = (): ReadonlySet<string> => new Set(),
-	options: { readonly readsAllOutlets?: boolean; readonly locks?: DeviceLocks } = {},
+	options: {
+		readonly readsAllOutlets?: boolean;
+		readonly locks?: DeviceLocks;
+		readonly ownerOfForeignBmc?: (host: string) => string | undefined;
+	} = {},
 ): Fence {
 	let agents: FenceAgents | undefined;
 	let cachedMatch: { readonly hosts: unknown; readonly agents: FenceAgents } | undefined;
@@ -76,7 +82,7 @@ export function openFence(
 	let otherHostOf: ReturnType<typeof otherHostFinder> | undefined;
 	const outletOf = (entry: FenceAgent, own: HostFencing): Outlet => {
 		const prepare = (limitMs: number) =>
-			withOnlySystem(entry, { timeoutMs: limitMs, signal }, (agent) => {
+			withOwnSystem(entry, { timeoutMs: limitMs, signal }, (agent) => {
 				otherHostOf ??= otherHostFinder(agents ?? new Map());
 				return otherHostOf(agent, own);
 			});
@@ -95,6 +101,8 @@ export function openFence(
 	};
 	const outletsOf = (host: string) => {
 		if (file === undefined) return 'fencing is not configured';
+		const owner = options.ownerOfForeignBmc?.(host);
+		if (owner !== undefined) return reasons.bmcForeign(owner);
 		try {
 			agents ??= loadFencing(file);
 		} catch (error) {

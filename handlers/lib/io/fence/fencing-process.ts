@@ -4,13 +4,13 @@
  */
 
 import { WriteError } from '../../errors.ts';
-import type { FencingJob } from '../../schema/fencing-job.ts';
+import type { FencingInput } from '../../schema/fencing-job.ts';
 import { ownProgram } from '../own-program.ts';
 
 /** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
 export async function startFencingProcess(
 	configFile: string,
-	input: { readonly job: FencingJob; readonly knownHosts: readonly string[] },
+	input: FencingInput,
 	waitMs: number,
 ): Promise<void> {
 	// Imported lazily, because most runs fence no host.

@@ -1,9 +1,10 @@
 /**
- * Lists the systems of a Redfish BMC. Without `systems_uri`, fence_redfish takes the last one, which
+ * Reads the systems of a Redfish BMC. Without `systems_uri`, fence_redfish takes the last one, which
  * may be another board. The requests are made as that agent makes them, with its options.
  */
 
 import { messageOf } from '../../errors.ts';
+import { hasSameSerial, hasSameUuid, type ReportedIdentity } from '../../model/identity.ts';
 import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import {
 	addressTextOf,
@@ -14,12 +15,10 @@ import {
 import { sharedOutletText } from '../../schema/files/fencing-file.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { HttpError, request } from '../http/http.ts';
-import { agentEnvironment, type FenceLimits } from './run-fence-agent.ts';
+import { type FenceLimits, readLogin } from './run-fence-agent.ts';
 
-interface RedfishSystem {
+interface RedfishSystem extends ReportedIdentity {
 	readonly uri: string;
-	/** Null if the BMC does not tell. */
-	readonly serialNumber: string | null;
 }
 
 /** A path becomes a line of an agent's input, so it must not contain a line break. */
@@ -28,30 +27,16 @@ function parsePath(value: unknown): string {
 	throw new Error('the answer is not that of a Redfish service');
 }
 
-/** Returns an option that has an old name, too. The agent takes the last line that it reads. */
-const loginOptionOf = ({ options }: FenceAgent, names: RegExp) =>
-	Object.entries(options).findLast(([key]) => names.test(key))?.[1];
-
-async function readPassword(agent: FenceAgent, signal: AbortSignal): Promise<string> {
-	const script = loginOptionOf(agent, /^passw(or)?d[_-]script$/);
-	if (script === undefined) return loginOptionOf(agent, /^passw(or)?d$/) ?? '';
-	const { exec } = await import('node:child_process');
-	const options = { cwd: '/', env: agentEnvironment, signal, killSignal: 'SIGKILL' } as const;
-	// The agent ignores the script's exit code, too.
-	return new Promise((resolve) => exec(script, options, (_, stdout) => resolve(stdout.trimEnd())));
-}
-
 /** Returns a client whose requests together end within the timeout. No error has an option's value (I7). */
 async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: FenceLimits) {
 	const signal = AbortSignal.any([aborted, AbortSignal.timeout(Math.ceil(timeoutMs))]);
 	const address = addressTextOf(agent) ?? '';
 	const port = address.split(':').length === 2 ? '' : `:${optionOf(agent, 'ipport') ?? 443}`;
-	const user = loginOptionOf(agent, /^(username|login)$/);
-	const login = `${user}:${await readPassword(agent, signal)}`;
+	const { user, password } = await readLogin(agent, signal);
 	const headers = {
 		Accept: 'application/json',
 		'OData-Version': '4.0',
-		Authorization: `Basic ${Buffer.from(login, 'latin1').toString('base64')}`,
+		Authorization: `Basic ${Buffer.from(`${user}:${password}`, 'latin1').toString('base64')}`,
 	};
 	const isInsecure = /^(1|yes|on|true)$/i.test(optionOf(agent, 'ssl_insecure') ?? '');
 	const tls = isInsecure ? ({ insecure: true } as const) : {};
@@ -84,17 +69,48 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 			} while (next);
 			return [...uris];
 		},
-		/** Never rejects. */
 		async readSystem(uri: string): Promise<RedfishSystem> {
-			const serial = valueAt(await get(uri).catch(() => null), '/SerialNumber');
-			const text = typeof serial === 'string' ? serial.replace(/[^ -~]/g, '').trim() : '';
-			return { uri, serialNumber: text.slice(0, 40) || null };
+			const system = await get(parsePath(uri));
+			const textAt = (path: string) => {
+				const value = valueAt(system, path);
+				return typeof value === 'string'
+					? value
+							.replace(/[^ -~]/g, '')
+							.trim()
+							.slice(0, 64)
+					: '';
+			};
+			// Dell's service tag, which its firmware shows as the serial number, is the SKU.
+			return { uri, uuid: textAt('/UUID'), serials: ['/SerialNumber', '/SKU'].map(textAt) };
 		},
 	};
 }
 
-/** More systems are not described, because the text is stored in KV. */
-const maxDescribedSystems = 8;
+/** More systems are not read. Fewer are described, because that text is stored in KV. */
+const [maxReadSystems, maxDescribedSystems] = [64, 8];
+
+/** Returns the URI of the system that an entry without `systems_uri` means, or why there is none (I10). */
+async function selectSystem(
+	{ identity, sharedWith }: FenceAgent,
+	bmc: Awaited<ReturnType<typeof openRedfish>>,
+): Promise<string | { readonly error: string }> {
+	const uris = await bmc.readSystemUris();
+	if (uris[0] === undefined) return { error: 'its Redfish service lists no system' };
+	if (uris.length === 1 && sharedWith === undefined) return uris[0];
+	const systems: RedfishSystem[] = [];
+	for (const uri of uris.slice(0, identity ? maxReadSystems : maxDescribedSystems)) {
+		const system = await bmc.readSystem(uri).catch(() => ({ uri, serials: [] }));
+		if (identity && hasSameUuid(system, identity)) return uri;
+		systems.push(system);
+	}
+	const [own, twin] = systems.filter((system) => identity && hasSameSerial(system, identity));
+	if (own && !twin) return own.uri;
+	if (uris.length === 1) return { error: sharedOutletText(sharedWith ?? '') };
+	const lines = systems
+		.slice(0, maxDescribedSystems)
+		.map(({ uri, serials }) => `"systems_uri: ${uri}" (serial ${serials[0] || 'unknown'})`);
+	return { error: `its BMC has ${uris.length} systems, so add ${lines.join(' or ')}` };
+}
 
 /** The agent to run and the time that is left for it, or why it must not run. */
 type Prepared =
@@ -102,10 +118,10 @@ type Prepared =
 	| { readonly ok: false; readonly why: { readonly error: string; readonly isInEntry?: true } };
 
 /**
- * Gives fence_redfish the only system of its BMC, unless another host names that one. Of several
- * systems, none is chosen (I10). Any other entry is returned as it is.
+ * Gives fence_redfish the only system of its BMC, or the one with the host's identity, unless another
+ * host names that one. Any other entry is returned as it is.
  */
-export async function withOnlySystem(
+export async function withOwnSystem(
 	entry: FenceAgent,
 	limits: FenceLimits,
 	otherHostOf: (agent: FenceAgent) => string | undefined,
@@ -114,23 +130,28 @@ export async function withOnlySystem(
 	const endsAt = performance.now() + limits.timeoutMs;
 	const refuse = (error: string): Prepared => ({ ok: false, why: { error, isInEntry: true } });
 	try {
-		const bmc = await openRedfish(entry, limits);
-		const [only, ...others] = await bmc.readSystemUris();
-		if (only === undefined) return refuse('its Redfish service lists no system');
-		if (others.length > 0) {
-			const lines: string[] = [];
-			for (const uri of [only, ...others].slice(0, maxDescribedSystems)) {
-				const { serialNumber } = await bmc.readSystem(uri);
-				lines.push(`"systems_uri: ${uri}" (serial ${serialNumber ?? 'unknown'})`);
-			}
-			return refuse(`its BMC has ${others.length + 1} systems, so add ${lines.join(' or ')}`);
-		}
-		const agent = { ...entry, options: { ...entry.options, systems_uri: only } };
+		const uri = await selectSystem(entry, await openRedfish(entry, limits));
+		if (typeof uri !== 'string') return refuse(uri.error);
+		const agent = { ...entry, options: { ...entry.options, systems_uri: uri } };
 		const other = otherHostOf(agent);
 		if (other !== undefined) return refuse(sharedOutletText(other));
 		return { ok: true, agent, limits: { ...limits, timeoutMs: endsAt - performance.now() } };
 	} catch (error) {
 		const text = `the systems for fence_redfish cannot be listed: ${messageOf(error)}`;
 		return { ok: false, why: { error: text } };
+	}
+}
+
+/** Reads the identity of the system that an entry means. Returns null without an answer. */
+export async function readRedfishIdentity(
+	entry: FenceAgent,
+	limits: FenceLimits,
+): Promise<ReportedIdentity | null> {
+	try {
+		const bmc = await openRedfish(entry, limits);
+		const uri = optionOf(entry, 'systems_uri') || (await selectSystem(entry, bmc));
+		return typeof uri === 'string' ? await bmc.readSystem(uri) : { serials: [] };
+	} catch {
+		return null;
 	}
 }

@@ -122,3 +122,19 @@ export async function switchPower(
 	const error = result.kind === 'failed' ? result.error : `exited with ${result.code}`;
 	return { ok: false, error: `${nameOf(agent)} ${error}` };
 }
+
+/** Returns the user and the password of an agent, for a request that we make ourselves. */
+export async function readLogin({ options }: FenceAgent, signal: AbortSignal) {
+	// These options have an old name, too. The agent takes the last line that it reads.
+	const lastOf = (names: RegExp) =>
+		Object.entries(options).findLast(([key]) => names.test(key))?.[1];
+	const [user = '', script] = [lastOf(/^(username|login)$/), lastOf(/^passw(or)?d[_-]script$/)];
+	if (script === undefined) return { user, password: lastOf(/^passw(or)?d$/) ?? '' };
+	const { exec } = await import('node:child_process');
+	const limits = { cwd: '/', env: agentEnvironment, signal, killSignal: 'SIGKILL' } as const;
+	// The agent ignores the script's exit code, too.
+	const output = await new Promise<string>((resolve) =>
+		exec(script, limits, (_, out) => resolve(out)),
+	);
+	return { user, password: output.trimEnd() };
+}

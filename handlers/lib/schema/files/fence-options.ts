@@ -4,6 +4,7 @@
  */
 
 import { basename } from 'node:path';
+import type { Identity } from '../../model/identity.ts';
 import { knownAgentAt } from './known-agents.ts';
 
 /** One run of a fence agent: it switches one BMC or one outlet. */
@@ -17,6 +18,8 @@ export interface FenceAgent {
 	readonly options: Readonly<Record<string, string>>;
 	/** Another host that has the same outlet. The agent must then not be used. */
 	readonly sharedWith?: string;
+	/** Those values of the host's `identity` that no other host has. */
+	readonly identity?: Identity;
 }
 
 /** Maps the aliases that fence agents accept to the canonical option names. */
@@ -166,7 +169,7 @@ function withSelectorsOnly(agent: FenceAgent): FenceAgent {
 
 /** Identifies an entry that was copied, which refuses the file. Compat 0.4.0: it ignores the table. */
 export const entryIdOf = (agent: FenceAgent): string =>
-	JSON.stringify([agent.agent, targetOptions(agent)]);
+	JSON.stringify([agent.agent, targetOptions(agent), selectsByIdentity(agent) && agent.identity]);
 
 /** Identifies the device of an agent whose options have no address. */
 export const addresslessDeviceIdOf = (agent: FenceAgent): string =>
@@ -211,6 +214,10 @@ export function reasonNoProofOf(agent: FenceAgent): string | null {
 /** Whether only the BMC can tell if the entry names one machine. */
 export const lacksRedfishSystem = (agent: FenceAgent): boolean =>
 	!!knownAgentAt(agent.agent)?.optional.includes('systems_uri') && !optionOf(agent, 'systems_uri');
+
+/** Whether the host's identity selects its system, so that other hosts may have the same BMC. */
+export const selectsByIdentity = (agent: FenceAgent): boolean =>
+	agent.identity !== undefined && lacksRedfishSystem(agent);
 
 // Options that get in the way of a power-off
 

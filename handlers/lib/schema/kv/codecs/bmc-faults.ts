@@ -10,9 +10,18 @@ const bmcFaultsShape = shape.kvValue({ faults: shape.recordOf(shape.text) });
 /** Compat 0.2.0: that release writes and compares exactly these bytes. */
 const foreignText = "its BMC says off, but it is up: it is another host's BMC";
 
-const decodeFault = (error: string): BmcFault =>
-	error === foreignText ? { kind: 'foreign' } : { kind: 'unusable', error };
-const encodeFault = (fault: BmcFault) => (fault.kind === 'foreign' ? foreignText : fault.error);
+const ownerPrefix = 'its BMC has the identity of ';
+
+function decodeFault(error: string): BmcFault {
+	if (error.startsWith(ownerPrefix))
+		return { kind: 'foreign', owner: error.slice(ownerPrefix.length) };
+	return error === foreignText ? { kind: 'foreign' } : { kind: 'unusable', error };
+}
+
+function encodeFault(fault: BmcFault): string {
+	if (fault.kind === 'unusable') return fault.error;
+	return fault.owner === undefined ? foreignText : `${ownerPrefix}${fault.owner}`;
+}
 
 export const bmcFaultsCodec: Codec<StoredBmcFaults, BmcFaults> = {
 	shape: bmcFaultsShape,

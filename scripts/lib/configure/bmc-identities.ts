@@ -1,0 +1,44 @@
+/** What `validate` says about whether each BMC is its host's. */
+
+import { openBmcOwners } from '../../../handlers/lib/io/fence/bmc-owner.ts';
+import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
+import type { BmcOwners } from '../../../handlers/lib/model/identity.ts';
+import { checkTimeoutMs } from '../../../handlers/lib/report/fencing-check.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+
+const maxParallelBmcs = 64;
+
+/** Sorts the hosts by what their BMCs have reported, and sums that up in `line`. */
+export function summarizeIdentities(hosts: readonly string[], owners: BmcOwners) {
+	const sorted = hosts.toSorted();
+	const verified = sorted.filter((host) => owners.get(host) === host);
+	const unverified = sorted.filter((host) => !owners.get(host));
+	const foreign = sorted.filter((host) => (owners.get(host) ?? host) !== host);
+	const rest = unverified.length > 0 ? `. Not verified: ${nameListText(unverified)}` : '';
+	const line = `BMCs: ${verified.length} of ${hosts.length} verified as their hosts'${rest}`;
+	return { identities: { verified, unverified, foreign }, line };
+}
+
+/** The check of `validate --bmcs`. It needs only the fencing file, and so works before an installation. */
+export async function checkIdentities(
+	{ settings: { fencing }, fencingFile }: Config,
+	signal: AbortSignal,
+) {
+	if (fencing.mode === 'none' || fencingFile === undefined)
+		return { passed: ['BMCs: none, because fencing is disabled'], findings: [] };
+	const agents = loadFencing(fencingFile);
+	const { owners, read } = openBmcOwners(agents);
+	const waiting = [...agents.keys()];
+	const worker = async () => {
+		for (let host = waiting.shift(); host !== undefined; host = waiting.shift())
+			await read(host, { timeoutMs: checkTimeoutMs(fencing), signal });
+	};
+	await Promise.all(Array.from({ length: maxParallelBmcs }, worker));
+	const { identities, line } = summarizeIdentities([...agents.keys()], owners);
+	const findings = identities.foreign.map((name) =>
+		finding('bmc-foreign', 2, { name, owner: owners.get(name) ?? undefined }),
+	);
+	return { passed: [line], findings };
+}
