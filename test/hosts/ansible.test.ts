@@ -233,7 +233,7 @@ const invalidVariables = [
 	['hostmonitor_state=removed', /hostmonitor_state must be one of: present, absent/],
 	[
 		'hostmonitor_state={{ "absent" if inventory_hostname == "h4" else "present" }}',
-		/hostmonitor_state: it is absent only for h4, .*operations\.md#remove-a-host/,
+		/hostmonitor_state: it is absent only for h4, .*hosts\.md#remove-a-host/,
 	],
 	[
 		'hostmonitor_storage_interface=br-stor',

@@ -1,5 +1,5 @@
 /**
- * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/operations.md prints
+ * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/failover-test.md prints
  * it, on the demo's empty host.
  */
 
@@ -21,7 +21,7 @@ export async function runFireDrill({
 	printer,
 	start,
 }: OpenStackDemo): Promise<boolean> {
-	const guide = readFileSync(new URL('../../../docs/operations.md', import.meta.url), 'utf8');
+	const guide = readFileSync(new URL('../../../docs/failover-test.md', import.meta.url), 'utf8');
 	const [, drill] = /```sh\n(\( set -e.*?)```/s.exec(guide) ?? [];
 	const bmc = bmcs.get(emptyHost);
 	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${emptyHost} has no BMC`);

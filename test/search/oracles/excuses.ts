@@ -8,18 +8,18 @@ const oneHost = `${failures}#what-happens-if-one-host-fails`;
 const backByItself = `${failures}#when-a-host-comes-back-by-itself`;
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
 const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
-const tooEarly = 'docs/fencing.md#when-a-fenced-host-comes-back-too-early';
-const window = 'docs/fencing.md#the-window-that-remains';
+const tooEarly = 'docs/early-return.md#when-a-fenced-host-comes-back-too-early';
+const window = 'docs/early-return.md#the-window-that-remains';
 const notPoweredOff = 'docs/fencing.md#when-a-host-is-not-powered-off';
-const kdump = 'docs/fencing.md#crash-dumps-kdump';
+const kdump = 'docs/kdump.md#crash-dumps-kdump';
 
 export const excuses = {
 	// Operators
 	'operator-ran-recover': 'docs/operations.md#recover-a-held-host',
 	acknowledged: 'docs/operations.md#recover-a-held-host',
 	'pause-or-maintenance': oneHost,
-	'down-when-its-maintenance-expired': 'docs/operations.md#maintenance',
-	'clean-shutdown': 'docs/operations.md#reboot-or-shut-down-a-host',
+	'down-when-its-maintenance-expired': 'docs/maintenance.md#maintenance',
+	'clean-shutdown': 'docs/maintenance.md#reboot-or-shut-down-a-host',
 	'disabled-by-an-operator': 'docs/operations.md#return-a-host-to-service',
 	'history-lost-with-kv': 'docs/operations.md#back-up',
 	'wrong-bmc': 'docs/fencing.md#if-fencingyaml-names-the-wrong-bmc',

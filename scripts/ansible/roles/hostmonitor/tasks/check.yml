@@ -26,7 +26,7 @@
     that: _hostmonitor_absent | length in [0, ansible_play_hosts | length]
     fail_msg: >-
       hostmonitor_state: it is absent only for {{ _hostmonitor_absent | join(', ') }}, but must be the same for all hosts.
-      Nothing was changed. To remove a single host, see docs/operations.md#remove-a-host.
+      Nothing was changed. To remove a single host, see docs/hosts.md#remove-a-host.
     quiet: true
   vars:
     _hostmonitor_absent: >-
