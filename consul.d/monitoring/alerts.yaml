@@ -1,6 +1,6 @@
 # Prometheus alert rules. README.md describes how the metrics are collected. One problem fires one
 # alert, however many controllers report it. A controller's own finding counts only if half of the
-# controllers report it.
+# controllers report it. Summary and description have 40 words at most, with one next step.
 groups:
   - name: hostmonitor
     rules:
@@ -35,8 +35,8 @@ groups:
         annotations:
           summary: No host would be evacuated if it failed now
           description: >-
-            No controller can detect a host failure and notify Masakari. This alone takes no VM down.
-            On a controller, run: hostmonitor status
+            This stops no VM, but no controller can report a failed host to Masakari.
+            Next: on a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-controller-works
 
       # One alert for each group and each single host. A group's alert ends only after five minutes,
@@ -56,8 +56,8 @@ groups:
             {{ with $labels.host }}{{ . }}{{ else }}{{ $value }} host{{ if ne $value 1.0 }}s{{ end }}{{ end }}
             may have failed, and no evacuation is under way
           description: >-
-            If a host has crashed, its VMs are down. If only a network has failed, they still run and must not be
-            evacuated. Find out which before you act. For the hosts and the cause, on a controller run: hostmonitor status
+            The VMs there may be down, or only cut off. Evacuate nothing by hand yet.
+            Next: on a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-failed-host-is-not-evacuated
 
       - alert: HostmonitorRecoveryFailed
@@ -69,9 +69,8 @@ groups:
         annotations:
           summary: "The evacuation of {{ $labels.host }} has failed or is stuck"
           description: >-
-            VMs that were not moved are down, and need an operator. A host that still runs may have to be powered off
-            within two minutes. For the details, on a controller run:
-            hostmonitor explain {{ $labels.host }}
+            VMs that were not moved stay down until you act. This can be urgent.
+            Next: on a controller, run: hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 
       - alert: HostmonitorVmsRunTwice
@@ -83,10 +82,8 @@ groups:
         annotations:
           summary: "The VMs of {{ $labels.host }} may be running twice"
           description: >-
-            {{ $labels.host }} was taken to be powered off, but has run since. It may have booted during its evacuation,
-            fencing.yaml may name another host's BMC, or recover --is-off was wrong. Two copies of a VM corrupt its disk.
-            If it is still on, cut its power by hand now, not through the BMC in fencing.yaml. Then check the VMs' disks.
-            For the cause, on a controller run: hostmonitor explain {{ $labels.host }}
+            The host has run despite its evacuation. Two copies of a VM corrupt its disk.
+            Next: if {{ $labels.host }} is on, cut its power by hand now, not through its BMC.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
       - alert: HostmonitorBlockMissing
@@ -95,8 +92,8 @@ groups:
         annotations:
           summary: Ceph no longer blocks a host that was evacuated
           description: >-
-            If the old copies of its VMs still run, they corrupt their disks. Power the host off, or block it again.
-            For the host and the command, on a controller run: hostmonitor status
+            Old copies of its VMs may corrupt their disks, unless you power it off.
+            Next: to see which host, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#block-missing
 
       - alert: HostmonitorHostBlocked
@@ -106,8 +103,8 @@ groups:
         annotations:
           summary: A host is running while Ceph blocks its address
           description: >-
-            No VM there can use its disks, and old copies of evacuated VMs may use the IP addresses of the new ones.
-            Do not remove the block by hand. For the host, on a controller run: hostmonitor status
+            No VM there can use its disks. Do not remove the block by hand.
+            Next: on a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-blocked
 
       - alert: HostmonitorCephCapsMissing
@@ -115,10 +112,10 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: Evacuated VMs could not write to their disks in Ceph
+          summary: Some VMs could not write to their disks in Ceph if they were evacuated
           description: >-
-            No VM is down, but their Ceph key may not break a failed host's locks. It needs mon 'profile rbd'.
-            For the hosts and the key, on a controller run: hostmonitor status
+            No VM is down now. Their Ceph key needs mon 'profile rbd'.
+            Next: to see which key, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#ceph-caps-missing
 
       # Warnings, which can wait until the morning.
@@ -133,8 +130,8 @@ groups:
         annotations:
           summary: "{{ $labels.host }} failed, and Masakari is evacuating it or has done so"
           description: >-
-            Another alert fires if the evacuation fails or gets stuck. This one ends when the host is back.
-            Once it is repaired and fit to run VMs, on a controller run: hostmonitor return {{ $labels.host }}
+            Another alert fires if the evacuation fails.
+            Next: on a controller, run: hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-reported
 
       - alert: HostmonitorHostsUnprotected
@@ -150,7 +147,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} host{{ if ne $value 1.0 }}s{{ end }} would not be evacuated after a failure"
-          description: "This alone takes no VM down. For the hosts and the causes, on a controller run: hostmonitor status"
+          description: >-
+            This stops no VM.
+            Next: to see why, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#runbook
 
       - alert: HostmonitorNoRoom
@@ -164,7 +163,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Spare capacity is too low to evacuate {{ $value }} of the hosts
-          description: "No VM is down, but some would stay down if such a host failed. Free or add capacity. For the hosts, on a controller run: hostmonitor status"
+          description: >-
+            No VM is down, but some would stay down if such a host failed.
+            Next: on a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-room
 
       - alert: HostmonitorControllerFails
@@ -184,8 +185,8 @@ groups:
         annotations:
           summary: Host monitoring is impaired on {{ $value }} controller{{ if gt $value 1.0 }}s{{ end }}
           description: >-
-            A controller is not running its checks, or cannot query a network or Masakari. The other controllers
-            take over if they can. On each controller, run: hostmonitor status
+            This stops no VM. The other controllers take over if they can.
+            Next: on each controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#controllers
 
       - alert: HostmonitorConfigurationsDiffer
@@ -194,7 +195,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The controllers have different configurations
-          description: "They vote against each other, which can block an evacuation. To compare their digests, on each controller run: hostmonitor validate"
+          description: >-
+            They vote against each other, which can block an evacuation.
+            Next: to compare their settings, on each controller run: hostmonitor validate
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#configuration-differs
 
       - alert: HostmonitorClockDrifts
@@ -205,9 +208,9 @@ groups:
         annotations:
           summary: A controller's clock differs from Masakari's by {{ printf "%.0f" $value }} s
           description: >-
-            A controller with a wrong clock reports no failed hosts, and the others take over. No VM is down.
-            Check the time synchronisation on:
-            {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}
+            This stops no VM. The other controllers take over.
+            Next: if chronyc tracking on {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}confirms
+            that, correct it there with: chronyc makestep
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#clock-wrong-clock-unknown
 
       - alert: HostmonitorPaused
@@ -216,5 +219,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Recoveries have been paused for four hours
-          description: "No failed host is evacuated during a pause. If the work is done, on a controller run: hostmonitor resume"
+          description: >-
+            No failed host is evacuated during a pause.
+            Next: to see whom to ask, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#paused

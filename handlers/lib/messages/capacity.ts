@@ -86,13 +86,10 @@ function forecastText(forecast: CloudForecast): string {
 }
 
 /** Summarises a capacity report in one line. */
-export const capacityText = ({
-	outlook: forecast,
-	doubt: unknownReason,
-}: CapacityReport): string =>
+export const capacityText = ({ outlook: forecast, doubt }: CapacityReport): string =>
 	forecast
 		? forecastText(forecast) + notCountedClause(forecast)
-		: unknownReasonText(unknownReason ?? { kind: 'not-read', about: [] });
+		: unknownReasonText(doubt ?? { kind: 'not-read', about: [] });
 
 /** Describes the remaining capacity while these hosts are drained for planned work. */
 export function drainedHostsText(

@@ -3,7 +3,15 @@
 import { maxExpandedNames } from '../limits.ts';
 import type { ControllerFindingFacts, EntryFault } from '../model/finding.ts';
 import { onlyIf, run, type Templates } from './parts.ts';
-import { countText, fixes, nameListText, pauseText, shellQuote, shellQuotePath } from './text.ts';
+import {
+	capitalize,
+	countText,
+	fixes,
+	nameListText,
+	pauseText,
+	shellQuote,
+	shellQuotePath,
+} from './text.ts';
 
 const expiryText = (days: number): string =>
 	days < 0
@@ -33,6 +41,7 @@ export function entryFaultText(fault: EntryFault): string {
 }
 
 const showAgents = run('on each controller', "systemctl status 'consul@*'");
+const showAgent = (network: string) => `systemctl status consul@${shellQuote(network)}`;
 const showPolicy = run('for the policy that its token needs', 'hostmonitor render --acl');
 const showJournal = 'journalctl -t hostmonitor';
 
@@ -43,7 +52,7 @@ const whoText = (controller?: string): string =>
 	controller ? `Controller ${controller}` : 'This controller';
 
 const missedEntryText = (list: string): string =>
-	`A host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored.`;
+	`If it was meant to ${list} a host, that host is ${list === 'exclude' ? 'still' : 'not'} monitored.`;
 
 /** By finding code. */
 export const controllerMessages: Templates<ControllerFindingFacts> = {
@@ -65,12 +74,12 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'stands-back': ({ controller }) => ({
 		summary: `${whoText(controller)} could not complete a recovery step`,
 		outlook: 'It lets the other controllers try first, for up to 90 s.',
-		next: 'if this repeats, fix that error.',
+		next: 'if this repeats, fix that cause.',
 	}),
 	'configuration-differs': ({ controller }) => ({
 		summary: `Controller ${controller} has a different configuration from this one`,
 		outlook: 'They vote against each other, which can block an evacuation.',
-		...run('to compare their digests, on both', 'hostmonitor validate'),
+		...run('to compare their settings, on both', 'hostmonitor validate'),
 	}),
 	'hub-silent': () => ({
 		summary: "This controller gets no answer from Consul's KV, which may have no quorum",
@@ -85,10 +94,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'network-unreadable': ({ network, controller }) => ({
 		summary: `${whoText(controller)} cannot query Consul on the ${network} network`,
 		outlook: 'It cannot tell which hosts have lost that network.',
-		...run(
-			`on ${controller || 'this controller'}`,
-			`systemctl status consul@${shellQuote(network)}`,
-		),
+		...run(`on ${controller || 'this controller'}`, showAgent(network)),
 	}),
 	'networks-lost': ({ networks }) => ({
 		summary: `No controller can query Consul on ${networks.join(', ')}`,
@@ -96,17 +102,18 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		...run('check the switches. Then, on each controller', showAgents.fix),
 	}),
 	'key-unreadable': ({ prefix, key }) => ({
-		summary: `The KV key ${key} cannot be parsed`,
-		outlook: 'Evacuations that depend on it are blocked, and may start at once if you delete it.',
-		...run('to save its value', `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`),
+		summary: `hostmonitor's key "${key}" in Consul cannot be parsed`,
+		outlook:
+			'Failed hosts that it concerns are not evacuated. Deleting it could start their evacuation at once.',
+		...run('to see what is wrong with it', `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`),
 	}),
 	'key-too-new': ({ key }) => ({
-		summary: `A newer release wrote the KV key ${key}`,
-		outlook: 'Only controllers with that release act on it.',
+		summary: `This controller's hostmonitor is too old for the key "${key}" in Consul`,
+		outlook: 'Only upgraded controllers can evacuate the hosts that it concerns.',
 		next: 'upgrade this controller. Do not delete the key.',
 	}),
 	'lock-stuck': (facts) => ({
-		summary: 'The lock in KV has been held for over 2 min',
+		summary: "hostmonitor's lock in Consul has been held for over 2 min",
 		outlook: 'No host is evacuated until it is released.',
 		next: `to see who holds it, run: consul kv get -detailed ${shellQuotePath(facts.key)}`,
 		...onlyIf(
@@ -116,7 +123,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	paused: (facts) => ({
 		summary: 'Recoveries are paused',
-		evidence: pauseText(facts),
+		evidence: capitalize(pauseText(facts)),
 		outlook: 'No failed host is evacuated until the pause ends. Then that may begin at once.',
 		...run(`ask ${facts.said.who}. If the work is done`, fixes.resume(facts)),
 	}),
@@ -144,7 +151,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'check-late': ({ check }) => ({
 		summary: `The check hostmonitor-${check} timed out`,
 		outlook: 'This controller did not finish its work. Consul runs it again.',
-		...run("check this controller's load and disks, then", showJournal),
+		...run("check this controller's load and disks. For its log", showJournal),
 	}),
 	'no-metrics': () => ({
 		summary: 'This controller cannot write its metrics',
@@ -154,7 +161,8 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'ca-ends': ({ network, days }) => ({
 		summary: `The CA certificate of the ${network} network ${expiryText(days)}`,
 		outlook: 'Without it the Consul agents cannot connect, and failed hosts may not be evacuated.',
-		...run('read docs/key-rotation.md, then', 'hostmonitor rotate ca --keys DIR'),
+		next: 'replace the CA, as docs/key-rotation.md describes.',
+		...onlyIf('Once you have read that page', 'hostmonitor rotate ca --keys DIR'),
 	}),
 	'certificate-ends': ({ network, days }) => ({
 		summary: `This controller's certificate for ${network} ${expiryText(days)}`,
@@ -196,14 +204,15 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'keys-unknown': ({ keys }) => ({
 		summary: `This release ignores ${countText(keys.length, 'unknown KV key')}`,
-		evidence: nameListText(keys),
+		evidence: `Keys: ${nameListText(keys)}`,
 		outlook: 'Such a key prevents no evacuation.',
-		next: 'if it was meant to, use hostmonitor maintenance.',
+		next: 'if it was meant to exempt a host, use hostmonitor maintenance.',
 	}),
 	'entry-fits-nobody': ({ list, entry }) => ({
 		summary: `The entry ${entry} in hosts.${list} matches no host`,
+		evidence: 'An entry is a name, a pattern with * and ?, or a range like n[1:4]',
 		outlook: missedEntryText(list),
-		next: 'on every controller, write a name, a pattern with * and ?, or a range like n[1:4].',
+		next: 'correct or remove it in hostmonitor.yaml, on every controller.',
 	}),
 	'entry-invalid': ({ list, entry, fault }) => ({
 		summary: `The entry ${entry} in hosts.${list} can match no host`,
@@ -213,7 +222,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'entry-ambiguous': ({ list, entry, hosts }) => ({
 		summary: `The entry ${entry} in hosts.${list} matches several hosts`,
-		evidence: nameListText(hosts),
+		evidence: `Hosts: ${nameListText(hosts)}`,
 		outlook: `It ${list === 'exclude' ? 'excludes all' : 'includes none'} of them.`,
 		next: "write the host's full name, on every controller.",
 	}),
@@ -224,7 +233,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'write-refused': ({ keys, error }) => ({
 		summary: "This controller cannot write to Consul's KV",
-		evidence: `keys: ${nameListText(keys)}; ${error}`,
+		evidence: `Keys: ${nameListText(keys)}. Cause: ${error}`,
 		outlook: 'It may be unable to report failed hosts.',
 		...showPolicy,
 	}),
@@ -241,13 +250,13 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'doors-silent': ({ network, names }) => ({
 		summary: `Running hosts answer no TCP probe on the ${network} network`,
-		evidence: nameListText(names),
-		outlook: 'A false alarm of gossip could cause an evacuation.',
+		evidence: `Hosts: ${nameListText(names)}`,
+		outlook: 'If Consul wrongly marks one as failed, it could be evacuated.',
 		next: 'in their firewall, open TCP to the port that consul members shows.',
 	}),
 	'reaches-missing': ({ network, names, lacks }) => ({
 		summary: `Agents on the ${network} network lack the reachability checks`,
-		evidence: nameListText(names),
+		evidence: `Hosts: ${nameListText(names)}`,
 		outlook: "A running host could be evacuated if its agent's address changes.",
 		next: lacks
 			? "list the controllers' addresses in agents.networks.NETWORK.join, and follow docs/existing-consul.md#add-the-reachability-checks."
@@ -255,7 +264,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'event-unsent': ({ id, controller, error, lost }) => ({
 		summary: 'An event was not delivered, so you may have missed an alert',
-		evidence: `${id}: ${error}`,
+		evidence: `Event ${id}. Cause: ${error}`,
 		outlook: lost ? 'It is no longer retried.' : 'It will be retried.',
 		...run(`on ${controller}`, 'hostmonitor events --test'),
 	}),
@@ -265,9 +274,9 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		next: reinstall,
 	}),
 	'raft-refused': ({ network }) => ({
-		summary: `The token of the ${network} network may not list Consul's Raft peers`,
-		outlook: 'A compute host could claim to be a server, and escape monitoring.',
-		next: `add operator = "read" to the token's policy.`,
+		summary: `hostmonitor's token for ${network} lacks the right to list Consul's servers`,
+		outlook: 'No VM is affected, but a compute host could pose as a server, and escape monitoring.',
+		next: `add operator = "read" to its ACL policy.`,
 	}),
 	'autopilot-cleans': ({ network }) => ({
 		summary: `Consul's autopilot removes dead servers on the ${network} network`,

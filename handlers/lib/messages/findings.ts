@@ -25,7 +25,8 @@ export function messageFor<C extends Code>(
 	const { name, error = '' } = facts as { name?: string; error?: string };
 	const isExplained = name !== undefined && (situation.vms !== undefined || 'holds' in facts);
 	const more = isExplained ? fixes.explain({ name }) : `${runbookPath}#${code}`;
-	const parts = { evidence: error, details: '', more, ...templates[code](facts, situation) };
+	const evidence = error && `Cause: ${error}`;
+	const parts = { evidence, details: '', more, ...templates[code](facts, situation) };
 	return { fix: null, ...parts, text: lineOf(parts) };
 }
 

@@ -8,6 +8,7 @@ import {
 	lossText,
 	recoveredText,
 	repairStep,
+	sentences,
 	vmsText,
 	type Wording,
 } from './parts.ts';
@@ -65,19 +66,19 @@ export function sameFindingWording(
 ): Wording {
 	const { summary, evidence } = headOf(group, example, situation);
 	const { outlook, next } = example;
-	const sample = `${example.summary}${example.evidence && `: ${shorten(example.evidence, 300)}`}`;
-	return { summary, evidence: `${evidence}. For example, ${sample}`, outlook, next };
+	const sample = sentences(example.summary, shorten(example.evidence, 300));
+	return { summary, evidence: `${evidence}. Treat each like this one: ${sample}`, outlook, next };
 }
 
 const readingTexts = { off: 'power off', on: 'power on', nothing: 'no answer' } as const;
 
-/** `; BMCs: power off (8), no answer (2)` */
+/** `Their BMCs: power off (8), no answer (2)` */
 function readingsText(readings: readonly BmcAnswer[]): string {
 	const parts = Object.entries(readingTexts).flatMap(([reading, text]) => {
 		const count = readings.filter((other) => other === reading).length;
 		return count > 0 ? [`${text} (${count})`] : [];
 	});
-	return parts.length > 0 ? `; BMCs: ${parts.join(', ')}` : '';
+	return parts.length > 0 ? `Their BMCs: ${parts.join(', ')}` : '';
 }
 
 /**
@@ -122,9 +123,9 @@ export function stormWording(
 		: `Only if the network cannot be repaired, ${powerOffConditionText(situation, 'each host')}`;
 	return {
 		summary,
-		evidence: evidence + readingsText(powers),
+		evidence: sentences(evidence, readingsText(powers)),
 		outlook: powers.includes('off')
-			? 'They failed together. Evacuating each whose BMC has shown off for 5 min.'
+			? 'They failed together. Evacuating each once its BMC has reported off for 5 min.'
 			: `Not evacuating: they failed together, which looks like a switch${isOn ? '' : ' or a power cut'}.`,
 		next: powers.includes('off')
 			? "check the rack's power."

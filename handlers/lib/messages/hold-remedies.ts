@@ -1,7 +1,7 @@
 /** The advice that several holds share, such as when `recover` is safe. */
 
 import type { HeldHostFacts, Situation } from '../model/finding.ts';
-import { diskLossNote, onlyIf, recoveredText, type Wording } from './parts.ts';
+import { diskLossNote, onlyIf, recoveredText, sentences, type Wording } from './parts.ts';
 import { fixes, timeText } from './text.ts';
 
 /** The facts about a held host that its remedy depends on. `dead` is false in a what-if. */
@@ -63,9 +63,7 @@ export function bmcRemedy(warning: string, host: HeldHost) {
 
 /** The remedy for a host whose evacuation may erase disks, which its conditions say themselves. */
 export const diskLossRemedy = (host: HeldHost) => ({
-	next: isHealthy(host)
-		? 'nothing. You would decide then.'
-		: `repair ${host.name}, to keep the data.`,
+	next: isHealthy(host) ? 'nothing until it fails.' : `repair ${host.name}, to keep the data.`,
 	...lastResort(
 		{ ...host, hasSharedDisks: true },
 		{
@@ -82,8 +80,10 @@ export function withDarkHosts<W extends Pick<Wording, 'outlook' | 'evidence'>>(
 ): W {
 	const times = dark.flatMap(({ at, objection }) => (objection === null ? [at] : []));
 	const objections = [...new Set(dark.flatMap(({ objection }) => objection ?? []))];
-	const reasons = objections.slice(0, 2).map((text) => `no block_after: ${text}`);
-	const evidence = [wording.evidence, ...reasons].filter(Boolean).join('; ');
+	const reasons = objections
+		.slice(0, 2)
+		.map((text) => `fencing.block_after does not apply: ${text}`);
+	const evidence = sentences(wording.evidence, ...reasons);
 	if (times.length === 0) return { ...wording, evidence };
 	const which = times.length < dark.length ? ` ${times.length} of them` : '';
 	const outlook = `Blocking${which} in Ceph and evacuating at ${timeText(Math.min(...times))}, unless you run hostmonitor pause.`;

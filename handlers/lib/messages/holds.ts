@@ -24,17 +24,18 @@ import {
 	renameStep,
 	repairStep,
 	run,
+	sentences,
 	vmsText,
 	type Wording,
 } from './parts.ts';
 import { reasons } from './reasons.ts';
-import { fixes, nameListText, overrideText, shellQuote } from './text.ts';
+import { fixes, nameListText, networksText, overrideText, shellQuote, timeText } from './text.ts';
 
 /**
- * `until` and `cause` make the outlook "Not evacuating until …: …". `cause` is needed only if
- * `causeText` is too long for that. `details` defaults to `releaseWarning`.
+ * `until` and `cause` make the outlook "Not evacuating until …: …". `cause` defaults to `causeText`,
+ * and is null if `until` says it all. `details` defaults to `releaseWarning`.
  */
-type Remedy = Omit<Wording, 'summary' | 'outlook'> & { until?: string; cause?: string };
+type Remedy = Omit<Wording, 'summary' | 'outlook'> & { until?: string; cause?: string | null };
 
 const repair = (host: HeldHost, isOn = false): string =>
 	repairStep(Object.keys(host.only ?? {}), host, isOn);
@@ -53,6 +54,8 @@ const renameRemedy = (host: HeldHost): Remedy =>
 				details: `${evacuateByHandText(host)} Once it runs again, ${renameStep}`,
 			};
 
+const endsInAnHour = 'This hold ends an hour after it, but on_maintenance usually stays set.';
+
 const remedies: {
 	readonly [Kind in keyof Causes]: (
 		hold: Causes[Kind] & Pick<Hold, 'gate'>,
@@ -68,30 +71,26 @@ const remedies: {
 				? 'had sent it a power-off. Somebody may have started it since'
 				: 'may have sent it a power-off';
 		return {
-			cause: 'it may run although its BMC reported off',
-			evidence: text,
+			cause: 'it may be running, although its BMC reported off',
+			evidence: `Cause: ${text}`,
 			...bmcRemedy(`hostmonitor ${sent}.`, host),
 		};
 	},
-	'key-unreadable': ({ key }) => ({
-		cause: `the KV key ${key} cannot be parsed`,
-		next: 'follow key-unreadable in the runbook. Deleting the key may start an evacuation.',
+	'key-unreadable': () => ({
+		cause: "one of hostmonitor's keys in Consul cannot be parsed",
+		next: 'read key-unreadable in the runbook. Deleting the key may start an evacuation.',
 	}),
-	'key-too-new': ({ key }) => ({
-		cause: `a newer release wrote the KV key ${key}, and may still act`,
-		next: 'upgrade this controller. Do not delete the key.',
+	'key-too-new': () => ({
+		cause: 'a newer hostmonitor has written to Consul, and only that release can act',
+		next: 'upgrade hostmonitor on this controller. Do not delete the key.',
 	}),
 	paused: ({ pause, said }) => ({
-		until: 'the pause ends',
-		cause: 'recoveries are paused',
+		cause: 'all evacuations are paused',
 		...run(`ask ${said.who}. If the work is done`, fixes.resume({ pause })),
 	}),
 	maintenance: ({ said }, { name }) => ({
 		cause: 'it is in maintenance',
-		...run(
-			`ask ${said.who}. If the work is done`,
-			`hostmonitor maintenance --clear ${shellQuote(name)}`,
-		),
+		...run(`ask ${said.who}. If the work is done`, fixes.clearMaintenance({ name })),
 	}),
 	'consul-maint': (_, host) => ({
 		cause: "it is in Consul's maintenance mode",
@@ -136,54 +135,50 @@ const remedies: {
 		...(owner && { next: `correct fencing.yaml on every controller. ${owner} keeps its power.` }),
 	}),
 	'fell-together': ({ power, others }, host) => {
-		const evidence = `failed at the same time: ${nameListText(others)}`;
+		const { name } = host;
+		const evidence = `Also failed within minutes: ${nameListText(others)}`;
 		if (power === 'off')
 			return {
 				evidence,
-				until: 'its BMC has shown off for 5 min',
-				cause: 'several hosts failed together',
+				until: `the BMC of ${name} has reported off for 5 min`,
+				cause: 'several hosts failed',
 				next: "check the rack's power.",
-				...lastResort(host, {
-					condition: `To skip that wait, and only if ${host.name} will stay off`,
-				}),
+				...lastResort(host, { condition: `To skip the wait, and only if ${name} will stay off` }),
 			};
 		const isOn = power === 'on' || host.only !== undefined;
 		const lead = `Held while the others are down, and for 5 min more. ${releaseWarning(host)}`;
 		// Without the BMC and without a block, the operator's statement has to be the proof.
+		const fix = fixes.recoverConfirmedOff(host);
 		const withoutBmc = host.blockable
-			? { condition: `Only if ${host.name} will not be back soon, and is to be blocked in Ceph` }
-			: {
-					condition: `Only if you have seen that ${host.name} has no power`,
-					fix: fixes.recoverConfirmedOff(host),
-				};
+			? { condition: `Only if ${name} will not be back soon, and is to be blocked in Ceph` }
+			: { condition: `Only if you have seen that ${name} has no power`, fix };
 		return {
-			evidence: power === 'nothing' ? `${evidence}; its BMC does not answer` : evidence,
-			cause: `several hosts failed together, which looks like a switch${isOn ? '' : ' or a power cut'}`,
+			evidence: sentences(evidence, power === 'nothing' && `The BMC of ${name} does not answer`),
+			cause: `several hosts failed, which looks like a switch${isOn ? '' : ' or a power cut'}`,
 			next: repair(host, isOn),
 			...lastResort(host, { lead, ...(power === 'nothing' && withoutBmc) }),
 		};
 	},
 	'fell-in-gap': ({ network }, host) => ({
-		until: `${network} has been observed for 5 min`,
-		cause: 'that whole network was away',
+		until: `5 min after the outage of the whole ${network} network`,
+		cause: null,
 		...waitOrRecover(host),
 	}),
 	'after-total-outage': (_, host) => ({
-		until: '5 min after an outage of everything',
+		until: '5 min after the cloud-wide outage',
 		cause: 'it may still be booting',
 		...waitOrRecover(host),
 		next: 'wait for it to come back.',
 	}),
 	'per-hour': ({ others }, host) => ({
-		evidence: `after ${nameListText(others)}`,
-		until: 'its turn, which can take hours',
-		cause: 'the hourly limit is used up',
+		evidence: `Hosts that were reported to Masakari in the last hour: ${nameListText(others)}`,
+		until: 'the hourly limit allows it, which can take hours',
+		cause: null,
 		...waitOrRecover(host),
 		...(!host.only && { next: 'look for a common cause of these failures.' }),
 	}),
 	'sends-heartbeats': (_, host) => ({
-		until: 'its heartbeats stop',
-		cause: 'Nova still gets them, so it is running',
+		cause: 'it still sends heartbeats to Nova, so it is running',
 		next: 'check its Consul agents, addresses and firewall.',
 		...onlyIf(
 			`${releaseWarning(host)} Only if it is powered off${diskLossNote(host)}`,
@@ -191,23 +186,20 @@ const remedies: {
 		),
 	}),
 	'needed-for-quorum': ({ remaining, servers }, host) => ({
-		cause: 'its power-off would cost Consul its quorum',
+		cause: 'powering off this Consul server would break the quorum',
 		next: repair(host),
 		details: `If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${host.name} is powered off and evacuated. To prevent that, use hostmonitor maintenance.`,
 	}),
 	'quorum-unknown': ({ network }) => ({
 		until: 'another controller decides',
-		cause: 'its power-off may cost Consul its quorum',
+		cause: "powering it off may break Consul's quorum",
 		next: `check this controller's link to the ${network} network.`,
 	}),
 	outvoted: ({ controllers }, host) => ({
-		evidence: `against: ${nameListText(controllers)}`,
-		until: 'most controllers agree',
-		cause: 'the others vote against it',
-		next: 'compare hostmonitor status on each controller.',
-		...lastResort(host, {
-			lead: 'They still reach it, hold it themselves, or have another configuration.',
-		}),
+		evidence: `Controllers that vote against its evacuation: ${nameListText(controllers)}`,
+		cause: 'no majority of the controllers votes for it',
+		next: `to see why, on ${controllers[0] ?? 'another controller'} run: ${fixes.explain(host)}`,
+		...lastResort(host, { lead: 'They still reach it, hold it, or have another configuration.' }),
 	}),
 	answers: ({ controller }, { name }) => ({
 		cause: `it still answers controller ${controller}, so it seems to be running`,
@@ -216,7 +208,7 @@ const remedies: {
 	}),
 	'clock-wrong': () => ({
 		until: 'another controller takes over',
-		...run('if this clock is the wrong one', 'chronyc makestep'),
+		...run('if this clock is wrong', 'chronyc makestep'),
 	}),
 	'local-disks': (_, host) => ({ until: 'you decide', ...diskLossRemedy(host) }),
 	'disks-unknown': (_, host) => ({
@@ -226,35 +218,32 @@ const remedies: {
 	}),
 	'nova-away': () => ({
 		until: 'Nova answers',
-		cause: 'no VM could be moved',
+		cause: 'without it no VM can move',
 		next: "restore Nova's API.",
 	}),
 	'nova-has-no-host': () => ({
 		until: 'Nova works',
-		cause: "it receives no host's heartbeats",
+		cause: 'Nova gets no heartbeat from any host',
 		next: "check Nova's message bus and its conductors.",
 	}),
 	'masakari-unreadable': () => ({
-		until: 'Masakari answers',
-		cause: 'Masakari cannot be queried',
+		until: 'Masakari answers again',
+		cause: null,
 		next: "check masakari-api, Keystone and hostmonitor's credentials.",
 	}),
 	'name-refused': (_, host) => ({ cause: 'Masakari refuses its name', ...renameRemedy(host) }),
 	'no-segment': (facts) => run('if Masakari should evacuate it', fixes.addToSegment(facts)),
 	'name-ambiguous': (_, host) => renameRemedy(host),
 	'segment-disabled': (facts) => run('unless that is intended', fixes.enableSegment(facts)),
-	'told-already': () => ({ next: 'nothing.', details: '' }),
+	'told-already': () => ({ next: 'wait for Masakari to evacuate it.', details: '' }),
 	// `well`: the host is up on some network.
 	'told-by-others': ({ well, name, uuid }, host) => ({
 		cause: 'Masakari has a notification that hostmonitor has no record of',
 		next: `to see its result, run: openstack notification show ${shellQuote(uuid)}`,
 		...(well
-			? {
-					details:
-						'This hold ends an hour after it, but on_maintenance usually stays set. Once the host is fit to run VMs, use hostmonitor return.',
-				}
+			? { details: `${endsInAnHour} Once the host is fit to run VMs, use hostmonitor return.` }
 			: onlyIf(
-					`This hold ends an hour after it, but on_maintenance usually stays set. Only if ${name} is powered off and its VMs are still down${diskLossNote(host)}, ${clearOnMaintenanceText} and, after that`,
+					`${endsInAnHour} Only if ${name} is powered off and its VMs are still down${diskLossNote(host)}, ${clearOnMaintenanceText} and, after that`,
 					fixes.recover({ name }),
 				)),
 	}),
@@ -271,7 +260,11 @@ const remedies: {
 					),
 				}),
 	}),
-	'too-soon': () => ({ next: 'nothing: this ends by itself.' }),
+	'too-soon': ({ until }) => ({
+		until: timeText(until),
+		cause: 'before that, Masakari would reject the request as a duplicate',
+		next: 'wait. hostmonitor then has it evacuated.',
+	}),
 	observing: () => ({ next: 'to allow evacuations, set mode: act on every controller.' }),
 };
 
@@ -306,21 +299,21 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 	const { until, cause = causeText(hold), ...remedy } = remedyFor(host, hold);
 	// The other controllers usually vote no because of the same hold.
 	const others = holds.filter((other) => other !== hold && other.gate !== 'outvoted');
-	const evidence = [
-		'said' in hold
-			? `by ${overrideText(hold.said)}`
-			: 'error' in hold
-				? hold.error
-				: remedy.evidence,
-		...others.map((other) => `also, ${causeText(other)}`),
-	];
+	const lost = Object.keys(host.only ?? {});
+	const evidence = sentences(
+		lost.length > 1 && `It has lost ${networksText(lost)}`,
+		'said' in hold && `${'pause' in hold ? 'Pause' : 'Maintenance'} by ${overrideText(hold.said)}`,
+		'key' in hold && `The name of the key in Consul's KV is "${hold.key}"`,
+		'error' in hold && hold.error ? `Cause: ${hold.error}` : remedy.evidence,
+		...others.map((other) => `Another obstacle: ${causeText(other)}`),
+	);
 	// After a notification an evacuation may be under way.
 	const isReported = hold.kind === 'told-already' || hold.kind === 'told-by-others';
-	const action = isReported
-		? 'Not reporting it again'
-		: `Not evacuating${until ? ` until ${until}` : ''}`;
-	const outlook = `${isHealthy(host) ? 'The reason' : action}: ${cause}.`;
-	const wording = { ...remedy, summary, outlook, evidence: evidence.filter(Boolean).join('; ') };
+	const held = until ? `Not evacuating until ${until}` : 'Not evacuating';
+	const action = isReported ? 'Not reporting it again' : held;
+	const reason = `The reason: ${cause ?? causeText(hold)}.`;
+	const outlook = isHealthy(host) ? reason : `${action}${cause ? `: ${cause}` : ''}.`;
+	const wording = { ...remedy, summary, outlook, evidence };
 	const isOnlyStorm = hold.gate === 'together' && others.length === 0;
 	return withDarkHosts(wording, isOnlyStorm && host.dark ? [host.dark] : []);
 }

@@ -1,18 +1,11 @@
-/** Message templates for findings about failed or degraded hosts, their VMs and their BMCs. */
+/** Message templates for findings about hosts that have failed or are degraded, and their fencing. */
 
-import type {
-	EarlyReturnFacts,
-	HostFindingFacts,
-	IncidentProgress,
-	NotifiedHostFacts,
-	Situation,
-} from '../model/finding.ts';
+import type { HostFindingFacts, IncidentProgress } from '../model/finding.ts';
 import { type GateCode, gateCodes } from '../model/hold.ts';
-import type { NonPowerProof } from '../model/incident.ts';
+import { evacuationMessages, proofTexts } from './evacuations.ts';
 import { causeText } from './hold-causes.ts';
 import { heldWording } from './holds.ts';
 import {
-	clearOnMaintenanceText,
 	diskLossNote,
 	lossText,
 	onlyIf,
@@ -20,7 +13,6 @@ import {
 	run,
 	type Templates,
 	vmsText,
-	type Wording,
 } from './parts.ts';
 import { reasons } from './reasons.ts';
 import {
@@ -33,89 +25,7 @@ import {
 	networksText,
 	shellQuote,
 	timeText,
-	vmRecoveryText,
 } from './text.ts';
-
-/** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
-export const masakariWaitAdvice = (seconds: number): string =>
-	`Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above ${seconds}, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.`;
-
-const statusTexts: Readonly<Record<NotifiedHostFacts['status'], string>> = {
-	accepted: 'Masakari has been notified, and will evacuate it.',
-	new: 'Masakari has been notified, and will evacuate it.',
-	running: 'Masakari is evacuating it.',
-	error: 'Masakari had an error, and will retry.',
-	finished: 'Masakari has finished its evacuation.',
-	failed: 'Masakari has given up, and will not retry.',
-	ignored: 'Masakari has ignored its failure, and will not retry.',
-};
-
-const notificationText = ({ uuid, status, vms }: NotifiedHostFacts): string =>
-	`${vms ? `${vmRecoveryText(vms)}; ` : ''}notification ${uuid}: ${status}`;
-
-/** Says how many VMs of a reported host do not run again yet. */
-function remainingVmsText({ vms }: NotifiedHostFacts, situation: Situation): string {
-	if (!vms?.total) return vmsText(vms?.total ?? situation.vms);
-	const down = vms.total - vms.running;
-	if (down === 0) return `${countText(vms.total, 'VM')} moved, and none is down`;
-	return `${down} of ${countText(vms.total, 'VM')} ${down === 1 ? 'is' : 'are'} down`;
-}
-
-/** Returns what the power of a reported host needs, if anything. A power-off would end a dump. */
-function powerStep({ name, proof, vms, back }: NotifiedHostFacts): string | null {
-	if (back || vms?.total === 0 || proof === 'block') return null;
-	if (proof === 'crash-kernel') return `leave ${name} on until its crash dump is written.`;
-	if (!proof)
-		return `make sure that ${name} is off before any repair, or its old VMs corrupt their disks.`;
-	return vms && vms.running === vms.total ? null : `keep ${name} off until its VMs have moved.`;
-}
-
-function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
-	const { name, vms, back, proof } = facts;
-	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
-	const wording = (next: string, repair: string, outlook = 'Nothing will retry it.') => ({
-		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
-		evidence: vms?.why.join(', ') || notificationText(facts),
-		outlook,
-		next,
-		...onlyIf(`${repair} When all VMs work`, fixes.acknowledge(facts)),
-	});
-	if (vms !== null && vms.running === vms.total)
-		return wording(powerStep(facts) ?? 'check that its VMs work.', 'No VM needs to be moved.');
-	if (back)
-		return wording(
-			`${name} is back, so do not evacuate: start the VMs that are still on it.`,
-			'If Nova has it forced down, use hostmonitor return first.',
-		);
-	const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate ID';
-	const loss = hasSharedDisks
-		? ''
-		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
-	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}.`;
-	// Some releases of Nova leave an evacuated VM stopped.
-	if (facts.status === 'finished' && vms?.failed === 0)
-		return wording(
-			`${proof ? '' : `make sure that ${name} is off. Then `}start the VMs that have moved and are stopped.`,
-			`For each of them: openstack server start ID. Masakari has skipped any that Nova still has on ${name}. ${repair.replace('each VM', 'those')}`,
-		);
-	if (disabledHosts && (proof || !isPartlyReachable)) {
-		const [host] = disabledHosts.returnable;
-		const next = host
-			? `if ${host} is fit to run VMs, run: ${fixes.return({ name: host })}`
-			: `ask who disabled ${nameListText(disabledHosts.names)}. hostmonitor return enables only evacuated hosts.`;
-		return wording(
-			next,
-			repair,
-			'No host can take them: all others are disabled. Nothing will retry.',
-		);
-	}
-	if (!proof)
-		return wording(`make sure that ${name} is off, before you repair or move anything.`, repair);
-	const byHand = hasSharedDisks
-		? `fix that cause. Then, for each VM, run: ${evacuate}`
-		: 'find out whether those VMs have local disks, which an evacuation by hand erases.';
-	return wording(byHand, repair);
-}
 
 const attemptTexts = {
 	open: 'has no result yet',
@@ -125,38 +35,19 @@ const attemptTexts = {
 	ambiguous: 'got no clear answer',
 };
 
-/** What each proof shows that is not about the power. */
-export const proofTexts: Readonly<Record<NonPowerProof, string>> = {
-	'crash-kernel': 'it runs its crash kernel',
-	block: 'Ceph blocks its address',
-};
-
 /** Describes why an open incident has no accepted notification yet. */
 function progressText(progress: IncidentProgress): string {
-	const error = progress.error ? ` (${progress.error})` : '';
+	const error = progress.error ? `. Cause: ${progress.error}` : '';
 	if (progress.kind === 'attempt')
-		return `attempt ${progress.number} to notify Masakari ${attemptTexts[progress.outcome ?? 'open']}${error}`;
+		return `Attempt ${progress.number} to notify Masakari ${attemptTexts[progress.outcome ?? 'open']}${error}`;
 	const { proven, proof, offs, nova } = progress;
 	if (!proven) {
 		const attempts = offs > 0 ? ` after ${countText(offs, 'power-off attempt')}` : '';
-		return `its BMC has not confirmed that it is off${attempts}${error}`;
+		return `Its BMC has not confirmed that it is off${attempts}${error}`;
 	}
 	const next =
-		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet (${nova})`;
-	return `${proof ? proofTexts[proof] : 'it is confirmed to be powered off'}${error}, and ${next}`;
-}
-
-/** Returns what hostmonitor does about a host that ran again during its evacuation, and the step. */
-function earlyReturnParts(name: string, { state, offs }: EarlyReturnFacts): [string, string] {
-	if (state === 'powering-off')
-		return ['hostmonitor is powering it off again.', `if ${name} stays on, cut its power by hand.`];
-	if (state === 'left-on')
-		return [
-			'hostmonitor does not power it off again.',
-			`if virsh lists a VM on ${name}, cut its power by hand now, not through its BMC.`,
-		];
-	const outlook = offs > 0 ? 'hostmonitor has powered it off again.' : 'It is unreachable again.';
-	return [outlook, `keep ${name} off until its evacuation has ended.`];
+		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet: ${nova}`;
+	return `${capitalize(proof ? proofTexts[proof] : 'it is confirmed to be powered off')}, and ${next}${error}`;
 }
 
 const heldTemplates = Object.fromEntries(
@@ -166,20 +57,22 @@ const heldTemplates = Object.fromEntries(
 /** By finding code. `gone` means that `forget` would accept the host. */
 export const hostMessages: Templates<HostFindingFacts> = {
 	...heldTemplates,
+	...evacuationMessages,
 	'maintenance-ends': ({ name, until }) => ({
 		summary: `${name} is not back, and its maintenance ends at ${timeText(until)}`,
-		outlook: 'It is not evacuated then, but the check becomes critical.',
-		...run('if the work goes on', fixes.setMaintenance({ name })),
+		outlook: 'Any VMs left there stay down: it will not be evacuated.',
+		...run('if the work goes on, to extend it', fixes.setMaintenance({ name })),
 	}),
 	'pause-ends': ({ name, until }, situation) => ({
 		summary: `${name} is not back, and the pause ends at ${timeText(until)}`,
+		evidence: capitalize(vmsText(situation.vms)),
 		outlook: `It may then be ${recoveredText(situation)}, even if running.`,
 		...run('if somebody is working on it', fixes.setMaintenance({ name })),
 	}),
 	'to-be-reported': ({ name, ill }, situation) => ({
 		summary: `${name} ${situation.isPartlyReachable ? lossText(Object.keys(ill), situation.vms) : `is unreachable: ${vmsText(situation.vms)}`}`,
 		outlook: `It will be ${situation.powersOff ? 'powered off and evacuated' : 'reported to Masakari'} after its grace period.`,
-		next: 'nothing. To prevent that, use hostmonitor maintenance.',
+		next: 'wait. If it must not be evacuated, use hostmonitor maintenance.',
 		details: `${situation.powersOff ? '' : 'Once it is reported, power it off before you repair its network, or its old VMs corrupt their disks. '}If this is critical, the evacuation is overdue: see hostmonitor status.`,
 	}),
 	'not-reported-yet': (facts, situation) => {
@@ -199,16 +92,12 @@ export const hostMessages: Templates<HostFindingFacts> = {
 			};
 		if (holds.length > 0)
 			return { ...heldWording({ ...facts, dead: true }, situation), summary, evidence };
-		return {
-			summary,
-			evidence,
-			outlook: 'hostmonitor keeps trying.',
-			next: 'if this lasts, fix that cause.',
-		};
+		const next = 'if this lasts, fix that cause.';
+		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next };
 	},
 	'host-lost': ({ name, ill, gone }, situation) => ({
 		summary: `${name} is up on no network: ${vmsText(situation.vms)}`,
-		evidence: lostNetworksText(ill),
+		evidence: `It is ${lostNetworksText(ill)}`,
 		outlook: 'Not evacuating until Consul confirms a failure, or fencing finds it off for 5 min.',
 		next: `check the console of ${name}, and try to start it.`,
 		...onlyIf(
@@ -217,31 +106,26 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		),
 	}),
 	'address-taken': ({ name, network, address, gone }, { vms }) => ({
-		summary: `Another Consul node has the address of ${name}: ${vmsText(vms)}`,
+		summary: `Another Consul node has ${name}'s address: ${vmsText(vms)}`,
 		outlook: 'Not evacuating: it may only have been renamed.',
 		next: `find ${address} in consul members on the ${network} network.`,
 		...(gone && onlyIf(`Only if ${name} was renamed or has no VMs left`, fixes.forget({ name }))),
 	}),
 	'address-changed': ({ name, network, address, moved_to, answers, not_up: isNotUp }, { vms }) => {
 		const fix = `${fixes.forget({ name })} --address`;
+		const ifOff = `To allow the evacuation now, and only if you changed the address and ${name} is powered off`;
 		return {
-			summary: `${name} has a new ${network} address${isNotUp ? `, and is not up: ${vmsText(vms)}` : ''}`,
-			evidence: `${moved_to} instead of ${address}${answers ? ', which still answers' : ''}`,
+			summary: `${name} ${isNotUp ? `is not up at its new address: ${vmsText(vms)}` : `has a new ${network} address`}`,
+			evidence: `On the ${network} network it moved from ${address}${answers ? ', which still answers,' : ''} to ${moved_to}`,
 			outlook: `${isNotUp ? 'Not evacuating' : 'Its failure would go unnoticed'} until the old address has not answered for 5 min.`,
 			...(isNotUp
-				? {
-						next: `check the console of ${name}.`,
-						...onlyIf(
-							`To allow the evacuation now, and only if you changed the address and ${name} is powered off`,
-							fix,
-						),
-					}
+				? { next: `check the console of ${name}.`, ...onlyIf(ifOff, fix) }
 				: run('if you changed the address', fix)),
 		};
 	},
 	'host-undecided': ({ name, ill, unprobed }, { vms }) => ({
 		summary: `${name} ${unprobed ? lossText(Object.keys(ill), vms) : `may have failed: ${vmsText(vms)}`}`,
-		evidence: unprobed ? 'too many hosts may have failed to probe all' : lostNetworksText(ill),
+		evidence: `It is ${unprobed ? 'not probed yet: too many hosts seem down' : lostNetworksText(ill)}`,
 		outlook: 'Not evacuating until the failure is confirmed.',
 		next: unprobed
 			? 'check its link and its switch.'
@@ -257,88 +141,12 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		outlook: 'It is not protected until it is back. It may still be running.',
 		...run('for the state of its evacuation', fixes.explain({ name })),
 	}),
-	'died-again': ({ name, uuid, key, lives }, situation) => ({
-		summary: `${name} may have failed again: VMs that are still on it may be down`,
-		evidence: `since notification ${uuid}`,
-		outlook: 'Not evacuating it a second time.',
-		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
-		fix: fixes.deleteKey({ key }),
-		details: `If all its VMs run elsewhere, use hostmonitor acknowledge. Only if they are down and ${name} is powered off${lives ? ' (it is still running)' : ''}${diskLossNote(situation)}, ${clearOnMaintenanceText} and, after that, run: ${fixes.deleteKey({ key })} && ${fixes.recover({ name })}`,
-	}),
 	'storm-limit': ({ hold }) => ({
-		summary: 'The next evacuation would be delayed',
-		evidence: causeText(hold),
+		summary: 'No VM is affected yet, but the next evacuation would be delayed',
+		evidence: capitalize(causeText(hold)),
 		outlook: `A host that fails now would wait${hold.kind === 'per-hour' ? ', for over an hour if others wait too' : ' until this hold ends'}.`,
-		next: 'nothing, unless another host fails.',
+		next: 'look for a common cause of the recent failures.',
 	}),
-	'host-reported': (facts, situation) => ({
-		summary: `${facts.name} has failed: ${remainingVmsText(facts, situation)}`,
-		evidence: `${notificationText(facts)}${facts.proof === 'block' ? '; blocked in Ceph, and may still run' : ''}`,
-		outlook: statusTexts[facts.status],
-		next: powerStep(facts) ?? `repair ${facts.name}. This finding stays until it is back.`,
-	}),
-	'needs-power-off': ({ name, uuid, ill }, { vms }) => ({
-		summary: `Power ${name} off now, or the evacuation of its ${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs'} fails`,
-		evidence: `${lostNetworksText(ill)}; notification ${uuid}`,
-		outlook: 'Masakari was notified, but Nova moves no VM off a running host.',
-		next: `power ${name} off, within 2 min of the notification.`,
-		details: "It must be off a minute before Masakari's wait is over, which is 180 s by default.",
-	}),
-	'recovery-failed': failedRecoveryWording,
-	'recovery-stalled': (facts, situation) => ({
-		summary: `The evacuation of ${facts.name} is stuck: ${remainingVmsText(facts, situation)}`,
-		evidence: notificationText(facts),
-		outlook: 'Masakari may still continue, so move no VM by hand.',
-		next:
-			(situation.isPartlyReachable && powerStep(facts)) ||
-			'check masakari-engine and its message broker.',
-		...onlyIf(
-			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
-			`openstack notification show ${shellQuote(facts.uuid ?? 'UUID')}`,
-		),
-	}),
-	'vms-run-twice': ({ name, returned }, { vms }) => {
-		const [outlook, next] = returned
-			? earlyReturnParts(name, returned)
-			: [
-					'hostmonitor took it to be off, and does not stop it.',
-					`cut the power of ${name} by hand now, not through its BMC.`,
-				];
-		const effect = returned?.state === 'down' ? 'may have run twice' : 'may be running twice';
-		return {
-			summary: `${name} ${returned ? 'ran during' : 'runs despite'} its evacuation: ${vmsText(vms || null, effect)}`,
-			evidence: returned?.reason ?? '',
-			outlook,
-			next,
-			...onlyIf(
-				"Two copies of a VM corrupt its disk. The BMC in fencing.yaml may be another host's: if so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs and their disks, then",
-				fixes.acknowledge({ name }),
-			),
-		};
-	},
-	'coming-back': (facts, situation) => ({
-		summary: `${facts.name} is up again${'status' in facts ? `: ${remainingVmsText(facts, situation)}` : ', and was not evacuated'}`,
-		evidence: 'status' in facts ? notificationText(facts) : '',
-		outlook: 'Its incident will close shortly.',
-		next: `check that its VMs run.${'status' in facts ? ' It gets no new ones until you use hostmonitor return.' : ''}`,
-	}),
-	'vms-stopped': ({ name, stopped, blocked, forced_down: isForcedDown }) => {
-		const start = blocked ? 'hard-reboot its VMs' : 'start its VMs';
-		const effect = blocked ? 'may have lost their disks' : stopped ? 'stopped' : 'may be stopped';
-		return {
-			summary: `${name} is back without an evacuation: ${stopped ? vmsText(stopped, effect) : `its VMs ${effect}`}`,
-			evidence: blocked
-				? 'it was blocked in Ceph'
-				: stopped
-					? ''
-					: 'hostmonitor had powered it off',
-			outlook: `hostmonitor restarts no VM${isForcedDown ? ', and Nova still has the host forced down' : ''}.`,
-			...(isForcedDown
-				? run(`before you ${start}`, fixes.return({ name }))
-				: { next: `${start}.` }),
-			details: `If this stays when they work, or they are meant to stay stopped, run: ${fixes.acknowledge({ name })}`,
-		};
-	},
 	'only-kernel-runs': ({ name }, { vms, powersOff }) => ({
 		summary: `Only the kernel of ${name} answers: ${vmsText(vms)}`,
 		outlook: `It may be booting or writing a crash dump. ${powersOff ? 'After 5 min it counts as failed, and loses its power' : 'Not evacuating'}.`,
@@ -360,7 +168,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 	}),
 	'left-alone': ({ name, ill }) => ({
 		summary: `${name} has lost a network, but its VMs may still run`,
-		evidence: lostNetworksText(ill),
+		evidence: `It is ${lostNetworksText(ill)}`,
 		outlook: 'Not evacuating: the matrix prescribes no recovery for this.',
 		next: 'check its link and its Consul agent there.',
 	}),
@@ -371,7 +179,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 	}),
 	'twin-nodes': ({ network, nodes }) => ({
 		summary: `Two Consul nodes on the ${network} network count as one host`,
-		evidence: nodes.join(' and '),
+		evidence: `Their names: ${nodes.join(' and ')}`,
 		outlook: 'The node that is up counts, so no VM is affected.',
 		next: 'find the obsolete one in consul members on that network.',
 	}),
@@ -382,8 +190,8 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		next: 'correct its entry in fencing.yaml on every controller.',
 	}),
 	'bmc-unreadable': ({ name }) => ({
-		summary: `${name} cannot be fenced from here`,
-		outlook: 'If that is so on every controller, it would not be evacuated.',
+		summary: `${name} cannot be fenced by this controller`,
+		outlook: 'This stops no VM. If no controller can fence it, it would not be evacuated.',
 		next: 'check the BMC and its entry in fencing.yaml.',
 	}),
 	'bmc-slow': ({ name, seconds, timeout }) => ({
@@ -391,44 +199,35 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		outlook:
 			timeout === null
 				? 'A power-off needs three logins or more, and may not end within two minutes.'
-				: `Beyond ${timeout} s the host cannot be fenced.`,
-		next: timeout === null ? 'find out why the login is slow.' : 'raise fencing.timeout.',
+				: `If one takes over ${timeout} s, the host cannot be fenced.`,
+		next:
+			timeout === null
+				? 'find out why the login is slow.'
+				: 'raise fencing.timeout on every controller.',
 	}),
 	'bmc-without-host': ({ name, near }) => ({
 		summary: `The entry ${name} in fencing.yaml matches no single monitored host`,
-		evidence: near.length > 0 ? `it could mean ${nameListText(near)}` : '',
+		evidence: near.length > 0 ? `It could mean ${nameListText(near)}` : '',
 		outlook: 'A host that it was meant for cannot be fenced, and would not be evacuated.',
 		next: "on every controller, write the host's full name, or remove the entry.",
 	}),
 	'host-blocked': ({ name, address, meant_for, unreported, down, unconfirmed }) => {
 		const blocked = `Ceph ${unconfirmed ? 'may block' : 'blocks'} ${name}, which is ${down ? 'down' : 'running'}`;
-		const summary = `${blocked}: no VM there can use its disks`;
-		const wording = (
-			outlook: string,
-			next: string,
-			lead: string,
-			fix = fixes.return({ name }),
-		) => ({
-			summary,
-			evidence: address,
+		const fix = meant_for ? fixes.unblock({ address }) : fixes.return({ name });
+		const wording = (outlook: string, next: string, lead = 'Once it is back on all networks') => ({
+			summary: `${blocked}: no VM there can use its disks`,
+			evidence: `Blocked address: ${address}`,
 			outlook,
 			next,
 			...onlyIf(lead, fix),
 		});
-		const onceBack = 'Once it is back on all networks';
 		if (meant_for)
 			return wording(
-				`It has the address of ${meant_for}, whose block stays.`,
-				`give ${name} another address.`,
+				`It uses the IP address of the failed host ${meant_for}, which has to stay blocked.`,
+				`give ${name} another IP address.`,
 				`Only if ${meant_for} will never run its old VMs again`,
-				fixes.unblock({ address }),
 			);
-		if (down)
-			return wording(
-				'The block stays until you return it to service.',
-				`repair ${name}.`,
-				onceBack,
-			);
+		if (down) return wording('The block stays until you return it to service.', `repair ${name}.`);
 		if (unreported)
 			return wording(
 				'Its VMs were not evacuated. The block ends once it is back on all networks.',
@@ -436,36 +235,35 @@ export const hostMessages: Templates<HostFindingFacts> = {
 				'If the block stays',
 			);
 		return wording(
-			"Its old VMs may still use their new copies' IP addresses.",
-			`reboot ${name}.`,
-			onceBack,
+			'Its VMs were evacuated, but their old copies may cause IP conflicts.',
+			`reboot ${name}, to stop those copies.`,
 		);
 	},
 	'ceph-unreadable': () => ({
-		summary: 'Ceph cannot be queried from here',
-		outlook: 'If that is so on every controller, a host whose BMC fails would not be evacuated.',
+		summary: 'Ceph cannot be queried by this controller',
+		outlook: 'If no controller can query it, a host whose BMC fails would not be evacuated.',
 		next: 'check the section block in fencing.yaml, and the capabilities of its user.',
 	}),
 	'block-unsafe': ({ addresses }) => ({
 		summary:
 			addresses.length > 0
-				? "VMs may use Ceph from an address that is no host's"
-				: 'Ceph has no client of a VM',
-		evidence: nameListText(addresses),
-		outlook: 'No host would be blocked, because a block could miss its VMs.',
+				? 'VMs may use Ceph from an address that belongs to no monitored host'
+				: "hostmonitor finds no VM among Ceph's clients",
+		evidence: addresses.length > 0 ? `Addresses: ${nameListText(addresses)}` : '',
+		outlook: 'This stops no VM, but a failed host could not be fenced through Ceph.',
 		next:
 			addresses.length > 0
 				? 'find that machine, and remove any NAT or second address.'
-				: 'if VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
+				: 'if VMs use Ceph, add their Ceph users to block.vm_users in fencing.yaml.',
 	}),
 	'ceph-caps-missing': ({ name, user }) => ({
-		summary: `The VMs of ${name} could not write to their disks after an evacuation`,
+		summary: `The VMs of ${name} could not write to their disks if they were evacuated`,
 		outlook: `None is down now. Their Ceph key ${user} needs mon 'profile rbd'.`,
 		...run('to see its capabilities', `ceph auth get ${shellQuote(user)}`),
 	}),
 	'block-missing': ({ name, address }) => ({
 		summary: `Ceph no longer blocks ${name}: its old VMs may corrupt their disks`,
-		evidence: address,
+		evidence: `Its address: ${address}`,
 		outlook: 'hostmonitor does not block it again.',
 		next: `power ${name} off.`,
 		...onlyIf(
@@ -480,7 +278,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 	}),
 	'bmcs-unread': ({ names }) => ({
 		summary: `The BMCs and outlets of ${countText(names.length, 'host')} have not all been read yet`,
-		evidence: nameListText(names),
+		evidence: `Hosts: ${nameListText(names)}`,
 		outlook: 'A power-off may fail there. Later runs of the check continue.',
 		next: 'if this stays, make the logins faster.',
 	}),

@@ -6,6 +6,7 @@ import { causeText } from './hold-causes.ts';
 import { clearOnMaintenanceText, onlyIf, renameStep, run, type Templates } from './parts.ts';
 import {
 	agentUnitsText,
+	capitalize,
 	clockOffsetText,
 	fixes,
 	nameListText,
@@ -39,12 +40,13 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'masakari-unreadable': () => ({
 		summary: 'This controller cannot log in to Masakari, or cannot reach it',
 		outlook: 'Failed hosts are evacuated only if another controller can.',
-		next: "after a 401, renew the credentials in each controller's clouds.yaml. Otherwise check masakari-api.",
+		next: "after a 401, renew the credentials in Keystone, then in each controller's clouds.yaml. Otherwise check masakari-api.",
 	}),
 	'masakari-refuses': ({ status }) => ({
 		summary: "Masakari refuses hostmonitor's notifications",
 		outlook: 'No failed host is evacuated.',
-		...(refusalSteps[status ?? 0] ?? run('fix that error, then', 'hostmonitor validate --online')),
+		...(refusalSteps[status ?? 0] ??
+			run('fix that cause. To test it', 'hostmonitor validate --online')),
 	}),
 	'credentials-end': ({ ends_at }) => ({
 		summary: `hostmonitor's OpenStack credentials expire at ${timeText(ends_at)}`,
@@ -65,7 +67,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'notification-unknown': ({ name, uuid, key, foreign }) => ({
 		summary: `${name} is recorded as reported, but its VMs may never have been evacuated`,
-		evidence: `notification ${uuid} is ${foreign ? 'for another host' : 'unknown to Masakari'}`,
+		evidence: `Notification ${uuid} is ${foreign ? 'for another host' : 'unknown to Masakari'}`,
 		outlook: 'It is not reported again.',
 		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
 		...onlyIf(
@@ -86,11 +88,11 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'return-waits': ({ name }) => ({
 		summary: `${name} is back, but its return to service is not complete`,
 		outlook: 'It gets no VMs until then.',
-		next: 'remove that obstacle.',
+		next: 'remove that cause.',
 	}),
 	'segment-disabled': ({ segment, names }) => ({
 		summary: `The failover segment ${segment} is disabled in Masakari`,
-		evidence: nameListText(names),
+		evidence: `Hosts: ${nameListText(names)}`,
 		outlook: 'Its hosts would not be evacuated after a failure.',
 		...run('unless that is intended', fixes.enableSegment({ segment })),
 	}),
@@ -131,7 +133,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'name-ambiguous': ({ name, names }) => ({
 		summary: `The name ${name} does not identify one host in Masakari`,
-		evidence: nameListText(names),
+		evidence: `Candidates: ${nameListText(names)}`,
 		outlook: unprotected,
 		next: renameStep,
 	}),
@@ -142,13 +144,13 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'other-monitor': ({ of: host, at }) => ({
 		summary: `Another monitor or a person notified Masakari about ${host}`,
-		evidence: `at ${timeText(at)}`,
+		evidence: `The last time was ${timeText(at)}`,
 		outlook: "A second monitor bypasses hostmonitor's safety rules.",
 		next: "if hostmonitor has mode: act, stop Masakari's own host monitor.",
 	}),
 	'no-room': (facts) => ({
 		summary: `The other hosts may lack the capacity for the VMs of ${facts.name}`,
-		evidence: shortageText({ ...facts, host: facts.name }),
+		evidence: capitalize(shortageText({ ...facts, host: facts.name })),
 		outlook: 'No VM is down, but some would stay down after a failure.',
 		...run('free or add capacity. To see which VMs', fixes.explain(facts)),
 	}),

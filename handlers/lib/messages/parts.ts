@@ -1,6 +1,6 @@
 /** The parts that every finding's message has, and the phrases that several templates share. */
 
-import type { Parts, Situation } from '../model/finding.ts';
+import type { Finding, Parts, Situation } from '../model/finding.ts';
 import { countText, networksText, shorten, shortenMessage } from './text.ts';
 
 /**
@@ -21,12 +21,25 @@ export const run = (lead: string, fix: string) => ({ fix, next: `${lead}, run: $
 /** A command that is not safe as a next step. The last sentence of `lead` is its condition. */
 export const onlyIf = (lead: string, fix: string) => ({ fix, details: `${lead}, run: ${fix}` });
 
+/** Joins the texts that are not empty, with a full stop between any two. */
+export function sentences(...texts: readonly (string | false | null | undefined)[]): string {
+	const given = texts.flatMap((text) => text || []);
+	return given
+		.map((text, i) => (given[i + 1] && !/[.…]$/.test(text) ? `${text}.` : text))
+		.join(' ');
+}
+
 /** Joins the parts into one line of about `maxLength`. Only the evidence is ever cut. */
 export function lineOf({ summary, evidence, outlook, next }: Parts, maxLength = Infinity): string {
 	const rest = `${outlook} Next: ${next}`;
 	const space = Math.max(200, maxLength - summary.length - rest.length - 5);
 	const shown = shortenMessage({ text: evidence, fix: null }, space);
-	return shorten(`${summary}${shown && ` (${shown})`}. ${rest}`, Infinity);
+	return shorten(sentences(summary, shown, rest), Infinity);
+}
+
+/** Returns the finding with another message. */
+export function reworded(found: Finding, wording: Wording): Finding {
+	return { ...found, ...wording, text: lineOf({ ...found, ...wording }) };
 }
 
 /** Returns the lines that follow the summary in a mail, a chat or a pager. */
@@ -37,16 +50,17 @@ export const bodyLines = ({ evidence, outlook, next, more }: Partial<Parts>): st
 export const runbookPath = '/usr/share/doc/hostmonitor/checks/README.md';
 
 /** `9 VMs may be down`. `effect` begins with a verb that suits any number. */
-export function vmsText(vms: number | null | undefined, effect = 'may be down'): string {
+export function vmsText(vms: Situation['vms'], effect = 'may be down'): string {
 	if (vms === 0) return 'no VM was running';
+	if (vms === 'planned') return `any VMs left there ${effect}`;
 	return `${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs (count unknown)'} ${effect}`;
 }
 
 /** `lost storage: 9 VMs cannot reach their disks`, for hosts that are up on another network. */
 export function lossText(networks: readonly string[], vms: Situation['vms']): string {
 	const disks = `cannot reach ${vms === 1 ? 'its' : 'their'} disks`;
-	const lost = networks.length > 2 ? countText(networks.length, 'network') : networks.join(' and ');
-	return `lost ${lost}: ${vmsText(vms, networks.includes('storage') ? disks : 'may be cut off')}`;
+	const lost = networks.length > 1 ? countText(networks.length, 'network') : networksText(networks);
+	return `lost ${lost.replace('the storage network', 'storage')}: ${vmsText(vms, networks.includes('storage') ? disks : 'may be cut off')}`;
 }
 
 /** What a recovery does to a host that is running. */
@@ -61,19 +75,21 @@ export const diskLossNote = ({ hasSharedDisks }: Situation): string =>
  * Returns the step that repairs these networks, or else finds out why hosts are unreachable. The
  * old VMs of an evacuated host would write to their disks again after a repair, so that comes first.
  */
-export function repairStep(
-	networks: readonly string[],
-	situation: Situation,
-	isOn = false,
-): string {
+export function repairStep(networks: readonly string[], situation: Situation, isOn = false) {
 	const [evacuated, ...others] = situation.unfencedHosts ?? [];
 	if (evacuated)
-		return `before any repair, power off ${evacuated}${others.length > 0 ? ` and ${others.length} more` : ''}: evacuated VMs may still run there.`;
+		return `before any repair, power off ${evacuated}${others.length > 0 ? ` and ${others.length} more` : ''}, or VMs run twice.`;
 	if (networks.length > 0) return `repair ${networksText(networks)}.`;
-	return isOn ? 'check the switches.' : 'check the power, at the BMC or on site.';
+	return isOn
+		? 'check the switches.'
+		: 'check the power at the BMC or on site, and start what is off.';
 }
 
 /** The step without which Masakari refuses a second notification for a host. */
 export const clearOnMaintenanceText = 'set its on_maintenance to False in Masakari';
+
+/** The step for a host that was evacuated without a proof that it is off. */
+export const ensureOffStep = (name: string): string =>
+	`make sure that ${name} is off before any repair, or its old VMs corrupt their disks.`;
 
 export const renameStep = "set its Consul agents' node_name to its name in Nova.";

@@ -6,8 +6,9 @@ import {
 	nonPowerProofOf,
 	wasPowerOffSent,
 } from '../model/incident.ts';
-import { proofTexts } from './hosts.ts';
-import { fixes, lostNetworksText, type Message, timeText, vmRecoveryText } from './text.ts';
+import { proofTexts } from './evacuations.ts';
+import { ensureOffStep, onlyIf, run, type Wording } from './parts.ts';
+import { fixes, lostNetworksText, timeText, vmRecoveryText } from './text.ts';
 
 const failedAt = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
@@ -52,36 +53,26 @@ export function powerText(recovery: Recovery): string {
 export const failureSummaryText = (incident: Recovery): string =>
 	`${incident.name} failed at ${timeText(failedAt(incident))}: it was ${lostNetworksText(incident.vector)}. ${powerText(incident)}`;
 
-function evacuationText(incident: Incident): string {
-	const { vms, status_at } = incident;
-	const endedAt = vms?.last_at ?? status_at;
-	const after =
-		endedAt === undefined ? '' : `, ${elapsedText(endedAt - failedAt(incident))} after the failure`;
-	if (!vms) return `Masakari has evacuated it${after}. Nova did not tell how many VMs are ACTIVE.`;
-	return `Masakari has evacuated it: ${vmRecoveryText(vms)}${vms.total > 0 ? after : ''}.`;
-}
-
-function nextStep(incident: Incident | ClosedIncident): Message {
+function returnAdvice(incident: Incident | ClosedIncident): Omit<Wording, 'summary'> {
 	const isBack = 'closed_at' in incident;
 	if (isBack && incident.served_at !== undefined)
-		return { fix: null, text: 'It is back in service.' };
+		return { outlook: 'It is back in service.', next: 'find out why it failed.' };
+	const outlook = 'It gets no VMs until it is returned to service.';
 	const fix = fixes.return(incident);
-	const mayRunOldCopies =
-		!isBack && incident.fencing?.proven_at === undefined && incident.vms?.total !== 0;
-	const warning = mayRunOldCopies
-		? 'If it is still running, power it off before you repair its network, or the old copies of its VMs corrupt their disks. '
-		: '';
-	const condition = isBack
-		? 'It is up again. If it is fit to run VMs'
-		: 'Once it is repaired and up';
-	return {
-		fix,
-		text: `${warning}It gets no VMs until it is returned to service. ${condition}, run: ${fix}`,
-	};
+	if (isBack) return { outlook, ...run('it is up again. If it is fit to run VMs', fix) };
+	if (incident.fencing?.proven_at !== undefined || incident.vms?.total === 0)
+		return { outlook, ...run('once it is repaired and up', fix) };
+	return { outlook, next: ensureOffStep('it'), ...onlyIf('Once it is repaired and up', fix) };
 }
 
-/** The message of a recovery that Masakari has finished. */
-export function recoveredMessage(incident: Recovery): Message {
-	const { fix, text } = nextStep(incident);
-	return { fix, text: `${failureSummaryText(incident)} ${evacuationText(incident)} ${text}` };
+/** The wording of a recovery that Masakari has finished. */
+export function recoveredWording(incident: Recovery): Wording {
+	const { name, vms, status_at } = incident;
+	const endedAt = vms?.last_at ?? status_at;
+	const took = endedAt !== undefined && elapsedText(endedAt - failedAt(incident));
+	return {
+		summary: `${name} failed, and has been evacuated: ${vms ? vmRecoveryText(vms) : 'Nova gave no count of its VMs'}`,
+		evidence: `${failureSummaryText(incident)}${took ? ` It was evacuated ${took} after the failure.` : ''}`,
+		...returnAdvice(incident),
+	};
 }

@@ -126,6 +126,7 @@ export const fixes = {
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
+	clearMaintenance: ({ name }: Named) => `hostmonitor maintenance --clear ${shellQuote(name)}`,
 	resume: ({ pause }: { readonly pause: string }) => `hostmonitor resume ${shellQuote(pause)}`,
 	explain: ({ name }: Named) => `hostmonitor explain ${shellQuote(name)}`,
 	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
@@ -158,12 +159,9 @@ export const pauseText = ({ pause, said }: { pause: string; said: Override }): s
  * is up although Consul has lost its agent.
  */
 export function healthText(vector: Vector, upDespiteConsul: readonly string[] = []): string {
-	return Object.entries(vector)
-		.map(
-			([network, health]) =>
-				`${network} ${upDespiteConsul.includes(network) ? 'up (but Consul has lost its agent)' : health}`,
-		)
-		.join(', ');
+	const textOf = (network: string) =>
+		`${network} ${upDespiteConsul.includes(network) ? 'up (but Consul has lost its agent)' : vector[network]}`;
+	return Object.keys(vector).map(textOf).join(', ');
 }
 
 /**

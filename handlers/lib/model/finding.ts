@@ -55,6 +55,8 @@ export type NotifiedHostFacts = AboutHost<{
  */
 export interface EarlyReturnFacts {
 	state: 'powering-off' | 'left-on' | 'down';
+	/** Set if it is down, and Masakari moves no more VMs. */
+	ended?: true;
 	offs: number;
 	reason: string | null;
 }
@@ -285,8 +287,8 @@ export interface GroupFacts {
 
 /** What the message about a failed host depends on, beside its facts. */
 export interface Situation {
-	/** How many VMs were running when it failed. Null if Nova has not said. */
-	readonly vms?: number | null;
+	/** How many VMs ran when it failed. Null if Nova has not said. A `planned` outage has no count. */
+	readonly vms?: number | 'planned' | null;
 	readonly isPartlyReachable?: boolean;
 	/** `fencing.mode` is `power-off`. */
 	readonly powersOff?: boolean;
@@ -301,7 +303,7 @@ export interface Situation {
 export interface Parts {
 	/** The subject and the effect on VMs, in at most 80 characters and without a full stop. */
 	readonly summary: string;
-	/** What it rests on: an error, names or an operator's reason. It may be empty. */
+	/** What it rests on, in words that can stand alone: an error, names or a reason. It may be empty. */
 	readonly evidence: string;
 	/** What hostmonitor will do, and when. */
 	readonly outlook: string;

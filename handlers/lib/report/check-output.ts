@@ -1,6 +1,6 @@
 /**
  * Formats the output of a Consul check: a summary line, then `LEVEL: MESSAGE [code]` for each
- * finding. The messages are defined by code in messages/hosts.ts, controllers.ts and openstack.ts.
+ * finding. The messages are defined by code in the folder messages/.
  */
 
 import type { CapacityReport } from '../capacity/report.ts';

@@ -13,7 +13,8 @@ import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
-import { recoveredMessage, wasPoweredOff } from '../messages/recovery-summary.ts';
+import { reworded } from '../messages/parts.ts';
+import { recoveredWording, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import {
 	type ClosedIncident,
@@ -110,12 +111,11 @@ function recoveredTriggers(host: string, incident: Incident, { stored }: World):
 	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
 	if (!hasMovedAllVms(incident) || stillSendsHeartbeats(incident)) return [];
 	const found = finding('host-reported', 1, { name, uuid, status: 'finished', vms });
-	const trigger = triggerOf('host-recovered', [host, opened_at], found);
 	const recovery = withRefences(host, incident, stored);
-	const summary = { ...recoveredMessage(recovery), wasPoweredOff: wasPoweredOff(recovery) };
-	return [
-		{ ...trigger, ...summary, parts: undefined, host, level: 'info', actor: attempt.controller },
-	];
+	const worded = reworded(found, recoveredWording(recovery));
+	const trigger = triggerOf('host-recovered', [host, opened_at], worded);
+	const outcome = { wasPoweredOff: wasPoweredOff(recovery), actor: attempt.controller };
+	return [{ ...trigger, ...outcome, host, level: 'info' }];
 }
 
 /**

@@ -30,6 +30,7 @@ import {
 	earlyReturnOf,
 	isRunningAgain,
 	keepsIncidentOpen,
+	mustStayOff,
 	unacknowledgedEarlyReturns,
 } from '../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../decide/recovery/fencing.ts';
@@ -154,7 +155,7 @@ export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 		const obstacle = refusal ?? objection;
 		const returned: EarlyReturnFacts = isRunningAgain(host, incident, world)
 			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
-			: { state: 'down', offs, reason: null };
+			: { state: 'down', offs, reason: null, ...(!mustStayOff(incident) && { ended: true }) };
 		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
 	});
 }

@@ -12,7 +12,7 @@ import { graceStartOf } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { sameFindingWording, stormWording } from '../messages/groups.ts';
 import { withDarkHosts } from '../messages/hold-remedies.ts';
-import { lineOf } from '../messages/parts.ts';
+import { reworded } from '../messages/parts.ts';
 import type { Finding, GroupFacts } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import type { Hold } from '../model/hold.ts';
@@ -21,7 +21,7 @@ import { timers } from '../model/timers.ts';
 import { problemKey } from './findings.ts';
 import { flappingFinding } from './flapping.ts';
 import { isAboutUnrecoveredHost } from './pipeline-check.ts';
-import { cloudSituation, vmCountOf } from './situation.ts';
+import { affectedVms, cloudSituation } from './situation.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
 export type Members = readonly [Finding, ...Finding[]];
@@ -157,12 +157,13 @@ function racksOf(members: Members, { world }: Plan): string[] {
 }
 
 /** Returns how many VMs of these hosts are affected, or null if that is unknown for any. */
-function affectedVmsOf(members: Members, { world }: Plan): number | null {
-	const counts = members.flatMap(({ code, host, why: facts }) => {
+function affectedVmsOf(members: Members, plan: Plan) {
+	const counts = members.map(({ code, host, why: facts }) => {
 		if ('uuid' in facts && 'vms' in facts && facts.vms) return facts.vms.total - facts.vms.running;
-		return (code === 'vms-stopped' ? facts.stopped : vmCountOf(host ?? '', world)) ?? [];
+		return code === 'vms-stopped' ? facts.stopped : affectedVms(host ?? '', plan);
 	});
-	return counts.length < members.length ? null : counts.reduce((sum, count) => sum + count);
+	if (counts.every((count) => typeof count === 'number')) return counts.reduce((a, b) => a + b);
+	return counts.every((count) => count === 'planned') ? ('planned' as const) : null;
 }
 
 /**
@@ -196,7 +197,7 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	const wording = isStorm
 		? withDarkHosts(stormWording(group, worst, readings, situation), dark)
 		: sameFindingWording(group, worst, situation);
-	return { ...worst, ...wording, text: lineOf({ ...worst, ...wording }), host: null, group };
+	return { ...reworded(worst, wording), host: null, group };
 }
 
 /**

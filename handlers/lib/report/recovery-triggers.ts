@@ -4,6 +4,7 @@ import type { Plan } from '../decide/plan.ts';
 import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { keepsHeartbeats } from '../decide/recovery/still-in-use.ts';
+import { sentences } from '../messages/parts.ts';
 import { failureSummaryText, powerText, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import type { Incident } from '../model/incident.ts';
@@ -73,7 +74,7 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	const recovery = withRefences(host, incident, stored);
-	const evidence = `${powerText(recovery)} ${found.evidence}`;
+	const evidence = sentences(found.evidence, powerText(recovery));
 	const details = `${failureSummaryText(recovery)} ${found.details}`;
 	const parts = trigger.parts && { ...trigger.parts, evidence, details };
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];

@@ -1,5 +1,6 @@
 /** Derives what a message says beside a finding's facts, from what the cycle has read anyway. */
 
+import { isPlannedOutage } from '../decide/host/probes.ts';
 import type { Plan } from '../decide/plan.ts';
 import { disabledByOperator, vmsRunningBefore } from '../decide/recovery/baseline.ts';
 import { messageFor } from '../messages/findings.ts';
@@ -17,6 +18,13 @@ export function vmCountOf(host: string, { stored }: World): number | null {
 	const watched = watch?.checked_at === undefined ? watch?.running : undefined;
 	const running = (incident && vmsRunningBefore(host, incident, stored)) ?? watched;
 	return incident?.vms?.total ?? running?.length ?? null;
+}
+
+/** Like `vmCountOf`, for a message. Nova is not asked for the VMs of a host that is down on purpose. */
+export function affectedVms(host: string, { world, view, hosts }: Plan) {
+	const facts = hosts.get(host);
+	const isPlanned = view.hosts.get(host)?.isPlanned || (facts && isPlannedOutage(facts));
+	return vmCountOf(host, world) ?? (isPlanned ? ('planned' as const) : null);
 }
 
 const isPartlyReachable = (host: string, { hosts }: Plan): boolean =>
@@ -51,9 +59,6 @@ export function cloudSituation(plan: Plan): Situation {
 export function inSituation(found: Finding, plan: Plan, cloud = cloudSituation(plan)): Finding {
 	const { code, why: facts, host } = found;
 	if (host === null) return found;
-	const ofHost = {
-		vms: vmCountOf(host, plan.world),
-		isPartlyReachable: isPartlyReachable(host, plan),
-	};
+	const ofHost = { vms: affectedVms(host, plan), isPartlyReachable: isPartlyReachable(host, plan) };
 	return { ...found, ...messageFor(code, facts, { ...cloud, ...ofHost }) };
 }

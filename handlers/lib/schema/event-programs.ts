@@ -21,7 +21,7 @@ const eventShape = shape.object({
 	code: shape.orNull(shape.string),
 	text: shape.string,
 	fix: shape.orNull(shape.string),
-	/** The parts of a finding. Other events have none. */
+	/** The parts of a finding or of a recovery. Other events have none. */
 	summary: shape.optional(shape.string),
 	evidence: shape.optional(shape.string),
 	outlook: shape.optional(shape.string),

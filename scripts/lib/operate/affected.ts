@@ -18,9 +18,8 @@ import { tableText } from '../cli/tables.ts';
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
 		if (recoveryProblem(incident, plan.world.now)) return 'waits for you';
-		return incident.masakari_status === 'finished'
-			? 'waits for its return'
-			: 'Masakari evacuates it';
+		const isFinished = incident.masakari_status === 'finished';
+		return isFinished ? 'waits for its return' : 'Masakari evacuates it';
 	}
 	const [hold] = holdsOn(host, plan);
 	return hold ? `held (${hold.gate})` : verdict === 'recovery' ? 'evacuation' : 'no evacuation';
@@ -36,14 +35,8 @@ function hostRow(facts: HostFacts, plan: Plan): string[] {
 	const age = start === null ? '?' : `${Math.round((world.uptime - start) / 60)} min`;
 	const healths = world.settings.networks.map((network) => vector[network] ?? 'unknown');
 	const vms = `${vmCountOf(host, world) ?? '?'}`;
-	return [
-		name,
-		...healths,
-		power === 'nothing' ? '?' : power,
-		vms,
-		age,
-		whatHappensNext(facts, plan),
-	];
+	const next = whatHappensNext(facts, plan);
+	return [name, ...healths, power === 'nothing' ? '?' : power, vms, age, next];
 }
 
 /** Returns a row for each host that has a finding and has lost a network, the worst first. */
@@ -59,14 +52,8 @@ export function hostTableLines(
 		({ vector, incident }) => incident || Object.values(vector).some((health) => health !== 'up'),
 	);
 	if (hosts.length === 0) return [];
-	const head = [
-		'host',
-		...plan.world.settings.networks,
-		'power',
-		'VMs',
-		'for',
-		'what happens next',
-	];
+	const { networks } = plan.world.settings;
+	const head = ['host', ...networks, 'power', 'VMs', 'for', 'what happens next'];
 	const table = tableText([head, ...hosts.slice(0, maxRows).map((one) => hostRow(one, plan))], '');
 	const more = hosts.length - maxRows;
 	return ['', table, ...(more > 0 ? [`To see ${more} more, run: hostmonitor status --all`] : [])];

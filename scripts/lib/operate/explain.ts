@@ -129,11 +129,8 @@ async function run(call: Call): Promise<CommandResult> {
 		// During an outage, a missing forecast would look like its cause.
 		capacity && (capacity.vms || values.all || findings.length === 0) ? capacity.text : '',
 		...sectionText('Last outages:', outagesText(timelines.slice(0, maxTimelines))),
-		...(earlierCount > 0
-			? [
-					`To list ${countText(earlierCount, 'earlier outage')} too, run: hostmonitor history ${shellQuote(host)}`,
-				]
-			: []),
+		earlierCount > 0 &&
+			`To list ${countText(earlierCount, 'earlier outage')} too, run: hostmonitor history ${shellQuote(host)}`,
 	];
 	return { text: sections.filter(Boolean).join('\n\n') };
 }

@@ -8,8 +8,8 @@ import {
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
 } from '../../../handlers/lib/decide/recovery/problems.ts';
+import { masakariWaitAdvice, proofTexts } from '../../../handlers/lib/messages/evacuations.ts';
 import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
-import { masakariWaitAdvice, proofTexts } from '../../../handlers/lib/messages/hosts.ts';
 import { healthText, timeText, vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import {
 	type ClosedIncident,

@@ -104,13 +104,9 @@ export function composeJsonStatus(
 		return [network, stored.snapshots[network]?.value ?? emptySnapshot] as const;
 	});
 	const networks = snapshots.map(([network, { up, down, left, vanished, maintenance }]) => {
-		const [upHosts, downHosts, leftHosts, vanishedHosts] = [up, down, left, vanished].map(
-			Object.keys,
-		);
-		return [
-			network,
-			{ up: upHosts, down: downHosts, left: leftHosts, vanished: vanishedHosts, maintenance },
-		];
+		const lists = Object.entries({ up, down, left, vanished });
+		const names = lists.map(([state, hosts]) => [state, Object.keys(hosts)]);
+		return [network, { ...Object.fromEntries(names), maintenance }];
 	});
 	const vectors = vectorsOf(settings, Object.fromEntries(snapshots));
 	const allUnknown: Vector = Object.fromEntries(
@@ -223,10 +219,7 @@ function lastOutageLines({ history, held }: Stored): string[] {
 export function statusText(
 	currentPlan: Plan,
 	extraFindings: readonly Finding[] = [],
-	{
-		showAll = false,
-		kvPrefix,
-	}: { readonly showAll?: boolean | undefined; readonly kvPrefix?: string } = {},
+	{ showAll = false, kvPrefix }: Readonly<{ showAll?: boolean; kvPrefix?: string }> = {},
 ): string {
 	const { world } = currentPlan;
 	const { stored } = world;
@@ -290,12 +283,8 @@ async function readStatusJson(operator: OperatorContext): Promise<CommandResult>
 	const text = JSON.stringify(output, null, 2);
 	if (stored.unreadable.length === 0) return { text };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
-	return {
-		text,
-		error: new InputError(
-			`these KV values cannot be parsed, and were left out:\n${lines.join('\n')}`,
-		),
-	};
+	const message = `these KV values cannot be parsed, and were left out:\n${lines.join('\n')}`;
+	return { text, error: new InputError(message) };
 }
 
 type StatusOptions = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined };
@@ -319,7 +308,7 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
 		const isShown = report?.outlook || values.all || !hasIncident;
 		return [
-			statusText(currentPlan, findings, { showAll: values.all, kvPrefix }),
+			statusText(currentPlan, findings, { showAll: values.all === true, kvPrefix }),
 			...capacityLines(isShown ? report : null, vmDisks, world.now),
 		].join('\n');
 	} catch (error) {

@@ -79,7 +79,9 @@ export function createNova(hosts: readonly string[], hasPower: (host: string) =>
 		updated_at: new Date(hasPower(host) ? Date.now() : 0).toISOString().replace('Z', ''),
 	});
 	const serverFields = ({ id, name, status }: Server) => {
-		return { id, name, status, ...(status === 'ERROR' && { fault: { message: noValidHost } }) };
+		const fault = status === 'ERROR' && { fault: { message: noValidHost } };
+		// Nova has no image for a VM that boots from a volume.
+		return { id, name, status, image: '', ...fault };
 	};
 
 	return {

@@ -127,5 +127,5 @@ export function pagerText(alert: string, host: string): string {
 		.replace(/{{ with \$labels\.host }}.*{{ end }}/, '2 hosts')
 		.replaceAll('{{ $labels.host }}', host)
 		.replace(/{{ printf .*?}}/, '95')
-		.replace(/{{ range .*{{ end }}/, 'controller-3');
+		.replace(/{{ range .*{{ end }}/, 'controller-3 ');
 }

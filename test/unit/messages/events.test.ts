@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
 import { stormWording } from '../../../handlers/lib/messages/groups.ts';
-import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
+import { lineOf } from '../../../handlers/lib/messages/parts.ts';
+import { recoveredWording } from '../../../handlers/lib/messages/recovery-summary.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
@@ -48,7 +49,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. Masakari has evacuated it: 14 of 14 VMs are ACTIVE in Nova, 3 min 20 s after the failure. It gets no VMs until it is returned to service. Once it is repaired and up, run: hostmonitor return n1',
+		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
 	);
 	assert.equal(fix, 'hostmonitor return n1');
 });
@@ -57,21 +58,37 @@ const { proven_at: _, ...unproven } = provenOff;
 const recover = { who: 'ann', why: 'unplugged', at: now };
 const back = { reason: 'returned', closed_at: now } as const;
 const rows: readonly (readonly [string, Partial<ClosedIncident>, RegExp])[] = [
-	['without fencing', {}, /did not power it off\..* power it off before you repair its network/],
-	['without a proof', { fencing: unproven }, /cannot prove that it is off\..* still running/],
+	['without fencing', {}, /did not power it off\..* is off before any repair/],
+	[
+		'without a proof',
+		{ fencing: unproven },
+		/cannot prove that it is off\..* is off before any repair/,
+	],
 	['that was off already', { fencing: { ...provenOff, offs: 0 } }, /Its BMC reported it off/],
 	['declared off', { fencing: { ...provenOff, readings: 0 }, recover }, /An operator declared/],
 	[
 		'without VMs',
 		{ vms: { total: 0, running: 0, failed: 0, why: [] } },
-		/no running VMs\. It gets/,
+		/no running VMs\..* once it is repaired/,
 	],
-	['that is back', back, /failure\. It gets no VMs .* It is up again\. If it is fit/],
-	['that is in service again', { ...back, served_at: now }, /failure\. It is back in service\.$/],
+	['that is back', back, /failure\. It gets no VMs .* it is up again\. If it is fit/],
+	[
+		'that is in service again',
+		{ ...back, served_at: now },
+		/failure\. It is back in service\. Next: /,
+	],
 ];
 for (const [what, changes, expected] of rows) {
 	test(`the summary is true of a host ${what}`, () => {
-		assert.match(recoveredMessage({ ...recovered, ...changes }).text, expected);
+		assert.match(
+			lineOf({
+				evidence: '',
+				details: '',
+				more: '',
+				...recoveredWording({ ...recovered, ...changes }),
+			}),
+			expected,
+		);
 	});
 }
 
@@ -135,7 +152,8 @@ test('the test event is no smaller than the alarm for a host with 300 VMs', () =
 });
 
 test('no character of a stored text or of a VM changes the direction of an event', () => {
-	const event = { ...eventOf('host-recovered', recovered), text: 'switch \u202eabc' };
+	const { parts: _parts, ...stored } = eventOf('host-recovered', recovered);
+	const event = { ...stored, text: 'switch \u202eabc' };
 	const vm = { id: 'a', name: 'web\u2067', status: 'ACTIVE', project: null, host: 'n2' };
 	const { stdin, env } = eventInput(event, [vm]);
 	const { text, vms } = JSON.parse(stdin);

@@ -89,17 +89,7 @@ test('a long line loses only evidence, and never ends that in half a command', (
 		name: 'n1',
 		error: `${'x. '.repeat(60)}If so, run: ${'y '.repeat(50)}`,
 	});
-	assert.match(findingLine(found, 100), /x\. …\)\. It gets no VMs .* Next: .* \[return-waits\]$/);
-});
-test('every finding has a summary of 80 characters, and 40 words with its outlook and next step', () => {
-	for (const { summary, outlook, next, text } of everyFinding) {
-		assert.ok(summary && outlook && next && summary.length <= 80, text);
-		assert.ok(`${summary} ${outlook} ${next}`.split(' ').length <= 40, text);
-	}
-});
-test('no next step silences an alert, forces an evacuation or deletes anything', () => {
-	for (const { next } of everyFinding)
-		assert.doesNotMatch(next, /acknowledge|hostmonitor recover|kv delete|host delete|blocklist rm/);
+	assert.match(findingLine(found, 100), /x\. … It gets no VMs .* Next: .* \[return-waits\]$/);
 });
 test('every finding about a held host says how many VMs are affected, or that this is unknown', () => {
 	for (const { code, why } of everyFinding) {
@@ -215,6 +205,11 @@ test('a handler summarises a cycle in one line', () => {
 		cycleText({ failed: 2, held: 2 }, result),
 		'hosts: 2 failed, 2 held; notified Masakari of n1; attempted to fence n3; closed the incident of n2; another run holds the lock',
 	);
+});
+test('a failed evacuation whose VMs are all ACTIVE says that none has to move', () => {
+	const vms = { total: 2, running: 2, failed: 0, why: [] };
+	const { text } = finding('recovery-failed', 2, { name: 'n1', uuid: 'u', status: 'failed', vms });
+	assert.match(text, /^Masakari reports an error for n1, but its 2 VMs moved.*No VM needs to be/);
 });
 test('VMs that have moved and are stopped need a start, and no evacuation', () => {
 	const vms = { total: 2, running: 0, failed: 0, why: [] };

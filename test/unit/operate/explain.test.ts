@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { masakariWaitAdvice } from '../../../handlers/lib/messages/evacuations.ts';
 import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { masakariWaitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
 import { gateCodes } from '../../../handlers/lib/model/hold.ts';
 import {

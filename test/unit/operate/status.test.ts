@@ -73,7 +73,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		fix: null,
 		text: fault.text,
 		summary: fault.summary,
-		evidence: '401',
+		evidence: 'Cause: 401',
 		outlook: fault.outlook,
 		next: fault.next,
 		more: fault.more,

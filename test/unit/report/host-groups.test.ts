@@ -95,3 +95,12 @@ test('1,000 hosts without storage are one line, one trigger and one series, and 
 	assert.equal(findings.filter(({ host }) => host !== null).length, 1001);
 	assert.ok(findings.some(({ host, why }) => host === 'n999' && 'unprobed' in why));
 });
+
+test('hosts that were shut down have no count of VMs, and Nova is not blamed for that', () => {
+	const [single, group] = [['n1'], ['n1', 'n2']].map((hosts) => {
+		const plan = planAfter(7300, healthyExcept(withSameHealth(hosts, 'left/left/left')));
+		return groupedIn(plan)[0]?.summary ?? '';
+	});
+	assert.match(single ?? '', /^n1 .*: any VMs left there /);
+	assert.match(group ?? '', /^2 hosts .*: any VMs left there /);
+});

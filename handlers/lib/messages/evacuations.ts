@@ -1,0 +1,200 @@
+/** Message templates for findings about hosts that were reported to Masakari, or are back. */
+
+import type {
+	EarlyReturnFacts,
+	HostFindingFacts,
+	NotifiedHostFacts,
+	Situation,
+} from '../model/finding.ts';
+import {
+	clearOnMaintenanceText,
+	diskLossNote,
+	ensureOffStep,
+	onlyIf,
+	run,
+	sentences,
+	type Templates,
+	vmsText,
+	type Wording,
+} from './parts.ts';
+import {
+	capitalize,
+	countText,
+	fixes,
+	lostNetworksText,
+	nameListText,
+	shellQuote,
+	vmRecoveryText,
+} from './text.ts';
+
+/** What each proof shows that is not about the power. */
+export const proofTexts = {
+	'crash-kernel': 'it runs its crash kernel',
+	block: 'Ceph blocks its address',
+};
+
+/** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
+export const masakariWaitAdvice = (seconds: number): string =>
+	`Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above ${seconds}, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.`;
+
+const statusTexts: Readonly<Record<NotifiedHostFacts['status'], string>> = {
+	accepted: 'Masakari has been notified, and will evacuate it.',
+	new: 'Masakari has been notified, and will evacuate it.',
+	running: 'Masakari is evacuating it.',
+	error: 'Masakari had an error, and will retry.',
+	finished: 'Masakari has finished its evacuation.',
+	failed: 'Masakari has given up, and will not retry.',
+	ignored: 'Masakari has ignored its failure, and will not retry.',
+};
+
+const notificationText = ({ uuid, status, vms }: NotifiedHostFacts): string =>
+	sentences(!!vms?.total && vmRecoveryText(vms), `Masakari's notification ${uuid}: ${status}`);
+
+/** Says how many VMs of a reported host do not run again yet. */
+function remainingVmsText({ vms }: NotifiedHostFacts, situation: Situation): string {
+	if (!vms?.total) return vmsText(vms?.total ?? situation.vms);
+	const down = vms.total - vms.running;
+	if (down === 0) return `${countText(vms.total, 'VM')} moved, and none is down`;
+	return `${down} of ${countText(vms.total, 'VM')} ${down === 1 ? 'is' : 'are'} down`;
+}
+
+/** Returns what the power of a reported host needs, if anything. A power-off would end a dump. */
+function powerStep({ name, proof, vms, back }: NotifiedHostFacts): string | null {
+	if (back || vms?.total === 0 || proof === 'block') return null;
+	if (proof === 'crash-kernel') return `leave ${name} on until its crash dump is written.`;
+	if (!proof) return ensureOffStep(name);
+	return vms && vms.running === vms.total ? null : `keep ${name} off until its VMs have moved.`;
+}
+
+function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
+	const { name, vms, back, proof } = facts;
+	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
+	const wording = (next: string, repair: string, outlook = 'Nothing will retry it.') => ({
+		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
+		evidence: vms?.why.length ? `Failed VMs: ${vms.why.join(', ')}` : notificationText(facts),
+		outlook,
+		next,
+		...onlyIf(`${repair} When all VMs work`.trim(), fixes.acknowledge(facts)),
+	});
+	if (vms !== null && vms.running === vms.total)
+		return {
+			...wording(powerStep(facts) ?? 'check that its VMs work.', '', 'No VM needs to be moved.'),
+			summary: `Masakari reports an error for ${name}, but ${vms.total > 0 ? `its ${countText(vms.total, 'VM')} moved, and none is down` : vmsText(0)}`,
+		};
+	if (back)
+		return wording(
+			'start the VMs that are still on it. Do not evacuate them.',
+			'If Nova has it forced down, use hostmonitor return first.',
+			`${name} is up again, and nothing will retry the evacuation.`,
+		);
+	const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate ID';
+	const loss = hasSharedDisks
+		? ''
+		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
+	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}.`;
+	// Some releases of Nova leave an evacuated VM stopped.
+	if (facts.status === 'finished' && vms?.failed === 0)
+		return wording(
+			`${proof ? '' : `make sure that ${name} is off. Then `}start the VMs that have moved and are stopped.`,
+			`For each of them: openstack server start ID. Masakari has skipped any that Nova still has on ${name}. ${repair.replace('each VM', 'those')}`,
+		);
+	if (disabledHosts && (proof || !isPartlyReachable)) {
+		const [host] = disabledHosts.returnable;
+		const next = host
+			? `if ${host} is fit to run VMs, run: ${fixes.return({ name: host })}`
+			: `ask who disabled ${nameListText(disabledHosts.names)}. hostmonitor return enables only evacuated hosts.`;
+		return wording(next, repair, 'All other hosts are disabled in Nova. Nothing will retry.');
+	}
+	if (!proof)
+		return wording(`make sure that ${name} is off, before you repair or move anything.`, repair);
+	const byHand = hasSharedDisks
+		? `fix that cause. Then, for each VM, run: ${evacuate}`
+		: 'find out whether those VMs have local disks, which an evacuation by hand erases.';
+	return wording(byHand, repair);
+}
+
+/** Returns what hostmonitor does about a host that runs despite its evacuation, and the step. */
+function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, string] {
+	const cut = 'cut its power by hand now, not through its BMC.';
+	if (!returned) return ['hostmonitor took it to be off, and does not stop it.', cut];
+	const { state, offs, ended } = returned;
+	if (state === 'powering-off')
+		return ['hostmonitor is powering it off again.', `if ${name} stays on, cut its power by hand.`];
+	if (state === 'left-on')
+		return ['hostmonitor does not power it off again.', `if virsh lists a VM on ${name}, ${cut}`];
+	const outlook = offs > 0 ? 'hostmonitor has powered it off again.' : 'It is unreachable again.';
+	if (ended) return [`${outlook} Its evacuation is over.`, "check its VMs' disks for damage."];
+	return [outlook, `keep ${name} off until its evacuation has ended.`];
+}
+
+/** By finding code. */
+export const evacuationMessages = {
+	'died-again': ({ name, uuid, key, lives }, situation) => ({
+		summary: `${name} seems to have failed a second time: any VMs left there may be down`,
+		evidence: `Its first failure went to Masakari as notification ${uuid}`,
+		outlook: 'hostmonitor does not evacuate it again.',
+		next: `to see whether any are left, run: openstack server list --all-projects --host ${shellQuote(name)}`,
+		fix: fixes.deleteKey({ key }),
+		details: `If all its VMs run elsewhere, use hostmonitor acknowledge. Only if they are down and ${name} is powered off${lives ? ' (it is still running)' : ''}${diskLossNote(situation)}, ${clearOnMaintenanceText} and, after that, run: ${fixes.deleteKey({ key })} && ${fixes.recover({ name })}`,
+	}),
+	'host-reported': (facts, situation) => ({
+		summary: `${facts.name} has failed: ${remainingVmsText(facts, situation)}`,
+		evidence: `${notificationText(facts)}${facts.proof === 'block' ? '. The host is blocked in Ceph, and may still run' : ''}`,
+		outlook: statusTexts[facts.status],
+		next: powerStep(facts) ?? `repair ${facts.name}. This finding stays until it is back.`,
+	}),
+	'needs-power-off': ({ name, uuid, ill }, { vms }) => ({
+		summary: `Power ${name} off now, or the evacuation of its ${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs'} fails`,
+		evidence: `It is ${lostNetworksText(ill)}. Masakari's notification: ${uuid}`,
+		outlook: 'Masakari was notified, but Nova moves no VM off a running host.',
+		next: `power ${name} off, within 2 min of the notification.`,
+		details: "It must be off a minute before Masakari's wait is over, which is 180 s by default.",
+	}),
+	'recovery-failed': failedRecoveryWording,
+	'recovery-stalled': (facts, situation) => ({
+		summary: `The evacuation of ${facts.name} is stuck: ${remainingVmsText(facts, situation)}`,
+		evidence: notificationText(facts),
+		outlook: 'Masakari may still continue, so move no VM by hand.',
+		next:
+			(situation.isPartlyReachable && powerStep(facts)) ||
+			'check masakari-engine and its message broker.',
+		...onlyIf(
+			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
+			`openstack notification show ${shellQuote(facts.uuid ?? 'UUID')}`,
+		),
+	}),
+	'vms-run-twice': ({ name, returned }, { vms }) => {
+		const [outlook, next] = runningAgainParts(name, returned);
+		const reason = returned ? returned.reason : "perhaps fencing.yaml names another host's BMC";
+		const effect = returned?.state === 'down' ? 'may have run twice' : 'may be running twice';
+		return {
+			summary: `${name} ${returned ? 'ran during' : 'runs despite'} its evacuation: ${vmsText(vms || null, effect)}`,
+			evidence: reason ? `Cause: ${reason}` : '',
+			outlook,
+			next,
+			...onlyIf(
+				"Two copies of a VM corrupt its disk. The BMC in fencing.yaml may be another host's: if so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs and their disks, then",
+				fixes.acknowledge({ name }),
+			),
+		};
+	},
+	'coming-back': (facts, situation) => ({
+		summary: `${facts.name} is up again${'status' in facts ? `: ${remainingVmsText(facts, situation)}` : ', and was not evacuated'}`,
+		evidence: 'status' in facts ? notificationText(facts) : '',
+		outlook: 'Its incident will close shortly.',
+		next: `check that its VMs run.${'status' in facts ? ' It gets no new ones until you use hostmonitor return.' : ''}`,
+	}),
+	'vms-stopped': ({ name, stopped, blocked, forced_down: isForcedDown }) => {
+		const start = blocked ? 'hard-reboot its VMs' : 'start its VMs';
+		const action = blocked ? 'blocked it in Ceph' : 'powered it off';
+		const effect = blocked ? 'may have I/O errors' : stopped ? 'stopped' : 'may be stopped';
+		return {
+			summary: `${name} is back without an evacuation: ${stopped ? vmsText(stopped, effect) : `its VMs ${effect}`}`,
+			evidence: stopped ? '' : `hostmonitor had ${action}`,
+			outlook: `hostmonitor restarts no VM${isForcedDown ? ', and Nova still has the host forced down' : ''}.`,
+			next: `${start}.`,
+			...(isForcedDown && run(`before you ${start}`, fixes.return({ name }))),
+			details: `If this stays when they work, or they are meant to stay stopped, run: ${fixes.acknowledge({ name })}`,
+		};
+	},
+} satisfies Partial<Templates<HostFindingFacts>>;
