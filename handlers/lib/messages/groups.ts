@@ -117,7 +117,7 @@ export function stormWording(
 	const command = `hostmonitor recover ${hosts}${needsIsOffFlag ? ' --is-off' : ''} --reason "TEXT"`;
 	const { summary, evidence } = headOf(group, example, situation);
 	const powers = unreachable ? readings.map(({ power }) => power) : [];
-	const isOn = !unreachable || (powers.length > 0 && powers.every((power) => power === 'on'));
+	const shared = powers.every((power) => power === powers[0]) ? powers[0] : undefined;
 	const condition = unreachable
 		? recoverConditionText(withoutBmcAnswer)
 		: `Only if the network cannot be repaired, ${powerOffConditionText(situation, 'each host')}`;
@@ -126,10 +126,10 @@ export function stormWording(
 		evidence: sentences(evidence, readingsText(powers)),
 		outlook: powers.includes('off')
 			? 'They failed together. Evacuating each once its BMC has reported off for 5 min.'
-			: `Not evacuating: they failed together, which looks like a switch${isOn ? '' : ' or a power cut'}.`,
+			: `Not evacuating: they failed together, which looks like a switch${!unreachable || shared === 'on' ? '' : ' or a power cut'}.`,
 		next: powers.includes('off')
 			? "check the rack's power."
-			: repairStep(unreachable ? [] : networks, situation, isOn),
+			: repairStep(unreachable ? [] : networks, situation, shared),
 		// Hosts that are still running get no `fix`, as in the message of a single host.
 		fix: unreachable ? command : null,
 		details: `A host that is still down 5 min after the others are back may be ${recoveredText(situation)}, even if running. To prevent that, use hostmonitor maintenance. ${condition}${diskLossNote(situation)}, run: ${command}`,

@@ -37,8 +37,7 @@ import { fixes, nameListText, networksText, overrideText, shellQuote, timeText }
  */
 type Remedy = Omit<Wording, 'summary' | 'outlook'> & { until?: string; cause?: string | null };
 
-const repair = (host: HeldHost, isOn = false): string =>
-	repairStep(Object.keys(host.only ?? {}), host, isOn);
+const repair = (host: HeldHost): string => repairStep(Object.keys(host.only ?? {}), host);
 
 /** The remedy for a hold that ends by itself. */
 const waitOrRecover = (host: HeldHost) => ({
@@ -127,12 +126,12 @@ const remedies: {
 				}),
 	}),
 	'bmc-foreign': ({ owner }, host) => ({
-		cause: `its entry names the BMC of ${owner ?? 'another host'}`,
+		cause: `fencing.yaml gives it the BMC of ${owner ?? 'another host'}`,
 		...bmcRemedy(
 			'This hold ends with the next check of the right BMC; a power-off may follow.',
 			host,
 		),
-		...(owner && { next: `correct fencing.yaml on every controller. ${owner} keeps its power.` }),
+		...(owner && { next: `correct that on every controller. ${owner} is not powered off.` }),
 	}),
 	'fell-together': ({ power, others }, host) => {
 		const { name } = host;
@@ -155,7 +154,7 @@ const remedies: {
 		return {
 			evidence: sentences(evidence, power === 'nothing' && `The BMC of ${name} does not answer`),
 			cause: `several hosts failed, which looks like a switch${isOn ? '' : ' or a power cut'}`,
-			next: repair(host, isOn),
+			next: repairStep(Object.keys(host.only ?? {}), host, power ?? undefined),
 			...lastResort(host, { lead, ...(power === 'nothing' && withoutBmc) }),
 		};
 	},

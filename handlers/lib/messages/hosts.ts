@@ -184,8 +184,8 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		next: 'find the obsolete one in consul members on that network.',
 	}),
 	'bmc-foreign': ({ name, owner }) => ({
-		summary: `${name} cannot be fenced: its entry names the BMC of ${owner ?? 'another host'}`,
-		...(!owner && { evidence: reasons.bmcForeign() }),
+		summary: `${name} cannot be fenced: it is configured with the BMC of ${owner ?? 'another host'}`,
+		...(!owner && { evidence: capitalize(reasons.bmcForeign()) }),
 		outlook: `If ${name} fails, its VMs are not evacuated.`,
 		next: 'correct its entry in fencing.yaml on every controller.',
 	}),

@@ -1,6 +1,7 @@
 /** The parts that every finding's message has, and the phrases that several templates share. */
 
 import type { Finding, Parts, Situation } from '../model/finding.ts';
+import type { BmcAnswer } from '../model/view.ts';
 import { countText, networksText, shorten, shortenMessage } from './text.ts';
 
 /**
@@ -75,14 +76,13 @@ export const diskLossNote = ({ hasSharedDisks }: Situation): string =>
  * Returns the step that repairs these networks, or else finds out why hosts are unreachable. The
  * old VMs of an evacuated host would write to their disks again after a repair, so that comes first.
  */
-export function repairStep(networks: readonly string[], situation: Situation, isOn = false) {
+export function repairStep(networks: readonly string[], situation: Situation, bmc?: BmcAnswer) {
 	const [evacuated, ...others] = situation.unfencedHosts ?? [];
 	if (evacuated)
-		return `before any repair, power off ${evacuated}${others.length > 0 ? ` and ${others.length} more` : ''}, or VMs run twice.`;
+		return `before repairs, power off evacuated ${evacuated}${others.length > 0 ? ` and ${others.length} more` : ''}, or VMs run twice.`;
 	if (networks.length > 0) return `repair ${networksText(networks)}.`;
-	return isOn
-		? 'check the switches.'
-		: 'check the power at the BMC or on site, and start what is off.';
+	if (bmc === 'nothing') return 'check the power and the switches on site.';
+	return `${bmc === 'on' ? '' : 'try a power-on by BMC. If already on, '}check the switches.`;
 }
 
 /** The step without which Masakari refuses a second notification for a host. */

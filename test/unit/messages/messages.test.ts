@@ -109,7 +109,7 @@ for (const [caveat, pattern, applies, appliesNot] of [
 	['a power-off by hand', /you have powered off n1/, {}, { powersOff: true }],
 	[
 		'an evacuated host that may run',
-		/^before any repair, power off n7/,
+		/^before repairs, power off evacuated n7/,
 		{ unfencedHosts: ['n7'] },
 		{},
 	],
