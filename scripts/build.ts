@@ -7,13 +7,13 @@
 import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { standaloneValidators } from './lib/build/standalone.ts';
 import { readAssets } from './lib/rehearse/page/assets.ts';
+import { root } from './lib/repository.ts';
 
-const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
 
 await main();

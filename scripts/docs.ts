@@ -1,14 +1,14 @@
 /**
- * `npm run docs`: writes the pages in docs/reference/, and the generated blocks of the other pages
- * (see `lib/docs/blocks.ts`). Prints the name of each file that has changed.
+ * `npm run docs`: writes the manual's generated blocks (see `lib/docs/blocks.ts`) and the role's
+ * `argument_specs.yml`. Prints the name of each file that has changed.
  */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../handlers/lib/errors.ts';
 import { everyFinding } from '../test/fixtures/samples/every-finding.ts';
-import { stalePages } from './lib/docs/pages.ts';
-import { root } from './lib/docs/repository.ts';
+import { stalePages } from './lib/docs/blocks.ts';
+import { root } from './lib/repository.ts';
 
 try {
 	for (const [path, text] of stalePages(everyFinding)) {

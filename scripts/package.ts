@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * `npm run package` builds a .deb and an .rpm from `dist/`, with a bundled Node. Both come from the
  * one nfpm configuration in `scripts/package/`. It then packs them into an Ansible collection. Needs
@@ -17,6 +18,7 @@ import { packCollection } from './lib/build/collection.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
 import { bashCompletion } from './lib/completion.ts';
 import { manualPage } from './lib/manual.ts';
+import { root } from './lib/repository.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--version VERSION] [--fast]
 
@@ -27,8 +29,6 @@ const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--
 
 /** The newest nfpm that Debian 13's Go can build. */
 const nfpmVersion = '2.43.0';
-
-const root = resolve(import.meta.dirname, '..');
 
 async function buildNfpmIfMissing(): Promise<string> {
 	const folder = await ensureCachedFolder(`nfpm-${nfpmVersion}`, async (GOBIN) => {

@@ -5,17 +5,17 @@
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import { openBrowser } from '../test/harness/page/browser.ts';
 import { writeInventedCloud } from '../test/harness/page/invented-cloud.ts';
 import type { Report } from './lib/rehearse/report.ts';
 import { resultTableText } from './lib/rehearse/text-report.ts';
+import { root } from './lib/repository.ts';
 
 const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const width = 1320;
-const root = resolve(import.meta.dirname, '..');
 const browser = await openBrowser();
 const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
 try {

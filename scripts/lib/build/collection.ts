@@ -6,13 +6,13 @@
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { cp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
+import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { execa } from 'execa';
 import manifest from '../../../package.json' with { type: 'json' };
+import { root } from '../repository.ts';
 
-const root = resolve(import.meta.dirname, '../../..');
 const [namespace, name] = ['hostmonitor', 'deploy'];
 
 /** The source in the repository of each path in the collection. */

@@ -1,8 +1,8 @@
-/** Generates docs/reference/ansible.md and argument_specs.yml from the role's defaults/main.yml. */
+/** Generates the table of variables and argument_specs.yml from the role's defaults/main.yml. */
 
 import { parse, stringify } from 'yaml';
-import { code, page, requireDescriptions, table } from './markdown.ts';
-import { readRepositoryFile } from './repository.ts';
+import { readRepositoryFile } from '../repository.ts';
+import { code, requireDescriptions, table } from './markdown.ts';
 
 const defaultsFile = 'scripts/ansible/roles/hostmonitor/defaults/main.yml';
 
@@ -78,9 +78,5 @@ export function argumentSpecs(): string {
 	return `# Generated from defaults/main.yml by \`npm run docs\`.\n${stringify({ argument_specs }, { lineWidth: 120 })}`;
 }
 
-export const ansiblePage = (): string =>
-	page('Ansible variables', defaultsFile, [
-		'Set these in the inventory or with `-e`. [Install with Ansible](../install-ansible.md) shows a complete inventory. The control node is the machine on which you run `ansible-playbook`.',
-		"The playbook takes the controllers from the group `control`, and the compute hosts from `compute`. It also accepts openstack-ansible's groups `shared_infra_hosts` (or `shared-infra_hosts`) and `compute_hosts`.",
-		table(['Variable', 'Default', 'Meaning'], variableRows(readRepositoryFile(defaultsFile))),
-	]);
+export const variablesTable = (): string =>
+	table(['Variable', 'Default', 'Meaning'], variableRows(readRepositoryFile(defaultsFile)));

@@ -1,77 +1,45 @@
 /**
- * Fills the generated blocks of hand-written pages. A block stands between the lines
+ * Fills the generated blocks of the manual. A block stands between the lines
  * `<!-- generated: KIND ARGUMENT -->` and `<!-- end generated -->`.
  */
 
-import { basename } from 'node:path';
-import { findingLine } from '../../../handlers/lib/messages/findings.ts';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { findingCodes, findingLine, levelNames } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { renderWatchesAndChecks } from '../install/agent-config.ts';
-import { helpBlock } from './commands.ts';
+import { helpOf } from '../cli/help.ts';
+import { commands, generalHelp } from '../main.ts';
+import { readRepositoryFile, root } from '../repository.ts';
+import { alertsTable } from './alerts.ts';
+import { argumentSpecs, variablesTable } from './ansible.ts';
 import { examples } from './examples.ts';
-import { code, codeBlock, requireDescriptions, table } from './markdown.ts';
-import { minimalConfig, standardNetworks } from './settings.ts';
+import { anchorOf, code, codeBlock, plainText, table } from './markdown.ts';
+import { minimalConfig } from './settings.ts';
 
-/** The parts of a rendered `hostmonitor.json` that the tables show. */
-interface AgentFile {
-	readonly watches: readonly { type: string; state?: string; prefix?: string; args: string[] }[];
-	readonly services?: readonly { checks: { id: string; interval: string; timeout: string }[] }[];
+function commandsTable(): string {
+	const rows = Object.entries(commands).map(([name, { summary }]) => [
+		`[${code(name)}](#${name})`,
+		plainText(summary),
+	]);
+	return table(['Command', 'Purpose'], rows);
 }
 
-function agentFileOf(network: string): AgentFile {
-	const { settings, kvPrefix, file } = minimalConfig();
-	const { content } = renderWatchesAndChecks({
-		networks: settings.networks,
-		hub: settings.hub,
-		kvPrefix,
-		configFile: file,
-		network,
-		hasFencingCheck: true,
-		hasEventsCheck: true,
-		hasCapacityCheck: true,
+const helpSections = (): string =>
+	Object.entries(commands)
+		.map(([name, command]) => `## ${name}\n\n${codeBlock('text', helpOf(name, command))}`)
+		.join('\n\n');
+
+function findingsTable(samples: readonly Finding[]): string {
+	const headings = readRepositoryFile('checks/README.md').match(/^#+ .*$/gm) ?? [];
+	const rows = findingCodes.toSorted().map((findingCode) => {
+		const sample = samples.find((candidate) => candidate.code === findingCode);
+		const heading = headings.find((text) => text.includes(code(findingCode)));
+		if (!sample) throw new Error(`${findingCode} has no sample in every-finding.ts`);
+		if (!heading) throw new Error(`${findingCode} has no heading in checks/README.md`);
+		const link = `[${code(findingCode)}](../../checks/README.md#${anchorOf(heading)})`;
+		return [`<a id="${findingCode}"></a>${link}`, levelNames[sample.level], plainText(sample.text)];
 	});
-	return JSON.parse(content);
-}
-
-function watchesTable(): string {
-	const rows = standardNetworks.flatMap((network) =>
-		agentFileOf(network).watches.map(({ type, state, prefix, args: [, handler = ''] }) => [
-			network,
-			code(`type=${type} ${state ? `state=${state}` : `prefix=${prefix}`}`),
-			code(basename(handler, '.js')),
-		]),
-	);
-	return table(['Agent', 'Watch', 'Handler'], rows);
-}
-
-const checkPurposes: Readonly<Record<string, string>> = {
-	'hostmonitor-pipeline':
-		'Repeats the work of both handlers, because Consul does not retry them. Reports failed and held hosts, and faults of controllers and networks.',
-	'hostmonitor-masakari':
-		"Checks that Masakari is reachable and would accept a notification, and that its failover segments match Consul's nodes.",
-	'hostmonitor-fencing':
-		"Reads the power state of each host's BMC, and with `fencing.block` Ceph's clients. Only with fencing.",
-	'hostmonitor-events': 'Runs the program `events.run` for each event. Only if that is set.',
-	'hostmonitor-room':
-		"Forecasts whether each host's VMs would fit on the other hosts. It reads OpenStack every 10 min, and repeats its result in between. Only with Keystone.",
-};
-
-function checksTable(): string {
-	const checks = agentFileOf(minimalConfig().settings.hub).services?.[0]?.checks ?? [];
-	requireDescriptions(
-		checks.map(({ id }) => id),
-		Object.keys(checkPurposes),
-		'scripts/lib/docs/blocks.ts',
-	);
-	return table(
-		['Check', 'Interval', 'Timeout', 'Purpose'],
-		checks.map(({ id, interval, timeout }) => [
-			code(id),
-			interval,
-			timeout,
-			checkPurposes[id] ?? '',
-		]),
-	);
+	return table(['Code', 'Level', 'Example'], rows);
 }
 
 function defaultMatrixTable(): string {
@@ -87,10 +55,13 @@ function defaultMatrixTable(): string {
 type Block = (argument: string, samples: readonly Finding[]) => string | undefined;
 
 const blocks: Readonly<Record<string, Block>> = {
-	watches: watchesTable,
-	checks: checksTable,
+	commands: commandsTable,
+	synopsis: () => codeBlock('text', generalHelp()),
+	help: helpSections,
+	findings: (_, samples) => findingsTable(samples),
+	alerts: alertsTable,
+	'ansible-variables': variablesTable,
 	'default-matrix': defaultMatrixTable,
-	help: helpBlock,
 	example: (name) => examples[name],
 	finding: (findingCode, samples) => {
 		const sample = samples.find((candidate) => candidate.code === findingCode);
@@ -110,4 +81,20 @@ export function withBlocksFilled(file: string, text: string, samples: readonly F
 		if (content === undefined) throw new Error(`${file}: ${start} names no known block`);
 		return [start, content, end].join('\n\n');
 	});
+}
+
+/**
+ * Returns the new text of each file that differs from the code, by its path. Throws if a variable or
+ * a finding has no description.
+ */
+export function stalePages(samples: readonly Finding[]): Map<string, string> {
+	const manual = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+		.filter((name) => name.endsWith('.md'))
+		.map((name) => `docs/${name}`);
+	const texts = new Map([
+		['scripts/ansible/roles/hostmonitor/meta/argument_specs.yml', argumentSpecs()],
+	]);
+	for (const path of ['README.md', 'checks/README.md', ...manual])
+		texts.set(path, withBlocksFilled(path, readRepositoryFile(path), samples));
+	return new Map([...texts].filter(([path, text]) => readRepositoryFile(path) !== text));
 }

@@ -17,12 +17,6 @@ export function table(header: readonly string[], rows: readonly (readonly string
 	return [line(header), `|${'---|'.repeat(header.length)}`, ...rows.map(line)].join('\n');
 }
 
-/** Returns a generated page: a title, a notice for editors, and the paragraphs. */
-export function page(title: string, source: string, paragraphs: readonly string[]): string {
-	const notice = `<!-- Do not edit: \`npm run docs\` generates this page from ${source}. -->`;
-	return `${[`# ${title}`, notice, ...paragraphs].join('\n\n')}\n`;
-}
-
 /** Returns the anchor of a Markdown heading. */
 export const anchorOf = (heading: string): string =>
 	heading

@@ -2,17 +2,20 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
 import { annotationShapes } from '../../../handlers/lib/model/annotations.ts';
+import { gateCodes } from '../../../handlers/lib/model/hold.ts';
+import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
+import { helpTexts } from '../../../handlers/lib/report/prometheus.ts';
 import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { knownTopLevelKeys } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { variableRows } from '../../../scripts/lib/docs/ansible.ts';
-import { withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
-import { requireDescriptions } from '../../../scripts/lib/docs/markdown.ts';
-import { metricSources } from '../../../scripts/lib/docs/metrics.ts';
-import { stalePages } from '../../../scripts/lib/docs/pages.ts';
-import { readRepositoryFile } from '../../../scripts/lib/docs/repository.ts';
+import { stalePages, withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
+import { code, requireDescriptions } from '../../../scripts/lib/docs/markdown.ts';
+import { renderWatchesAndChecks } from '../../../scripts/lib/install/agent-config.ts';
+import { readRepositoryFile } from '../../../scripts/lib/repository.ts';
 import { everyFinding } from '../../fixtures/samples/every-finding.ts';
 
 test('every generated page is up to date, and everything in it has a description', () => {
@@ -57,12 +60,44 @@ test("the page of KV keys has an example of each, which today's code reads", () 
 	parseOutbox(JSON.parse(values.get(outboxKey) ?? ''), outboxKey);
 });
 
+const metricsPage = readRepositoryFile('docs/reference/metrics.md');
+const metricRows = [
+	...metricsPage.matchAll(/^\| `hostmonitor_(\w+)` \| \w+ \|(.*?)\| \w+ \| (.*) \|$/gm),
+];
+
+test('the page of metrics has each with its help text, and all values of its labels', () => {
+	assert.deepEqual(
+		Object.fromEntries(metricRows.map(([, name, , text]) => [name, text])),
+		helpTexts,
+	);
+	for (const values of [snapshotLists, gateCodes, finalStatuses])
+		assert.ok(metricsPage.includes(values.map(code).join(', ')), values.join());
+});
+
 test('the documented labels are those of the metrics that a real cloud exported', () => {
 	const exported = readRepositoryFile('test/fixtures/released/01cac0f/metrics.txt');
-	for (const [name, [, ...labels]] of Object.entries(metricSources)) {
+	for (const [, name, labels = ''] of metricRows) {
 		const [sample] = new RegExp(`^hostmonitor_${name}[{ ].*`, 'm').exec(exported) ?? [];
-		if (sample) assert.deepEqual(sample.match(/\w+(?==")/g) ?? [], labels, name);
+		if (sample) assert.deepEqual(sample.match(/\w+(?==")/g), labels.match(/\w+/g), name);
 	}
+});
+
+test('the page on the architecture has each check with its interval and timeout', () => {
+	const { content } = renderWatchesAndChecks({
+		networks: ['a'],
+		hub: 'a',
+		network: 'a',
+		kvPrefix: 'p',
+		configFile: '/c',
+		hasFencingCheck: true,
+		hasEventsCheck: true,
+		hasCapacityCheck: true,
+	});
+	const checks: Record<string, string>[] = JSON.parse(content).services[0].checks;
+	assert.deepEqual(
+		readRepositoryFile('docs/architecture.md').match(/^\| `hostmonitor-\w+` \| \w+ \| \w+/gm),
+		checks.map(({ id, interval, timeout }) => `| \`${id}\` | ${interval} | ${timeout}`),
+	);
 });
 
 const [start, end] = ['<!-- generated: default-matrix -->', '<!-- end generated -->'];
@@ -78,7 +113,7 @@ for (const [what, lines, message] of [
 	['without an end', [start, 'text'], /is not followed by/],
 	['whose end belongs to the next block', [start, 'text', start, end], /is not followed by/],
 	['of an unknown kind', ['<!-- generated: other -->', end], /names no known block/],
-	['with an unknown argument', ['<!-- generated: help other -->', end], /names no known block/],
+	['with an unknown argument', ['<!-- generated: example other -->', end], /names no known block/],
 ] as const) {
 	test(`a block ${what} is an error`, () => assert.throws(() => fill(...lines), message));
 }

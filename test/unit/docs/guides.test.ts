@@ -12,9 +12,9 @@ import {
 } from '../../../handlers/lib/schema/files/fencing-file.ts';
 import { parseMatrix } from '../../../handlers/lib/schema/files/matrix-file.ts';
 import { helpOf } from '../../../scripts/lib/cli/help.ts';
-import { readRepositoryFile, root } from '../../../scripts/lib/docs/repository.ts';
 import { minimalConfig, standardNetworks } from '../../../scripts/lib/docs/settings.ts';
 import { commands } from '../../../scripts/lib/main.ts';
+import { readRepositoryFile, root } from '../../../scripts/lib/repository.ts';
 
 const guides = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'));
 const pages = ['README.md', ...guides.map((name) => `docs/${name}`)].map((path) => ({

@@ -22,7 +22,7 @@ const layers: readonly (readonly string[])[] = [
 	below('scripts/lib/', 'rehearse/', 'configure/'),
 	below('scripts/lib/', 'install/', 'operate/', 'receivers/'),
 	below('scripts/lib/', 'simulator/'),
-	below('scripts/lib/', 'cli/'),
+	below('scripts/lib/', 'cli/', 'repository.ts'),
 	['handlers/lib/'],
 	below('handlers/lib/', 'io/'),
 	below('handlers/lib/', 'schema/'),
