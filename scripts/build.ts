@@ -11,6 +11,7 @@ import { dirname, join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { standaloneValidators } from './lib/build/standalone.ts';
+import { readEmbeddedFiles } from './lib/install/embedded.ts';
 import { readAssets } from './lib/rehearse/page/assets.ts';
 import { root } from './lib/repository.ts';
 
@@ -59,7 +60,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		write: false,
 		logLevel: 'warning',
 		logOverride: { 'empty-import-meta': 'error' },
-		plugins: [await standaloneValidators(root), pageAssets()],
+		plugins: [await standaloneValidators(root), pageAssets(), embeddedFiles()],
 	});
 	checkBundles(metafile);
 	const launcher = await readFile(join(root, 'scripts/lib/build/launcher.ts'), 'utf8');
@@ -85,6 +86,12 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		files.push(codePath, path);
 	}
 	return files.map((path) => path.slice(workDir.length + 1));
+}
+
+function embeddedFiles(): Plugin {
+	const contents = `export const readEmbeddedFiles = () => (${JSON.stringify(readEmbeddedFiles())});`;
+	const filter = /\/install\/embedded\.ts$/;
+	return { name: 'embedded', setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })) };
 }
 
 /**

@@ -7,6 +7,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import type { Command } from './cli/command.ts';
 import { helpOf } from './cli/help.ts';
 import { commands, generalHelp } from './main.ts';
+import { readRepositoryFile } from './repository.ts';
 
 /** What is offered for a placeholder: a kind that the script looks up, or else fixed words. */
 const offers: Readonly<Record<string, string>> = {
@@ -49,49 +50,11 @@ function casesOf(name: string, command: Command): string {
 	].join('\n');
 }
 
-/** Returns the bash completion script. */
 export function bashCompletion(): string {
-	const names = Object.keys(commands);
 	const cases = Object.entries(commands).map(([name, command]) => casesOf(name, command));
-	return `# Made from the help of hostmonitor ${manifest.version}.
-_hostmonitor() {
-	local current=\${COMP_WORDS[COMP_CWORD]} previous='' word command='' config=()
-	local options='${optionsIn(generalHelp())}' offer='${names.join(' ')}'
-	local -A values=([--config]=@files)
-	# Bash splits --option=value into three words.
-	[[ $current == = ]] && current=''
-	for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
-		[[ $word == = ]] && continue
-		if [[ $previous == --config ]]; then
-			config=(--config "\${word/#\\~/$HOME}")
-		elif [[ -z $command && " $offer " == *" $word "* ]]; then
-			command=$word
-		fi
-		previous=$word
-	done
-	case $command in
-${cases.join('\n')}
-	esac
-	if [[ $previous == --* && \${values[$previous]+set} ]]; then
-		offer=\${values[$previous]}
-	elif [[ $current == -* || -z $offer ]]; then
-		offer=$options
-	fi
-	case $offer in
-	@files)
-		compopt -o filenames -o default 2>/dev/null
-		mapfile -t COMPREPLY < <(compgen -f -- "$current")
-		;;
-	@directories)
-		compopt -o filenames -o dirnames 2>/dev/null
-		mapfile -t COMPREPLY < <(compgen -d -- "$current")
-		;;
-	@*)
-		offer=$(timeout --foreground 3 "$1" names "\${offer#@}" "\${config[@]}" 2>/dev/null)
-		;&
-	*) mapfile -t COMPREPLY < <(compgen -W "$offer" -- "$current") ;;
-	esac
-}
-complete -F _hostmonitor hostmonitor
-`;
+	return readRepositoryFile('scripts/package/completion.bash')
+		.replace('%VERSION%', manifest.version)
+		.replace('%OPTIONS%', optionsIn(generalHelp()))
+		.replace('%COMMANDS%', Object.keys(commands).join(' '))
+		.replace('%CASES%', () => cases.join('\n'));
 }

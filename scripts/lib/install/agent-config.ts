@@ -1,6 +1,6 @@
 /**
- * Renders the configuration files and the systemd unit of the Consul agents. All functions are
- * pure: the same input gives the same bytes.
+ * Renders the configuration files of the Consul agents. All functions are pure: the same input
+ * gives the same bytes.
  */
 
 import { posix } from 'node:path';
@@ -338,59 +338,3 @@ export function renderSite(input: SiteInput): RenderedFile {
 		}),
 	});
 }
-
-/** Renders the systemd template unit of the agents. The instance name is the network. */
-export const renderUnit = (): RenderedFile => ({
-	name: 'systemd/consul@.service',
-	content: String.raw`# One Consul agent a network: systemctl enable --now consul@management consul@tenant consul@storage
-# Its configuration is /etc/consul.d/NETWORK/, its further flags are in /etc/default/consul-NETWORK.
-
-[Unit]
-Description=Consul agent of the %i network
-Documentation=https://developer.hashicorp.com/consul/docs
-Wants=network-online.target
-# Stopped in the reverse order: the network is still up when the agent says that it leaves.
-After=network-online.target
-ConditionDirectoryNotEmpty=/etc/consul.d/%i
-# A dead agent looks like a dead network: it is restarted for ever.
-StartLimitIntervalSec=0
-
-[Service]
-User=consul
-Group=consul
-Environment=CONSUL_ARGS=
-EnvironmentFile=-/etc/default/consul-%i
-StateDirectory=consul/%i
-StateDirectoryMode=0750
-# For the agents' sockets. All of them share it: without the second line, stopping one agent deletes the others'.
-RuntimeDirectory=consul
-RuntimeDirectoryPreserve=yes
-# For handlers and checks, which run as the agent's user: compiled code, and Keystone's tokens.
-CacheDirectory=hostmonitor
-CacheDirectoryMode=0700
-ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/%i -data-dir=/var/lib/consul/%i $CONSUL_ARGS
-ExecReload=/bin/kill -HUP $MAINPID
-# A controller does not leave. If it is a compute host, too, it goes into maintenance while the system shuts down.
-# One agent's unit does that, and the others wait for it. Root runs no code from the agent's cache.
-ExecStop=-+/bin/sh -c '[ "$$(systemctl is-system-running)" != stopping ] || ! command -v hostmonitor >/dev/null || \
-	{ umask 077; exec 9>/run/hostmonitor-shutdown.lock; \
-	if flock -n 9; then env -u CACHE_DIRECTORY timeout 50 hostmonitor shutting-down; else flock 9; fi; }'
-# A client leaves on SIGINT and not on SIGTERM, a server on neither (client.json, server.json). So a
-# host that shuts down leaves, and a restarted unit, or a stopped one, is no leave. systemd would send
-# SIGTERM as soon as this ends: it waits. As root, because the bus may be gone by then.
-ExecStop=+/bin/sh -c 'signal=TERM; \
-	[ "$$(systemctl is-system-running)" != stopping ] || signal=INT; \
-	! kill -s "$$signal" "$$MAINPID" || \
-	exec tail --pid="$$MAINPID" -s 0.2 -f /dev/null'
-# For each of these commands. A leave takes 4 s on an idle host, but a shutdown keeps the host busy.
-TimeoutStopSec=60
-Restart=always
-RestartSec=2
-# An agent ends with 0 where it left, and at no other end: consul leave holds until the unit is started.
-RestartPreventExitStatus=0
-LimitNOFILE=65536
-
-[Install]
-WantedBy=multi-user.target
-`,
-});

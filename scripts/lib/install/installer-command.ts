@@ -12,8 +12,9 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { parseNewHostNames } from '../cli/host-arguments.ts';
-import { firstConsulVersionWith, renderUnit, rpcPort } from './agent-config.ts';
+import { firstConsulVersionWith, rpcPort } from './agent-config.ts';
 import { ensureCertificates } from './authorities.ts';
+import { readEmbeddedFiles } from './embedded.ts';
 import { type AgentToInstall, type FileToInstall, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
 import {
@@ -85,7 +86,10 @@ async function filesForHost(
 		});
 	});
 	// Controllers get the unit from the package, unless hostmonitor was installed with npm.
-	const unit = { path: '/etc/systemd/system/consul@.service', content: renderUnit().content };
+	const unit = {
+		path: '/etc/systemd/system/consul@.service',
+		content: readEmbeddedFiles().agentUnit,
+	};
 	const hostFiles =
 		role === 'controller'
 			? [

@@ -1,11 +1,11 @@
 /**
- * Assembles the shell script that installs the agents of one host. It is pure: the same input gives
- * the same bytes.
+ * Assembles the shell script that installs the agents of one host. The same input gives the
+ * same bytes.
  */
 
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
-import { installerShellFunctions } from './installer-steps.ts';
+import { readEmbeddedFiles } from './embedded.ts';
 
 /** A file that the script writes. */
 export interface FileToInstall {
@@ -100,7 +100,7 @@ export function installerText({
 		// The caller's CONSUL_* variables may refer to another agent.
 		'for name in $(env | grep -o \'^CONSUL_[A-Z_]*\'); do unset "$name"; done',
 		...(managementToken ? [`export CONSUL_HTTP_TOKEN=${managementToken}`] : []),
-		installerShellFunctions,
+		readEmbeddedFiles().installerSteps,
 		...files.map(putCommand),
 		...agents.map((agent) => `${agentCommand(agent)}; check_agent`),
 		createUserCommands,

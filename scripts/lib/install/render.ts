@@ -18,13 +18,13 @@ import {
 	renderServer,
 	renderSite,
 	renderTls,
-	renderUnit,
 	renderWatchesAndChecks,
 	type SiteInput,
 	tlsFileNames,
 } from './agent-config.ts';
 import { ensureCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
+import { readEmbeddedFiles } from './embedded.ts';
 import { readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
 import { renderReachChecks } from './reach-checks-file.ts';
@@ -259,7 +259,8 @@ async function run(call: Call): Promise<CommandResult> {
 		return { text: lines.join('\n'), error };
 	}
 	const hostSecrets = await loadOrCreateHostSecrets(values.host, certificates, { isDryRun: check });
-	const files: RenderedFile[] = role && !network ? [renderUnit()] : [];
+	const unit = { name: 'systemd/consul@.service', content: readEmbeddedFiles().agentUnit };
+	const files: RenderedFile[] = role && !network ? [unit] : [];
 	for (const networkName of networks) {
 		if (!role) files.push(await watchesAndChecksFile(config, networkName, values));
 		for (const file of role

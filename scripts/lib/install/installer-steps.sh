@@ -1,13 +1,9 @@
-/**
- * The shell functions of the installer script. The script first checks all agents (`check_agent`),
- * then writes all files (`write`), and then starts, reloads or restarts the agents (`apply`).
- */
+# shellcheck shell=sh
+# The installer's functions. It first checks all agents (check_agent), then writes all files (write),
+# and then starts, reloads or restarts the agents (apply). They read the variables CHECK, HOST and
+# SERVERS. SERVERS is the number of controllers, and empty on a compute host.
 
-/**
- * Functions that stage files in a temporary directory, and install them once all guards have
- * passed.
- */
-const fileFunctions = `
+# Files are staged in this directory, and installed once all guards have passed.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -55,14 +51,12 @@ write() {
 		mv "$path.new" "$path"
 		echo "written: $path"
 	done
-}`;
+}
 
-/**
- * Guards that abort the script before it does harm. Above all, a server is restarted only if the
- * others keep a quorum. An agent that cannot be queried is not restarted, because the quorum may
- * depend on it.
- */
-const guardFunctions = String.raw`
+# Guards that abort the script before it does harm. Above all, a server is restarted only if the
+# others keep a quorum. An agent that cannot be queried is not restarted, because the quorum may
+# depend on it.
+
 run_consul() { timeout 40 consul "$@" 2>"$work/error" </dev/null; }
 has_leader() { run_consul operator raft list-peers >"$work/peers"; }
 was_leaderless() { grep -q 'No cluster leader' "$work/error"; }
@@ -158,9 +152,8 @@ guard_files() {
 	! run_consul validate "$work/all-$network" "$work/data.json" >/dev/null || return 0
 	! grep -q bind_addr "$work/error" || fail "$unit: this host has no interface $interface with an address. Nothing was changed. Check agents.networks.$network.interface."
 	fail "$unit: Consul rejects the new configuration, so nothing was changed: $(cat "$work/error")"
-}`;
+}
 
-const agentFunctions = `
 # NETWORK ADDRESS FOLDER INTERFACE PORTS: selects the agent for the next step.
 agent() {
 	network=$1 address=$2 folder=$3 interface=$4 ports=$5 unit=consul@$1
@@ -225,12 +218,6 @@ apply() {
 	# Compat 0.2.0: with that release's files, an old keyring would take effect again.
 	rm -f "$todo-$network" "/var/lib/consul/$network/serf/local.keyring"
 	use_address "$address"
-	within 60 "$is_back" || fail "$unit has its new files, but did not join a cluster with a leader within 60 s. $(cat "$work/error")" \\
+	within 60 "$is_back" || fail "$unit has its new files, but did not join a cluster with a leader within 60 s. $(cat "$work/error")" \
 		"Check the controllers and the firewall. For the agent's log, run: journalctl -u $unit"
-}`;
-
-/**
- * All functions. They read the variables CHECK, HOST and SERVERS. SERVERS is the number of
- * controllers, and empty on a compute host.
- */
-export const installerShellFunctions = [fileFunctions, guardFunctions, agentFunctions].join('\n');
+}
