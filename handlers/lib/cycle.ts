@@ -32,7 +32,6 @@ import {
 	renewViewSession,
 } from './store.ts';
 
-/** The plan of one cycle, and the result of acting on it. */
 export interface Cycle {
 	readonly plan: Plan;
 	readonly result: ActResult;

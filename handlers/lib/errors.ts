@@ -50,7 +50,6 @@ export class ConfigError extends HostmonitorError {
 	readonly code = 'CONFIG';
 }
 
-/** An invalid command line. */
 export class UsageError extends HostmonitorError {
 	readonly code = 'USAGE';
 }

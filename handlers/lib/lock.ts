@@ -9,7 +9,6 @@ import { messageOf } from './errors.ts';
 import { timers, timersMs } from './model/timers.ts';
 import { journalTexts } from './report/journal.ts';
 
-/** A lock that this process holds. */
 export interface Lock {
 	readonly session: string;
 	release(): Promise<void>;

@@ -33,7 +33,6 @@ interface Limits {
 	readonly latestRequestStartSeconds: number;
 	/** This long after the start, the run has ended its readings, and starts no fencing round. */
 	readonly fenceDeadlineSeconds: number;
-	/** The timeout of one GET request to Masakari. */
 	readonly masakariGetTimeoutMs: number;
 }
 
@@ -47,7 +46,6 @@ export const novaLimits = {
 /** The context of a real executable, with its configuration and Consul clients. */
 export interface OpenedContext extends Context {
 	readonly config: Config;
-	/** Returns the client of this controller's local agent on a network. */
 	readonly consulAgentOf: (network: string) => Consul;
 }
 

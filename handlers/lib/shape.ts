@@ -42,10 +42,8 @@ export const matching = (pattern: string, description: string) => ({
 	description,
 });
 
-/** Exactly this value. */
 export const exactly = <const T>(value: T): Shape<T> => ({ const: value });
 
-/** One of these strings. */
 export const oneOf = <const T extends string>(...values: T[]): Shape<T> => ({
 	type: 'string',
 	enum: values,
@@ -68,7 +66,6 @@ export const recordOf = <T>(values: Shape<T>): Shape<Readonly<Record<string, T>>
 
 type Optional = { readonly [isOptional]: true };
 
-/** Marks a key of an `object` as optional. */
 export const optional = <T>(shape: Shape<T>): Shape<T> & Optional => ({
 	...shape,
 	[isOptional]: true,

@@ -261,7 +261,6 @@ export async function recordHandlerRun(
 	});
 }
 
-/** Updates the BMC faults that this controller has found. */
 export async function updateBmcFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	update: (before: BmcFaults | null) => BmcFaults,

@@ -30,7 +30,6 @@ hostmonitor maintenance compute-1 --for 2h --reason "replace a DIMM"`,
 	'SEE ALSO': 'journalctl(1), systemctl(1), /usr/share/doc/hostmonitor/docs/README.md',
 };
 
-/** Returns the man page `hostmonitor.8`. */
 export function manualPage(): string {
 	const { version, description } = manifest;
 	const sections = Object.entries(commands).map(

@@ -24,7 +24,6 @@ export const uncountedShape = shape.oneOf(
 	'vm-limit',
 );
 
-/** A VM that is assigned to a host. */
 export type PlacedVm = shape.TypeOf<typeof placedVmShape>;
 export const placedVmShape = shape.object({
 	id: shape.string,
@@ -50,7 +49,6 @@ export const placedVmShape = shape.object({
 	uncounted: shape.optional(shape.listOf(uncountedShape)),
 });
 
-/** A compute host. */
 export interface Host {
 	readonly name: string;
 	readonly isUp: boolean;

@@ -50,7 +50,6 @@ function withVmSlots(cloud: Cloud): Cloud {
 /** Returns the cloud with the resources that Nova's scheduler counts. It can be applied twice. */
 export const withSchedulerResources = (cloud: Cloud): Cloud => withVmSlots(withVcpuFallback(cloud));
 
-/** Returns the sum of what these VMs need. */
 export const needsOf = (vms: readonly PlacedVm[] = []): Amounts =>
 	vms.map(({ needs }) => needs).reduce(addAmounts, {});
 

@@ -208,7 +208,6 @@ export class Scheduler {
 		return { needs, zone, isInZone, hosts };
 	}
 
-	/** Returns a filter for the hosts that the VM's server group allows. */
 	#serverGroupFilter(vm: PlacedVm, allocations: Allocations): (host: Host) => boolean {
 		const group = this.#groupOf.get(vm.id);
 		if (group === undefined) return () => true;

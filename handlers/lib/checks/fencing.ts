@@ -29,7 +29,6 @@ import { putAnnotation, readStored, updateBmcFaults } from '../store.ts';
  */
 const recheckDelayMs = 30_000;
 
-/** The devices of the fencing file. */
 interface FenceDevices {
 	/** Returns the file's entries, by its own spelling of the hosts' names. */
 	readonly loadAgents: () => ReadonlyMap<string, unknown>;

@@ -5,7 +5,6 @@
 
 import { connect, type Socket } from 'node:net';
 
-/** A stream of lines into the journal. */
 export interface Journal {
 	/** `priority` is a syslog level: 3 error, 4 warning, 6 info. */
 	write(priority: number, line: string): void;

@@ -85,7 +85,6 @@ function forecastText(forecast: CloudForecast): string {
 	].join('; ');
 }
 
-/** Summarises a capacity report in one line. */
 export const capacityText = ({ outlook: forecast, doubt }: CapacityReport): string =>
 	forecast
 		? forecastText(forecast) + notCountedClause(forecast)

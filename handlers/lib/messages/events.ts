@@ -37,7 +37,6 @@ function subjectText({ kind, level, code, host, sender, group }: QueuedEvent): s
 	return `${hosts} ${kind === 'host-back' ? 'is up again' : 'failed, and has been evacuated'}`;
 }
 
-/** The input of the event program. */
 export interface EventInput {
 	readonly stdin: string;
 	readonly env: Readonly<Record<string, string>>;

@@ -16,7 +16,6 @@ const templates: Templates<FindingFacts> = {
 /** All finding codes. Each has a heading in the runbook, checks/README.md. */
 export const findingCodes: readonly string[] = Object.keys(templates);
 
-/** Returns the message for a finding's code and facts. */
 export function messageFor<C extends Code>(
 	code: C,
 	facts: FindingFacts[C],

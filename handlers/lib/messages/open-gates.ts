@@ -2,7 +2,6 @@
 
 import type { GateCode } from '../model/hold.ts';
 
-/** The facts that the descriptions of open gates need. */
 interface OpenGateFacts {
 	/** The controllers that would recover the host. */
 	readonly voters: readonly string[];

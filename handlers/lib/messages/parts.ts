@@ -38,7 +38,6 @@ export function lineOf({ summary, evidence, outlook, next }: Parts, maxLength = 
 	return shorten(sentences(summary, shown, rest), Infinity);
 }
 
-/** Returns the finding with another message. */
 export function reworded(found: Finding, wording: Wording): Finding {
 	return { ...found, ...wording, text: lineOf({ ...found, ...wording }) };
 }

@@ -65,7 +65,6 @@ function returnAdvice(incident: Incident | ClosedIncident): Omit<Wording, 'summa
 	return { outlook, next: ensureOffStep('it'), ...onlyIf('Once it is repaired and up', fix) };
 }
 
-/** The wording of a recovery that Masakari has finished. */
 export function recoveredWording(incident: Recovery): Wording {
 	const { name, vms, status_at } = incident;
 	const endedAt = vms?.last_at ?? status_at;

@@ -7,7 +7,6 @@ export interface Outbox {
 	readonly events: readonly QueuedEvent[];
 }
 
-/** One event and the progress of its delivery. */
 export interface QueuedEvent {
 	readonly id: string;
 	/**

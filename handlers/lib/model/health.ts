@@ -34,9 +34,7 @@ export interface NodeReading {
  * The identity of this controller's agent on a network, from its gossip tags. Any may be missing.
  */
 export interface OwnAgent {
-	/** The node id. */
 	readonly id?: string;
-	/** The datacenter. */
 	readonly dc?: string;
 	/** Consul's version, such as `1.14.11`. */
 	readonly version?: string;
@@ -76,10 +74,8 @@ export type Reading =
 	  }
 	| { readonly ok: false; readonly error: string };
 
-/** The reading of a network that could be read. */
 export type SuccessfulReading = Extract<Reading, { ok: true }>;
 
-/** The readings of all networks in one cycle, by network name. */
 export type NetworkReadings = Readonly<Record<string, Reading>>;
 
 /** For each host that has reach checks, the ids of those that pass. */

@@ -10,7 +10,6 @@ import type { Vector } from './health.ts';
 import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';
 import type { powerOffMode } from './settings.ts';
 
-/** A host's open incident. */
 export interface Incident {
 	readonly version: 1;
 	/** The host's name in Masakari, which may have more or less of the domain than Consul's. */
@@ -59,7 +58,6 @@ export interface Incident {
 export interface Attempt {
 	/** Counts the attempts. It is 0 before the first, while the host is being fenced. */
 	readonly number: number;
-	/** The controller that began the attempt. */
 	readonly controller: string;
 	/** The notification's timestamp. Retries keep it, until Masakari has definitely refused it. */
 	readonly generated_time: string;
@@ -186,7 +184,6 @@ export const commandRecordShape = shape.object({
 	at: shape.time,
 });
 
-/** An incident in the history. */
 export interface ClosedIncident extends Incident {
 	readonly closed_at: number;
 	readonly reason: 'returned' | 'forgotten';

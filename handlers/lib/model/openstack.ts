@@ -55,7 +55,6 @@ export interface Vm {
 	readonly status: string;
 	/** Why it is in `ERROR`, such as `No valid host was found.` */
 	readonly fault: string | null;
-	/** The id of its project. */
 	readonly project?: string;
 	/** It has no image, so it keeps its disk when it is evacuated. */
 	readonly bootsFromVolume?: true;
@@ -75,7 +74,6 @@ export interface NotificationRow {
 	readonly status: NotificationStatus;
 }
 
-/** A host of a failover segment. */
 export interface SegmentHost {
 	readonly uuid: string;
 	/** The name in Masakari, which compares names case-sensitively. */

@@ -155,7 +155,6 @@ export interface HostFacts {
 	readonly upDespiteConsul: readonly string[];
 	/** The networks on which its kernel refuses the probes, while nothing else runs on it. */
 	readonly onlyKernelOn: readonly string[];
-	/** Its open incident. */
 	readonly incident: Incident | undefined;
 	/** This controller's state of the host from the previous cycle. */
 	readonly last: HostState | undefined;

@@ -11,7 +11,6 @@ import { finding } from './findings.ts';
 import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
 
-/** Returns a report that has no forecast, only the reason for that. */
 export const reportWithoutForecast = (
 	reason: UnknownReason,
 	read_at: number | null,
@@ -21,7 +20,6 @@ export const reportWithoutForecast = (
 	doubt: reason,
 });
 
-/** Returns the cached report, or a report without a forecast if it is outdated. */
 export function reportUnlessOutdated(cached: CapacityReport, now: number): CapacityReport {
 	const { read_at } = cached;
 	const isOld = read_at !== null && Math.abs(now - read_at) > timersMs.forecastLifetime;

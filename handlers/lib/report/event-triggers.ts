@@ -263,7 +263,6 @@ export interface EventObservation {
 	readonly progressFor?: (observer: string) => ((host: string) => HostProgress) | null;
 }
 
-/** Returns all conditions that call for an event now. */
 export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
 	const { world, view } = plan;
 	const { stored, self, settings, uptime, now } = world;

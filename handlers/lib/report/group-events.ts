@@ -20,7 +20,6 @@ type GroupEvent = QueuedEvent & { readonly group: EventGroup };
 export const isOpenGroupEvent = (event: QueuedEvent): event is GroupEvent =>
 	event.group !== undefined && event.state !== 'young' && event.ongoing !== null;
 
-/** Returns the hosts that a trigger is about. */
 export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[] =>
 	group?.hosts ?? (host === null ? [] : [host]);
 
@@ -40,7 +39,6 @@ function wasAlreadyAnnounced(
 	return isAsSevere && (group.unreachable || !trigger.isUnreachable);
 }
 
-/** Whether the event covers any host of the trigger. */
 export function coversAny(event: GroupEvent, trigger: EventTrigger): boolean {
 	const hosts = new Set(hostsOfTrigger(trigger));
 	return wasAlreadyAnnounced(event, trigger) && event.group.hosts.some((host) => hosts.has(host));

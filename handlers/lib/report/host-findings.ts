@@ -122,7 +122,6 @@ export function standingProof(incident: Incident, hasRun: boolean): NotifiedHost
 	return proof === 'block' || !(hasRun || stillSendsHeartbeats(incident)) ? proof : undefined;
 }
 
-/** Returns the finding for the recovery of a host that Masakari was notified of. */
 export function recoveryFinding(
 	incident: Incident,
 	{ isBack, isUp = isBack, hasReturnedEarly = false }: HostCondition,

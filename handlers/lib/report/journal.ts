@@ -75,7 +75,6 @@ export function changeText(change: Change): string {
 	}
 }
 
-/** The log message for each action. */
 export const journalTexts = {
 	poweringOff: (name: string) => `powering ${name} off`,
 	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,

@@ -234,7 +234,6 @@ function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 	});
 }
 
-/** Returns the queue after one cycle. */
 export function decideQueue(
 	stored: EventQueue,
 	observation: EventObservation,

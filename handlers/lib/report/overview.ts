@@ -46,7 +46,6 @@ function repeatsFault({ code, why: facts }: Finding, fault: Finding): boolean {
 	return code === 'stands-back' && fault.why.error.includes(facts.error);
 }
 
-/** Returns the hosts that a finding is about. */
 function hostsOf({ code, host, why: facts }: Finding): string[] {
 	if (code === 'segment-disabled') return facts.names.map(hostIdOf);
 	return host === null ? [] : [host];

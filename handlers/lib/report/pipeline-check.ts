@@ -220,7 +220,6 @@ export interface FailureCounts {
 	readonly held: number;
 }
 
-/** Counts the failed and the held hosts after a cycle. */
 export function countFailedAndHeld({ view }: Plan): FailureCounts {
 	const states = [...view.hosts.values()];
 	return {

@@ -58,7 +58,6 @@ export interface Sample {
 	readonly value: number;
 }
 
-/** A metric with all its samples. */
 export interface Metric {
 	readonly name: MetricName;
 	readonly type: 'gauge' | 'counter';

@@ -36,7 +36,6 @@ type Reason =
 	| 'notifiers'
 	| 'networks';
 
-/** The finding that explains why a host is unprotected. */
 export type UnprotectedFinding = Finding & { readonly reason: Reason };
 
 /**

@@ -80,7 +80,6 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
 }
 
-/** Returns the triggers for all findings that have one of `recoveryFailureCodes`. */
 export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
 	const { stored } = plan.world;
 	const triggersOf = (members: Members): EventTrigger[] => {

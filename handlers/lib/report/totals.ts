@@ -6,7 +6,6 @@ import type { Totals } from '../model/kv.ts';
 /** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
 export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, result: string];
 
-/** Returns the counter increments that this change of an incident causes. */
 export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
 	const { outcome } = after.attempt;
 	const { masakari_status: status, fencing } = after;
@@ -21,7 +20,6 @@ export function incrementsOf(before: Incident, after: Incident): CounterIncremen
 	];
 }
 
-/** Returns the totals with these increments added. */
 export function addIncrements(
 	before: Totals | null,
 	increments: readonly CounterIncrement[],

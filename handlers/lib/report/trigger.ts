@@ -18,7 +18,6 @@ export type EventKind =
 	| 'controller-fails'
 	| 'test';
 
-/** A condition that causes an event. */
 export interface EventTrigger extends Message {
 	readonly kind: EventKind;
 	/** Distinguishes the trigger from others of its kind. All controllers compute the same values. */
@@ -49,7 +48,6 @@ export interface EventTrigger extends Message {
 	};
 }
 
-/** Returns the trigger with the message of a finding. */
 export function triggerOf(
 	kind: EventKind,
 	about: EventTrigger['about'],

@@ -87,7 +87,6 @@ export function versionedParser<Stored extends { readonly version: 1 }, Plain>(
 /** The nesting limit for JSON. The data of Consul, Masakari and hostmonitor stays far below it. */
 const maxJsonDepth = 64;
 
-/** The message for text that `isTooDeep` rejects. */
 export const tooDeepMessage = `nested deeper than ${maxJsonDepth} levels`;
 
 /**

@@ -60,7 +60,6 @@ export const string = (description: string) => ({
 	description,
 });
 
-/** One of the given strings. */
 export const oneOf = (...values: readonly string[]) => ({
 	type: 'string',
 	enum: values,
@@ -97,10 +96,8 @@ export function parseDuration(text: string): number | undefined {
 	return unparsed === '' && text.trim() !== '' && !Number.isNaN(ms) ? Math.round(ms) : undefined;
 }
 
-/** The minimum and the maximum of a duration. */
 export type DurationBounds = readonly [from: string, to: string];
 
-/** The bounds of every duration in the configuration. */
 export const durationBounds = {
 	confirm: ['1s', '10m'],
 	fencing: ['2s', '2m'],
@@ -113,7 +110,6 @@ export const durationBounds = {
 export const expectedDurationText = ([from, to]: DurationBounds): string =>
 	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
-/** Whether a duration is within its bounds. */
 export function isWithinBounds(durationMs: number, [from, to]: DurationBounds): boolean {
 	return durationMs >= (parseDuration(from) ?? 0) && durationMs <= (parseDuration(to) ?? 0);
 }

@@ -34,7 +34,6 @@ interface AjvError {
 	readonly propertyName?: string;
 }
 
-/** A validator as ajv generates it. */
 interface AjvValidate {
 	(value: unknown): boolean;
 	errors?: readonly AjvError[] | null;

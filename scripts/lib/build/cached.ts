@@ -6,7 +6,6 @@ import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 
-/** The absolute path of `.cache/`. */
 export const cacheDirectory = resolve(import.meta.dirname, '../../../.cache');
 
 /**
@@ -30,7 +29,6 @@ export async function ensureCachedFolder(
 	return folder;
 }
 
-/** The version of Node that is bundled in the packages. */
 const nodeVersion = '24.24.0';
 
 /**

@@ -77,7 +77,6 @@ interface CollectionOptions {
 	readonly outDir: string;
 }
 
-/** Writes the collection's tarball, and returns its path. */
 export async function packCollection(options: CollectionOptions): Promise<string> {
 	const { version, packages, workDir, outDir } = options;
 	for (const [path, source] of Object.entries(sources))

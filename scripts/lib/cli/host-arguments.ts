@@ -17,7 +17,6 @@ import { hostIdOf, isValidNotificationName } from '../../../handlers/lib/model/n
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
 
-/** Returns every host that appears anywhere in KV. */
 export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	const { snapshots, incidents, views, maintenance, recover } = stored;
 	const inSnapshots = Object.values(snapshots).flatMap(({ value }) => [

@@ -42,5 +42,4 @@ export function durationText(ms: number): string {
 	return unit ? `${ms / unit[1]}${unit[0]}` : `${ms}ms`;
 }
 
-/** Formats the output of `--json`. */
 export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);

@@ -49,7 +49,6 @@ async function confirm(question: string): Promise<boolean> {
 	return /^y(es)?$/i.test(value.trim());
 }
 
-/** Returns the screen of this process. */
 export const openScreen = (): Screen => ({
 	columns: terminalOf(process.stdout)?.columns,
 	confirm:

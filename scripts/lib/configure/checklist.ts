@@ -12,10 +12,8 @@ import type { UnprotectedFinding } from '../../../handlers/lib/report/protection
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { durationText, tableText } from '../cli/tables.ts';
 
-/** All that the checklist depends on. */
 export interface ChecklistFacts {
 	readonly config: Config;
-	/** The findings of the online checks. */
 	readonly findings: readonly Finding[];
 	/** Each host's protection in mode `act` and without a pause. Null if it could not be observed. */
 	readonly protection: ReadonlyMap<string, UnprotectedFinding | null> | null;

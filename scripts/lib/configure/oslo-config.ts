@@ -23,7 +23,6 @@ export interface Ini {
 	readonly sections: ReadonlyMap<string, ReadonlyMap<string, Option>>;
 }
 
-/** Whether an option of this name holds a secret. */
 export const isSecretOption = (key: string): boolean =>
 	/pass|secret|token|transport_url|connection|_key$/i.test(key);
 

@@ -135,7 +135,6 @@ function accessRules(urls: AdminClient['urls']) {
 	});
 }
 
-/** Returns the text of a clouds.yaml that contains only this cloud. */
 function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: string): string {
 	const { authUrl, region, interface: endpointInterface, endpoint, tls } = cloud;
 	const keys = {

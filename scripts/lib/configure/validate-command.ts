@@ -85,7 +85,6 @@ function gracePeriodRows(settings: Settings): Row[] {
 	return rows;
 }
 
-/** The Masakari settings, formatted for the output. */
 interface MasakariSummary {
 	readonly rows: readonly Row[];
 	readonly warnings: readonly string[];

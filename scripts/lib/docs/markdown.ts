@@ -1,6 +1,5 @@
 /** Builds and reads the Markdown of the manual, as GitHub renders it. */
 
-/** Returns text as inline code. */
 export const code = (text: string): string =>
 	text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``;
 
@@ -17,7 +16,6 @@ export function table(header: readonly string[], rows: readonly (readonly string
 	return [line(header), `|${'---|'.repeat(header.length)}`, ...rows.map(line)].join('\n');
 }
 
-/** Returns the anchor of a Markdown heading. */
 export const anchorOf = (heading: string): string =>
 	heading
 		.replace(/^#+ /, '')

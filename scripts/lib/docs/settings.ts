@@ -11,7 +11,6 @@ import {
 
 const defaultFile = configPath(undefined, {});
 
-/** The networks of a standard installation. */
 export const standardNetworks = ['management', 'tenant', 'storage'];
 
 /** Loads a configuration that has the required keys, an empty `agents` section, and `extra`. */

@@ -8,19 +8,16 @@ import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' 
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { socketPathOf } from '../../../handlers/lib/schema/primitives.ts';
 
-/** One file of an agent's configuration directory. */
 export interface RenderedFile {
 	readonly name: string;
 	readonly content: string;
 }
 
-/** Returns a file with this content as JSON. */
 export const jsonFile = (name: string, content: Record<string, unknown>): RenderedFile => ({
 	name,
 	content: `${JSON.stringify(content, null, '\t')}\n`,
 });
 
-/** The input for the watches and checks of one network's agent. */
 export interface WatchesAndChecksInput {
 	/** Network names, in the order of the matrix. */
 	readonly networks: readonly string[];
@@ -36,7 +33,6 @@ export interface WatchesAndChecksInput {
 	readonly hasCapacityCheck?: boolean;
 	/** The directory in which `dist/` is installed. */
 	readonly prefix?: string;
-	/** The path of the Node.js binary. */
 	readonly node?: string;
 	/** The token that registers the service, if the cluster has ACLs. */
 	readonly serviceToken?: string | undefined;
@@ -125,7 +121,6 @@ export const firstConsulVersionWith = {
 	idleLimit: [2, 0, 4],
 } as const;
 
-/** The input for the configuration of one network's agent. */
 export interface AgentInput {
 	readonly network: string;
 	/** The index of the network, from 0. It determines the default ports. */
@@ -137,7 +132,6 @@ export interface AgentInput {
 	readonly version: ConsulVersion | null;
 	/** The RPC port. The next port is used for gossip. */
 	readonly port?: number | undefined;
-	/** Whether the controllers are also compute hosts. */
 	readonly isComputeHost?: boolean;
 	/**
 	 * Whether controllers use shorter gossip timings than Consul's defaults, to detect failures
@@ -177,7 +171,6 @@ function httpSettings(httpAddr: string, defaultPort: number) {
 export const rpcPort = (networkIndex: number, port?: number): number =>
 	port ?? 8300 + 10 * networkIndex;
 
-/** Returns the settings that the servers and clients of a network share. */
 function commonSettings({ network, networkIndex, httpAddr, port, version }: AgentInput) {
 	const serverPort = rpcPort(networkIndex, port);
 	const { addresses, port: httpPort, sockets } = httpSettings(httpAddr, 8500 + 10 * networkIndex);
@@ -201,7 +194,6 @@ function commonSettings({ network, networkIndex, httpAddr, port, version }: Agen
 	};
 }
 
-/** Renders `server.json`, for a controller's agent. */
 export function renderServer(input: AgentInput): RenderedFile {
 	const { networkIndex, controllerCount, version } = input;
 	return jsonFile('server.json', {

@@ -15,7 +15,6 @@ import { countText } from '../cli/tables.ts';
 import { runConsulTls } from './consul-program.ts';
 import { readKeyFile } from './secrets.ts';
 
-/** The validity of a new CA and of a new certificate. */
 const [caValidityDays, certificateValidityDays] = [3650, 1095];
 /**
  * A certificate that expires within this time is renewed, before the pipeline check would warn of

@@ -26,7 +26,6 @@ import {
 } from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
-/** The path of the configuration on a controller. */
 const installedConfigPath = '/etc/hostmonitor/hostmonitor.yaml';
 
 /**

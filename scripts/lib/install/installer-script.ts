@@ -7,7 +7,6 @@ import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 
-/** A file that the script writes. */
 export interface FileToInstall {
 	/** An absolute path. */
 	readonly path: string;
@@ -21,17 +20,14 @@ export interface FileToInstall {
 	readonly minConsulVersion?: ConsulVersion;
 }
 
-/** An agent that the script starts or updates. */
 export interface AgentToInstall {
 	readonly network: string;
 	readonly httpAddr: string;
 	readonly folder: string;
 	readonly interface?: string | undefined;
-	/** The TCP ports that the agent listens on. */
 	readonly ports: readonly number[];
 }
 
-/** Everything that is installed on one host. */
 export interface Installation {
 	readonly host: string;
 	readonly files: readonly FileToInstall[];

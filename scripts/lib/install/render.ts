@@ -41,7 +41,6 @@ export function parseRole(text: string | undefined): Role | undefined {
 	throw new UsageError(`--role ${text}: expected ${roles.join(' or ')}`);
 }
 
-/** The defaults for a configuration without `agents`. */
 const defaultAgents: AgentsConfig = {
 	version: null,
 	controllers: 3,
@@ -61,13 +60,11 @@ export const readGossipKey = async ({ agents }: Config, network: string, secrets
 	(await readOptionalSecretFile(agents?.networks[network]?.gossipKeyFile)) ??
 	secrets?.gossipKey(network);
 
-/** Returns the configuration with this Consul version, unless it already specifies one. */
 export function withDefaultConsulVersion(config: Config, version: ConsulVersion | null): Config {
 	const agents = config.agents ?? defaultAgents;
 	return { ...config, agents: { ...agents, version: agents.version ?? version } };
 }
 
-/** The paths of the executables and of Node on a controller. */
 interface ExecutablePaths {
 	readonly prefix?: string | undefined;
 	readonly node?: string | undefined;
@@ -111,7 +108,6 @@ async function watchesAndChecksFile(
 	return rendered;
 }
 
-/** Returns all files of one network's agent, for a controller or a compute host. */
 export async function renderAgentFiles(
 	config: Config,
 	network: string,

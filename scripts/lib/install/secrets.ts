@@ -44,7 +44,6 @@ function toUuid(bytes: Buffer): string {
 	return [...parts, `8${hex.slice(17, 20)}`, hex.slice(20, 32)].join('-');
 }
 
-/** Returns the keys and tokens that are derived from this secret. */
 export function secretsFrom(secret: string): Secrets {
 	const derive = (purpose: string) => createHmac('sha256', secret).update(purpose).digest();
 	return {

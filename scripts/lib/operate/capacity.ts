@@ -36,7 +36,6 @@ type VmDisks = Config['vmDisks'];
 export const diskLossLines = (disks: VmDisks): string[] =>
 	disks === 'local' || disks === 'ask' ? [`vm_disks: ${diskTexts[disks]}`] : [];
 
-/** Returns the capacity lines of `status`. */
 export function capacityLines(
 	report: CapacityReport | null,
 	disks: VmDisks,

@@ -96,7 +96,6 @@ async function releaseHoldIfConfirmed(
 
 type PausesByName = Readonly<Record<string, Override>>;
 
-/** Returns the pauses that have not expired. */
 function activePauses(pauses: Pauses | null, now: number): PausesByName {
 	const all = Object.entries(pauses?.pauses ?? {});
 	return Object.fromEntries(all.filter(([, pause]) => isInForce(pause, now)));
@@ -188,7 +187,6 @@ async function runResume(call: Call): Promise<CommandResult> {
 	return { text: [ended, ...pauseLines('Still paused: ', others), ...warnings].join('\n') };
 }
 
-/** Ends a pause. */
 export const resume: Command = {
 	usage: ['[NAME] [--yes] [--dry-run]'],
 	summary: 'end a pause',

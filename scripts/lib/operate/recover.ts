@@ -164,7 +164,6 @@ function nextStepsText(
 	return `${needsBmc ? bmcStep : 'its recovery will begin'} ${within}. Masakari is notified later, once ${conditions.join(' and ')}.`;
 }
 
-/** Describes what happens next to a host that has the override. */
 function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	const { host, name } = facts;
 	const { world } = currentPlan;

@@ -81,7 +81,6 @@ interface Status {
 	readonly hosts: Readonly<Record<string, HostStatus>>;
 	/** By host, the address that may be blocked in Ceph. */
 	readonly blocked: Readonly<Record<string, string>>;
-	/** The pauses, by name. */
 	readonly paused: Readonly<Record<string, Override>>;
 }
 

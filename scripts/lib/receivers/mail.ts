@@ -19,7 +19,6 @@ const loginPatterns = [
 	/^\s*(--)?url[\s=:]+"?(\w+:\/\/)?[^\s/]*@/im,
 ];
 
-/** Whether curl may log in with these options. */
 export const mayLogIn = (options: string): boolean =>
 	loginPatterns.some((pattern) => pattern.test(options));
 

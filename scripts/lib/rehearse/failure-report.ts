@@ -22,7 +22,6 @@ import {
 	type OperatorAction,
 } from './run-failure.ts';
 
-/** One entry in the timeline of a failure. */
 interface TimelineEntry {
 	readonly at: number;
 	readonly by: 'cloud' | 'hostmonitor' | 'check' | 'you';

@@ -26,7 +26,6 @@ export interface RehearsalInput {
 	readonly now: number;
 	readonly controllers: readonly string[];
 	readonly racks: readonly Rack[];
-	/** Whether the racks were derived from the host names. */
 	readonly areRacksByName: boolean;
 	/** Only these can fail in a rehearsal. */
 	readonly healthyHosts: readonly string[];
@@ -82,7 +81,6 @@ function kvWithAllHostsUp(
 	return { ...parseStored([], 1), snapshots: Object.fromEntries(networks.map((n) => [n, entry])) };
 }
 
-/** Returns the KV of an invented cloud, for `--hosts`. */
 export function inventedKv({ networks }: Settings, hosts: number, controllers: number): Stored {
 	const names = (stem: string, length: number) =>
 		Array.from({ length }, (_, i) => `${stem}-${`${i + 1}`.padStart(`${length}`.length, '0')}`);

@@ -69,7 +69,6 @@ const notSimulated = [
 const activePauses = ({ stored, now }: RehearsalInput) =>
 	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
 
-/** Returns one sentence that lists the names, or none if the list is empty. */
 const listIfAny = (names: readonly string[], what: string) =>
 	names.length > 0 ? [`${what}: ${nameListText(names)}.`] : [];
 

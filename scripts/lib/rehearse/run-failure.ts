@@ -191,7 +191,6 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	return outcome(waitingKind, lost.some((network) => readErrors[network]) ? 'blind' : null);
 }
 
-/** Whether the check advises this command for one of these hosts. */
 const isAdvised = (
 	kind: 'recover' | 'recoverOff',
 	hosts: readonly string[],

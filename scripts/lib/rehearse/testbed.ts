@@ -13,7 +13,6 @@ import type { MachineState } from '../simulator/machine.ts';
 import { Programs } from '../simulator/programs.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 
-/** An event that a failure injects, with its text for the timeline. */
 export interface InjectedEvent {
 	readonly at: number;
 	readonly hosts: readonly string[];
@@ -45,7 +44,6 @@ const masakariWaitSeconds = 180;
 export class Testbed {
 	readonly cloud: Cloud;
 	readonly input: RehearsalInput;
-	/** When the operator arrives. */
 	readonly operatorArrivesAt: number;
 	readonly injectedEvents: InjectedEvent[] = [];
 	readonly #silentBmcs = new Set<string>();

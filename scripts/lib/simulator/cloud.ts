@@ -41,7 +41,6 @@ import { createExpiringKv, type VirtualKv } from './virtual-kv.ts';
 import { VirtualMasakari } from './virtual-masakari.ts';
 import { VirtualNova } from './virtual-nova.ts';
 
-/** One controller, and the processes that run on it. */
 export interface Controller extends ControllerState {
 	/** False if its watches never fire. The periodic check must then be enough for a recovery. */
 	hasWatches: boolean;
@@ -106,7 +105,6 @@ export class Cloud implements Environment {
 	 */
 	isThrottled = false;
 	faults = () => noFaults;
-	/** Creates the observer of each new process. */
 	observerOf: (machine: ControllerState) => Observer = () => ({});
 	readonly #seed: number;
 	readonly #randoms = new Map<string, Random>();

@@ -56,7 +56,6 @@ export interface Environment {
 	readonly power: VirtualPower;
 	readonly ceph: VirtualCeph;
 	readonly nova: Pick<VirtualNova, 'forecast'>;
-	/** Returns the current fault probabilities. */
 	readonly faults: () => FaultRates;
 	/**
 	 * The blocking KV queries: the function that wakes each one, and the prefix that it waits for.
@@ -101,7 +100,6 @@ export interface Observer {
 	sawFault?(fault: FaultEvent): void;
 }
 
-/** One run of an executable. */
 interface ProcessRun {
 	readonly environment: Environment;
 	readonly machine: ControllerState;

@@ -249,7 +249,6 @@ export class Networks {
 		return this.on(network).isCut(node);
 	}
 
-	/** Returns the result of a controller's probe of an address. */
 	probe(name: string, target: string): ProbeResult {
 		const dot = target.lastIndexOf('.');
 		const [address, network] = [target.slice(0, dot), target.slice(dot + 1)];

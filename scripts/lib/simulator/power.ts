@@ -104,7 +104,6 @@ export class VirtualPower {
 		return isFree;
 	}
 
-	/** Returns the Nova client of one process. */
 	openNova(process: Process, controller: string, timeoutMs: number): Nova {
 		return this.#cloud.nova.open(process, controller, timeoutMs / 1000);
 	}

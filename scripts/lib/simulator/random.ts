@@ -19,7 +19,6 @@ export class Random {
 		this.random = seededRandom(seed);
 	}
 
-	/** Returns a random number in this range. */
 	between(from: number, to: number): number {
 		return from + this.random() * (to - from);
 	}
@@ -36,7 +35,6 @@ export class Random {
 		this.random = random;
 	}
 
-	/** Returns a random element. */
 	pick<T>(items: readonly T[]): T | undefined {
 		return items[Math.floor(this.between(0, items.length))];
 	}

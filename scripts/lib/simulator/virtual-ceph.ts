@@ -7,7 +7,6 @@ import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 
-/** The assumed time of one request. */
 const requestSeconds = 2;
 
 interface Surroundings {
@@ -76,7 +75,6 @@ export class VirtualCeph {
 		if (host) journal.emit('change', host);
 	}
 
-	/** Returns the client of one process. */
 	open(process: Process, controller: string): Ceph {
 		return async (action, address = '') => {
 			await process.sleep(requestSeconds);

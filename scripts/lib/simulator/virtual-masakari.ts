@@ -20,7 +20,6 @@ export interface VirtualRow extends NotificationRow {
 	status: NotificationRow['status'];
 	readonly host: string;
 	readonly createdAt: number;
-	/** The controller that sent the notification. */
 	readonly sender: string;
 }
 
@@ -79,12 +78,10 @@ export class VirtualMasakari {
 		this.#time = time;
 	}
 
-	/** The STOPPED notifications that it has accepted. */
 	get stoppedNotifications(): VirtualRow[] {
 		return this.rows.filter(({ event }) => event === 'STOPPED');
 	}
 
-	/** Makes Masakari unreachable for a while. */
 	makeUnreachable(from: number, to: number): void {
 		this.#time.at(from, () => Object.assign(this, { isUnreachable: true }));
 		this.#time.at(to, () => Object.assign(this, { isUnreachable: false }));

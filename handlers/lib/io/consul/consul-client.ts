@@ -154,7 +154,6 @@ export const readJson = async (
 	timeoutOption: Pick<ConsulCall, 'timeoutMs'> = {},
 ): Promise<unknown> => jsonOf(await consul.call({ method: 'GET', path, ...timeoutOption }), path);
 
-/** The limits of a blocking query. */
 export interface WaitOptions {
 	readonly waitMs: number;
 	/** Ends the wait early. */
@@ -206,7 +205,6 @@ export function consulIndexOf({ headers }: HttpResponse): number {
 	return Number.isSafeInteger(index) && index > 0 ? index : 0;
 }
 
-/** Returns the agent's own node name. */
 export async function readNodeName(consul: Consul): Promise<string> {
 	const path = '/v1/agent/self';
 	return parseAgentSelf(await readJson(consul, path), path).Config.NodeName;

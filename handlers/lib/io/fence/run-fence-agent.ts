@@ -98,7 +98,6 @@ async function runAgent(
 /** The agent's file name, for error messages. */
 const nameOf = ({ agent }: FenceAgent) => agent.slice(agent.lastIndexOf('/') + 1);
 
-/** Reads the power state of one BMC or outlet. */
 export async function readStatus(agent: FenceAgent, limits: FenceLimits): Promise<PowerReading> {
 	const result = await runAgent(agent, 'status', limits);
 	const errorReading = (error: string) =>
@@ -111,7 +110,6 @@ export async function readStatus(agent: FenceAgent, limits: FenceLimits): Promis
 	return isOff ? { kind: 'off' } : errorReading('exited with 2, but did not print Status: OFF');
 }
 
-/** Switches one BMC or outlet. */
 export async function switchPower(
 	agent: FenceAgent,
 	action: 'off' | 'on',

@@ -56,7 +56,6 @@ export async function openConnection(
 	};
 }
 
-/** A request, and where to connect for it. */
 export interface SingleRequest extends Omit<HttpRequest, 'path'> {
 	readonly url: string | URL;
 	readonly tls?: TlsFiles | undefined;

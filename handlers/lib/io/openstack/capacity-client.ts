@@ -333,7 +333,6 @@ async function withMissingVms(client: Client, cloud: Cloud): Promise<Cloud> {
  */
 const maxHostsWithoutCache = 50;
 
-/** The options of `readCloud`. */
 export interface ReadCloudOptions {
 	readonly settings: CapacitySettings;
 	/** The inventory that the previous read cached, if there is one. */

@@ -324,7 +324,6 @@ export function openConfiguredAuthorize(
 	};
 }
 
-/** The identity with which this controller calls Masakari. */
 export interface MasakariIdentity {
 	/**
 	 * Identifies the credentials and the Masakari. It is equal on all controllers with the same
@@ -338,7 +337,6 @@ export interface MasakariIdentity {
 	readonly readCredentialsExpiry: () => Promise<number | null>;
 }
 
-/** Loads the credentials of this configuration, and returns their identity. */
 export function loadMasakariIdentity(
 	{ masakari, file }: Pick<Config, 'masakari' | 'file'>,
 	env: Env,

@@ -29,7 +29,6 @@ type Get = (path: string) => Promise<HttpResponse>;
  */
 export const apiVersionHeader = { 'OpenStack-API-Version': 'instance-ha 1.0' };
 
-/** Returns a function that sends authorized GET requests to Masakari. */
 export function openGet(authorize: Authorize, options: RequestOptions): Get {
 	return (path) =>
 		sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
@@ -86,7 +85,6 @@ export async function readAllPages<T>(
 	throw new MasakariError(`GET ${path}: the list has more than ${maxPages} pages`);
 }
 
-/** How many segments are read in parallel. */
 const parallelSegments = 8;
 const hourMs = 3_600_000;
 

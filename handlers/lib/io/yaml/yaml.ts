@@ -107,7 +107,6 @@ interface Entry {
 	readonly tree: Tree;
 }
 
-/** The state of a traversal of a document. */
 interface Walk {
 	readonly yamlOptions: YamlOptions;
 	readonly anchors: Map<string, { readonly tree: Tree; readonly topKey: string }>;

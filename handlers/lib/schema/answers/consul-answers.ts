@@ -105,7 +105,6 @@ export const parseTxnResponse = parserOf(
 	}),
 );
 
-/** A check with its last output. */
 export type ServiceCheck = shape.TypeOf<typeof serviceCheck>;
 const serviceCheck = shape.object({
 	Node: shape.string,

@@ -21,7 +21,6 @@ const serviceShape = shape.object({
 	),
 });
 
-/** Keystone's details about a token that it has issued. */
 export type TokenDetails = shape.TypeOf<typeof tokenDetailsShape>;
 const tokenDetailsShape = shape.object({
 	expires_at: openstackTime,
@@ -39,7 +38,6 @@ const tokenDetailsShape = shape.object({
 /** Text that can be sent in an HTTP header without escaping. */
 const headerValuePattern = '^[\\x21-\\x7e]{1,65536}$';
 
-/** A token as it is cached between runs. */
 export type CachedToken = shape.TypeOf<typeof cachedTokenShape>;
 const cachedTokenShape = shape.object({
 	version: shape.exactly(1),
@@ -69,7 +67,6 @@ export const parseCredential = parserOf(
 	shape.object({ application_credential: shape.object({ expires_at: shape.orNull(shape.text) }) }),
 );
 
-/** Whether a header's value has the form of a token. */
 export const hasTokenFormat = (value: string): boolean =>
 	new RegExp(headerValuePattern).test(value);
 
@@ -89,10 +86,8 @@ export function versionedEndpoint(url: string, version = 'v1'): string | undefin
 	return `${endpoint}/${version}`;
 }
 
-/** The interface type of an endpoint in the catalog. */
 export type EndpointInterface = 'public' | 'internal' | 'admin';
 
-/** Selects one endpoint of a service. */
 export interface EndpointSelector {
 	readonly region?: string;
 	/** For a list, the first interface that the catalog has is used. */

@@ -18,7 +18,6 @@ export interface Page<T> {
 	readonly marker: number | null;
 }
 
-/** A failover segment. */
 export interface Segment {
 	readonly uuid: string;
 	readonly name: string;
@@ -27,7 +26,6 @@ export interface Segment {
 	readonly recoveryMethod?: string;
 }
 
-/** A host in the host list of a segment. */
 interface ListedHost {
 	readonly uuid: string;
 	readonly name: string;

@@ -12,12 +12,10 @@ export interface Position {
 	readonly col: number;
 }
 
-/** A message about a position in a file. */
 export interface Diagnostic extends Position {
 	readonly message: string;
 }
 
-/** The options for parsing one kind of YAML file. */
 export interface YamlOptions {
 	/**
 	 * If true, errors quote nothing from the file, because an unquoted password may be parsed as a
@@ -93,7 +91,6 @@ export function configError(file: string, diagnostics: readonly Diagnostic[]): C
 	return new ConfigError(shown.join('\n'));
 }
 
-/** Returns one ConfigError for all problems of a file. */
 export function problemsError(source: OperatorFile, problems: readonly Problem[]): ConfigError {
 	if (source.contentProblem)
 		return configError(source.file, [{ line: 1, col: 1, message: source.contentProblem }]);

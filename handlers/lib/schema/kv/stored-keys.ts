@@ -33,7 +33,6 @@ export const knownTopLevelKeys: readonly string[] = [
 	...hostFolders,
 ];
 
-/** The classification of a key. */
 type KeyClass =
 	/**
 	 * `name` is empty for a key outside any folder. `canonicalKey` is the key that this release would

@@ -63,7 +63,6 @@ function lockedAt(lock: KvEntry | undefined): number | null {
 	}
 }
 
-/** Returns the entries of one kind of annotation, by host. */
 function annotationEntries(kind: AnnotationKind, entries: readonly KvEntry[]) {
 	const entriesByHost = new Map<string, KvEntry>();
 	for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {

@@ -38,7 +38,6 @@ export const isOperatorsMaintenance = (
 ): maintenance is HostOverride =>
 	!!maintenance && maintenance.why !== reason && isInForce(maintenance, now);
 
-/** Sets and ends the holds of one test. */
 export interface FenceTestHolds {
 	/** Throws an InputError if another test has its pause. */
 	pause(): Promise<void>;

@@ -22,7 +22,6 @@ const pollIntervalMs = 2000;
 /** A BMC can refuse commands for some seconds after its host has lost power. */
 const [powerOnAttempts, powerOnIntervalMs] = [3, pollIntervalMs];
 
-/** One test of one host. */
 export interface PowerTest {
 	readonly host: string;
 	/** The observation before the power-off. */

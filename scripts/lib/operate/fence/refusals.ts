@@ -21,7 +21,6 @@ export type HostInNova =
 	| { readonly ok: true; readonly service: ComputeService; readonly vms: readonly Vm[] }
 	| { readonly ok: false; readonly error: string };
 
-/** Everything that the refusals depend on. */
 export interface TestFacts {
 	readonly host: string;
 	readonly world: World;
@@ -30,7 +29,6 @@ export interface TestFacts {
 	readonly power: PowerReading | null;
 }
 
-/** Whether Consul has the host up on every network. */
 export function isUpEverywhere(host: string, world: World): boolean {
 	const { vector, upDespiteConsul } = evaluateHost(host, world);
 	return upDespiteConsul.length === 0 && Object.values(vector).every((health) => health === 'up');

@@ -13,7 +13,6 @@ export interface Codec<Stored, Plain> {
 	encode(plain: Plain): Stored;
 }
 
-/** The codec of a value that is stored as it is. */
 export const storedAsIs = <T>(shape: ObjectShape<T>): Codec<T, T> => ({
 	shape,
 	decode: (stored) => stored,

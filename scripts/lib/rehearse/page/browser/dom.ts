@@ -25,7 +25,6 @@ export const buttonsIn = (id: string): HTMLButtonElement[] => [
 	...byId(id).querySelectorAll('button'),
 ];
 
-/** Creates an element. */
 export function element<Tag extends TagName>(
 	tag: Tag,
 	properties: Properties<Tag>,

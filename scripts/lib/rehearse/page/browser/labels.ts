@@ -34,7 +34,6 @@ export const tileTexts = {
 	healthy: { short: '', long: 'healthy' },
 } as const;
 
-/** The label for the source of each event in the timeline. */
 export const sourceTexts = {
 	cloud: 'cloud',
 	hostmonitor: 'hostmonitor',

@@ -24,7 +24,6 @@ let playbackTimer: number | null = null;
 const timeScale = () => timeScaleOf(selectedReport());
 const percentOf = (seconds: number) => (positionOf(seconds, timeScale()) / maxPosition) * 100;
 
-/** Returns a stripe for each period in which the check is critical. */
 function alarmStripes(): HTMLElement[] {
 	const { checks } = selectedReport();
 	return checks.flatMap(({ at, level }, i) => {

@@ -24,6 +24,5 @@ export function firstFailure(): FailureRow {
 
 export const selection: Selection = { row: firstFailure(), variant: 'now', at: 0 };
 
-/** Returns the report of the selected failure with the selected settings. */
 export const selectedReport = (): FailureReport =>
 	selection.row[selection.variant] ?? selection.row.now;
