@@ -19,11 +19,6 @@ import { journalTexts } from '../handlers/lib/report/journal.ts';
 import { eventLimits } from '../handlers/lib/report/outbox.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = {
-	latestRequestStartSeconds: 0,
-	fenceDeadlineSeconds: 0,
-	masakariGetTimeoutMs: 4000,
-};
 /**
  * The event program is not started later than this into the run, so that the deadline never
  * interrupts it.
@@ -39,7 +34,7 @@ async function check(run: Run): Promise<CheckResult> {
 		hostname: hostname(),
 		now: () => Date.now(),
 		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
-		openContext: () => openContext(run, limits),
+		openContext: () => openContext(run, { masakariGetTimeoutMs: 4000 }),
 		localQueue: queueOnDisk(cacheDir),
 		deliver: async (event, vms) => {
 			const options = { ...run, timeoutMs: eventLimits.programTimeoutMs };

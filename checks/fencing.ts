@@ -16,10 +16,8 @@ import { openContext } from '../handlers/lib/open-context.ts';
 import { passingTexts } from '../handlers/lib/report/check-output.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = { latestRequestStartSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
-
 async function check(run: Run): Promise<CheckResult> {
-	const context = await openContext(run, limits);
+	const context = await openContext(run, { fenceDeadlineSeconds: 70 });
 	const [settings, file] = [context.settings.fencing, context.config.fencingFile];
 	if (settings.mode === 'none' || file === undefined)
 		return { exit: 0, text: passingTexts.fencingOff };

@@ -20,14 +20,8 @@ import { loadMasakariIdentity } from '../handlers/lib/io/openstack/keystone-clie
 import { openContext } from '../handlers/lib/open-context.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = {
-	latestRequestStartSeconds: 0,
-	fenceDeadlineSeconds: 0,
-	masakariGetTimeoutMs: 10_000,
-};
-
 async function check(run: Run): Promise<CheckResult> {
-	const context = await openContext(run, limits);
+	const context = await openContext(run);
 	const { config } = context;
 	return checkMasakari(context, config, () => loadMasakariIdentity(config, run.env, run.signal));
 }

@@ -19,11 +19,7 @@ import { recordHandlerRun } from './lib/store.ts';
  * run.
  */
 const maxLoopSeconds = 60;
-const limits = {
-	latestRequestStartSeconds: maxLoopSeconds,
-	fenceDeadlineSeconds: 85,
-	masakariGetTimeoutMs: 10_000,
-};
+const limits = { latestRequestStartSeconds: maxLoopSeconds, fenceDeadlineSeconds: 85 };
 
 void runHandler('aggregate-hosts', 90, async (run) => {
 	// Stdin is validated, but is only a hint: the current state is read below.

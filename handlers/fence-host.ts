@@ -12,11 +12,7 @@ import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
 /** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */
-const limits = {
-	latestRequestStartSeconds: 0,
-	fenceDeadlineSeconds: 880,
-	masakariGetTimeoutMs: 10_000,
-};
+const limits = { fenceDeadlineSeconds: 880 };
 
 void runHandler('fence-host', 900, async (run) => {
 	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');

@@ -12,15 +12,13 @@ import { openContext } from './lib/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 
-const limits = { latestRequestStartSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 0 };
-
 void runHandler('snapshot-network', 20, async (run) => {
 	// Stdin is validated, but is only a hint: the network is read below.
 	parseChecks(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, { network: { type: 'string' } });
 	const { network } = values;
 	if (!network) throw new UsageError('--network NAME is missing');
-	const context = await openContext(run, limits, values);
+	const context = await openContext(run, {}, values);
 	const { settings } = context;
 	if (!settings.networks.includes(network)) {
 		const known = settings.networks.join(', ');

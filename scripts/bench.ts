@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * `npm run bench` measures hostmonitor's own CPU time and latency, on real Consul agents and with
  * the Node of our packages. Machines differ, so each number is compared with a baseline from the
@@ -24,6 +25,7 @@ import { measureReachChecks } from '../test/harness/bench/reach-checks.ts';
 import { startSizedCloud } from '../test/harness/bench/size.ts';
 import { openPrinter, type Printer, runMainAndExit } from '../test/harness/demo/terminal.ts';
 import { fetchNode } from './lib/build/cached.ts';
+import { root } from './lib/repository.ts';
 
 const median = (numbers: readonly number[]): number =>
 	numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
@@ -53,51 +55,49 @@ function printAndCheckLimit(
 	return isWithinLimit;
 }
 
-const hostCounts = [10, 10_000] as const;
-const rounds = 5;
+type SizedCloud = Awaited<ReturnType<typeof startSizedCloud>>;
 
-/**
- * Measures a small and a large cloud alternately, so that other load on this machine affects both.
- */
-async function measureSmallAndLargeCloud(node: string, { log }: Printer) {
-	log('sizes', `two clouds, of ${hostCounts.join(' and ')} hosts`);
-	const clouds = await Promise.all([
-		startSizedCloud(hostCounts[0], node),
-		startSizedCloud(hostCounts[1], node),
+/** Starts a cloud of 10 hosts and a larger one. */
+async function startTwoClouds(hostCount: number, node: string, { log }: Printer) {
+	log('sizes', `two clouds, of 10 and ${hostCount} hosts`);
+	const [small, large] = await Promise.all([
+		startSizedCloud(10, node),
+		startSizedCloud(hostCount, node),
 	]);
-	const [small, large] = clouds;
-	const observationSeconds: [number[], number[]] = [[], []];
-	for (let round = 1; round <= rounds; round++) {
-		observationSeconds[0].push(await small.measureObservation());
-		observationSeconds[1].push(await large.measureObservation());
-		log('size', `round ${round} of ${rounds}`);
+	/** Returns the medians. The clouds take turns, so that other load on this machine affects both. */
+	async function compare(rounds: number, measure: (cloud: SizedCloud) => Promise<number>) {
+		const [ofSmall, ofLarge]: [number[], number[]] = [[], []];
+		for (let round = 1; round <= rounds; round++) {
+			ofSmall.push(await measure(small));
+			ofLarge.push(await measure(large));
+			log('sizes', `round ${round} of ${rounds}`);
+		}
+		const label = `${hostCount.toLocaleString('en')} hosts`;
+		return [
+			['10 hosts', median(ofSmall)],
+			[label, median(ofLarge)],
+		] as const;
 	}
-	const cycleSeconds = [await small.measureCycle(), await large.measureCycle()] as const;
-	for (const { close } of clouds) await close();
-	return {
-		observationSeconds: [median(observationSeconds[0]), median(observationSeconds[1])] as const,
-		cycleSeconds,
-	};
+	return { compare, close: () => Promise.all([small.close(), large.close()]) };
 }
 
 /** Returns whether `status` for 1,000 hosts takes at most five times the CPU time of 10 hosts. */
-async function benchmarkStatus(node: string, { log }: Printer): Promise<boolean> {
-	log('status', 'two clouds, of 10 and 1000 hosts');
-	const [small, large] = await Promise.all([
-		startSizedCloud(10, node),
-		startSizedCloud(1000, node),
-	]);
-	const cpuSeconds: [number[], number[]] = [[], []];
-	for (let round = 1; round <= rounds; round++) {
-		cpuSeconds[0].push(await small.measureStatus());
-		cpuSeconds[1].push(await large.measureStatus());
-	}
-	await Promise.all([small.close(), large.close()]);
-	const rows = [
-		['10 hosts', median(cpuSeconds[0])],
-		['1,000 hosts', median(cpuSeconds[1])],
-	] as const;
+async function benchmarkStatus(node: string, printer: Printer): Promise<boolean> {
+	const { compare, close } = await startTwoClouds(1000, node, printer);
+	const rows = await compare(5, (cloud) => cloud.measureStatus());
+	await close();
 	return printAndCheckLimit('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
+}
+
+/** Returns whether a cycle without changes takes at most three times as long with 10,000 hosts. */
+async function benchmarkScaling(node: string, printer: Printer): Promise<boolean> {
+	const { compare, close } = await startTwoClouds(10_000, node, printer);
+	const observations = await compare(5, (cloud) => cloud.measureObservation());
+	const cycles = await compare(1, async (cloud) => 1000 * (await cloud.measureCycle()));
+	await close();
+	printAndCheckLimit('Processor time of the full evaluation, once a minute', 's', observations);
+	const title = 'Processor time of a further evaluation, if nothing has changed';
+	return printAndCheckLimit(title, 'ms', cycles, 3 * cycles[0][1]);
 }
 
 /** Returns whether the reach checks cause no write to Consul's catalog while the cloud is idle. */
@@ -164,7 +164,7 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 }
 
 async function benchmarkGuests(): Promise<number> {
-	const run = execa({ cwd: join(import.meta.dirname, '..'), stdio: 'inherit' });
+	const run = execa({ cwd: root, stdio: 'inherit' });
 	await run`bash scripts/setup-guests`;
 	const bench = 'test/harness/bench/guests.ts';
 	const { exitCode = 1 } = await run({
@@ -204,22 +204,7 @@ async function main(): Promise<number> {
 		],
 		1,
 	);
-	const { observationSeconds, cycleSeconds } = await measureSmallAndLargeCloud(node, printer);
-	const rowsOf = ([small, large]: readonly [number, number], factor = 1): [Row, Row] => [
-		['10 hosts', small * factor],
-		['10,000 hosts', large * factor],
-	];
-	printAndCheckLimit(
-		'Processor time of the full evaluation, once a minute',
-		's',
-		rowsOf(observationSeconds),
-	);
-	const isScalingOk = printAndCheckLimit(
-		'Processor time of a further evaluation, if nothing has changed',
-		'ms',
-		rowsOf(cycleSeconds, 1000),
-		3 * cycleSeconds[0] * 1000,
-	);
+	const isScalingOk = await benchmarkScaling(node, printer);
 	const areReachChecksOk = await benchmarkReachChecks(printer);
 	const isCapacityOk = await benchmarkCapacity(node, printer);
 	return areReachChecksOk && isCapacityOk && isStatusOk && isLatencyOk && isIdleCpuOk && isScalingOk

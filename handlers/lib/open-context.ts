@@ -25,15 +25,13 @@ import { parseOptions, type Run } from './run.ts';
 import type { FencingInput } from './schema/fencing-job.ts';
 import type { Config } from './schema/files/config.ts';
 
-/** The time limits that follow from an executable's own deadline. */
+/** The time limits that follow from an executable's own deadline. By default it never acts. */
 interface Limits {
-	/**
-	 * A POST may begin up to this long after the start, so that the deadline never interrupts one.
-	 */
-	readonly latestRequestStartSeconds: number;
+	/** A POST may begin up to this long after the start, so that the deadline never interrupts one. */
+	readonly latestRequestStartSeconds?: number;
 	/** This long after the start, the run has ended its readings, and starts no fencing round. */
-	readonly fenceDeadlineSeconds: number;
-	readonly masakariGetTimeoutMs: number;
+	readonly fenceDeadlineSeconds?: number;
+	readonly masakariGetTimeoutMs?: number;
 }
 
 /** What needs the answer of a busy Nova uses `patientNova`, outside the cycle. */
@@ -56,7 +54,11 @@ export interface OpenedContext extends Context {
  */
 export async function openContext(
 	{ argv, env, signal, log }: Run,
-	limits: Limits,
+	{
+		latestRequestStartSeconds = 0,
+		fenceDeadlineSeconds = 0,
+		masakariGetTimeoutMs = 10_000,
+	}: Limits = {},
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
 	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
 ): Promise<OpenedContext> {
@@ -77,7 +79,7 @@ export async function openContext(
 	const fenceTimeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
 	const authorize = openConfiguredAuthorize(config, env, {
 		signal,
-		timeoutMs: limits.masakariGetTimeoutMs,
+		timeoutMs: masakariGetTimeoutMs,
 	});
 	const node = await readNodeName(hub);
 	const self = hostIdOf(hostNameOfNode(node, settings.nodeNames[settings.hub]));
@@ -105,7 +107,7 @@ export async function openContext(
 		uninterruptibleKv,
 		masakari: openMasakari(config.masakari, {
 			signal,
-			getTimeoutMs: limits.masakariGetTimeoutMs,
+			getTimeoutMs: masakariGetTimeoutMs,
 			authorize,
 		}),
 		readNetworks: async (stored, { only = settings.networks, before = {} } = {}) => {
@@ -126,7 +128,7 @@ export async function openContext(
 				timeoutMs: timersMs.busyNovaResponse,
 			}),
 		}),
-		latestRequestStart: startedAt + limits.latestRequestStartSeconds,
+		latestRequestStart: startedAt + latestRequestStartSeconds,
 		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
 			locks,
 			ownerOfForeignBmc: (host) => bmcOwners.get(host),
@@ -140,7 +142,7 @@ export async function openContext(
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
-		fenceEndDeadline: startedAt + limits.fenceDeadlineSeconds,
+		fenceEndDeadline: startedAt + fenceDeadlineSeconds,
 		log,
 	};
 }

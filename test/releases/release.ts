@@ -44,7 +44,6 @@ export interface KvLine {
 
 /** The watches and checks of a controller's hub agent, with every check enabled. */
 export const hubAgentConfig = renderWatchesAndChecks({
-	networks: ['management', 'storage'],
 	network: 'management',
 	hub: 'management',
 	kvPrefix: 'hostmonitor',

@@ -7,6 +7,7 @@ import { setMaxListeners } from 'node:events';
 import { closeSync, constants, futimesSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { orNullOnError } from './failures.ts';
 
 /** The clocks that decisions may depend on. Tests and the model checker substitute their own. */
 export interface Clock {
@@ -48,13 +49,8 @@ const lastObservationPath = (directory: string) => join(directory, 'last-look');
  * Returns when this controller's check last observed all hosts (ms since the epoch), or null if
  * that is unknown. It is only displayed: no decision depends on it.
  */
-export function readObservationTime(directory: string): number | null {
-	try {
-		return Math.round(statSync(lastObservationPath(directory)).mtimeMs);
-	} catch {
-		return null;
-	}
-}
+export const readObservationTime = (directory: string): number | null =>
+	orNullOnError(() => Math.round(statSync(lastObservationPath(directory)).mtimeMs));
 
 /**
  * Saves the time of the last observation as a file's mtime, because an idle system must not write

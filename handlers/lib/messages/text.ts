@@ -53,8 +53,8 @@ export function shortenMessage(message: Message, maxLength: number): string {
 }
 
 /** `1 VM`, `2 VMs` */
-export const countText = (count: number, noun: string): string =>
-	`${count} ${noun}${count === 1 ? '' : 's'}`;
+export const countText = (count: number, singular: string, plural = `${singular}s`): string =>
+	`${count} ${count === 1 ? singular : plural}`;
 
 /** Makes a clause the start of a sentence. The clause must not begin with a name. */
 export const capitalize = (clause: string): string =>

@@ -184,6 +184,9 @@ export function isInForce({ until }: Override, now: number): boolean {
 	return until === undefined || now - timersMs.clockSkew < until;
 }
 
+export const pausesInForce = ({ stored, now }: Pick<World, 'stored' | 'now'>): Override[] =>
+	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
+
 /**
  * Whether our clock is close enough to another, which has a resolution of whole seconds. An unknown
  * offset (null) is allowed.

@@ -25,7 +25,7 @@ import {
 } from '../model/incident.ts';
 import type { View } from '../model/view.ts';
 import type { World } from '../model/world.ts';
-import { isInForce } from '../model/world.ts';
+import { pausesInForce } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
 import {
@@ -65,7 +65,7 @@ function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
 
 /** Whether recoveries are paused, and one of the hosts is not in maintenance. */
 const isOnlyPaused = (members: Members, { hosts, world }: Plan): boolean =>
-	Object.values(world.stored.paused?.value.pauses ?? {}).some((one) => isInForce(one, world.now)) &&
+	pausesInForce(world).length > 0 &&
 	members.some(({ host }) => hosts.get(host ?? '')?.maintenance === null);
 
 /**

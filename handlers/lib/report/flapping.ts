@@ -6,7 +6,7 @@ import type { Plan } from '../decide/plan.ts';
 import type { Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { timers } from '../model/timers.ts';
-import { type HostFacts, isInForce } from '../model/world.ts';
+import { type HostFacts, pausesInForce } from '../model/world.ts';
 import { finding } from './findings.ts';
 
 /** A host counts as flapping once it has this many failures in one series. */
@@ -42,13 +42,11 @@ export function staysDownAfterFlapping(host: string, { hosts, view, world }: Pla
 export function flappingFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, maintenance, incident } = facts;
-	const { settings, stored, now } = world;
+	const { settings } = world;
 	const [failures, state] = [failuresInSeries(host, view), view.hosts.get(host)];
 	if (failures < flappingFailures || !state || maintenance || incident) return null;
 	if (staysDownAfterFlapping(host, plan)) return null;
-	const isPaused = Object.values(stored.paused?.value.pauses ?? {}).some((pause) =>
-		isInForce(pause, now),
-	);
+	const isPaused = pausesInForce(world).length > 0;
 	const networks = settings.networks.filter((network) => network in state.outages);
 	const level = isPaused || settings.mode === 'observe' ? 1 : 2;
 	return finding('host-flapping', level, { name, failures, networks });

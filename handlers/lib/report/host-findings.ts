@@ -56,7 +56,7 @@ import {
 } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import type { HostState } from '../model/view.ts';
-import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
+import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { flappingFinding } from './flapping.ts';
 
@@ -270,8 +270,7 @@ function undecidedHostLevel(
 	if (maintenance) return 1;
 	// The probe result `none` means that no valid probe was possible.
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
-	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
-	const isPaused = pauses.some((pause) => isInForce(pause, world.now));
+	const isPaused = pausesInForce(world).length > 0;
 	if (hostState && isLastKnownFailed(hostState)) {
 		// Its holds are the last known, and the operator's may have ended since.
 		const holds = hostState.holds.filter(

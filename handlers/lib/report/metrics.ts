@@ -12,7 +12,7 @@ import type { Finding } from '../model/finding.ts';
 import { finalStatuses, type Incident, nonPowerProofOf } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
-import { isInForce, type World } from '../model/world.ts';
+import { pausesInForce, type World } from '../model/world.ts';
 import { groupFinding, lostNetworksOf, unrecoveredGroups } from './host-groups.ts';
 import { decidePipelineFindings, isAboutUnrecoveredHost } from './pipeline-check.ts';
 import type { Metric, MetricName, Sample } from './prometheus.ts';
@@ -117,9 +117,8 @@ function hostMetrics(plan: Plan): Metric[] {
 }
 
 function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
-	const { digest, stored, now } = world;
-	const pauses = Object.values(stored.paused?.value.pauses ?? {});
-	const isPaused = pauses.some((pause) => isInForce(pause, now));
+	const { digest } = world;
+	const isPaused = pausesInForce(world).length > 0;
 	const readable = Object.entries(view.networkErrors).map(([network, readError]) => {
 		return { labels: { network }, value: readError === null ? 1 : 0 };
 	});

@@ -16,7 +16,7 @@ import type { Code, Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { gateCodes } from '../model/hold.ts';
 import { escapeForKey, hostIdOf } from '../model/names.ts';
-import { isInForce, type Stored, type World } from '../model/world.ts';
+import { isInForce, pausesInForce, type Stored, type World } from '../model/world.ts';
 import { blockedHostFindings } from './block-findings.ts';
 import { finding, worstFirst } from './findings.ts';
 import {
@@ -63,10 +63,9 @@ const expiryNoticeMs = 1_800_000;
 /**
  * Reports hosts that are down, and whose maintenance, or the last pause that holds them, ends soon.
  */
-function expiringOverrideFindings({ hosts, world: { stored, now } }: Plan): Finding[] {
-	const pauses = Object.values(stored.paused?.value.pauses ?? {}).filter((override) =>
-		isInForce(override, now),
-	);
+function expiringOverrideFindings({ hosts, world }: Plan): Finding[] {
+	const { now } = world;
+	const pauses = pausesInForce(world);
 	return [...hosts.values()].flatMap(({ name, verdict, vector, maintenance, incident }) => {
 		const isDown = verdict === 'recovery' || isUpNowhere(vector);
 		const isNotified = incident?.state === 'notified';

@@ -6,8 +6,10 @@
 import type { Context } from '../../../handlers/lib/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
 import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
+import { orNullOnError } from '../../../handlers/lib/io/failures.ts';
 import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { openContext } from '../../../handlers/lib/open-context.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
@@ -35,37 +37,20 @@ export type OperatorContext = Context & {
 	readonly diagnostics?: Diagnostics;
 };
 
-/** A command never notifies Masakari and starts no round of fencing, so both deadlines are zero. */
-const commandTimeLimits = {
-	latestRequestStartSeconds: 0,
-	fenceDeadlineSeconds: 0,
-	masakariGetTimeoutMs: 10_000,
-};
-
-/**
- * Returns the digest of the credentials, or null if they are unusable. That error is reported
- * later, when Masakari is queried.
- */
-function requesterDigest(config: Config, { env, signal }: Run): string | null {
-	try {
-		return loadMasakariIdentity(config, env, signal).digest;
-	} catch {
-		return null;
-	}
-}
-
 /** Opens the hub's KV, the networks and Masakari in the same way as a check on this controller. */
 export async function openOperatorContext(
 	run: Run,
 	values: { readonly config?: string | undefined },
 ): Promise<OperatorContext> {
-	const context = await openContext(run, commandTimeLimits, values);
+	const context = await openContext(run, {}, values);
 	const diagnostics = openDiagnostics(
 		context.config,
 		context.consulAgentOf(context.settings.hub),
 		run,
 	);
-	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
+	// Unusable credentials are reported later, when Masakari is queried.
+	const identity = orNullOnError(() => loadMasakariIdentity(context.config, run.env, run.signal));
+	return { ...context, diagnostics, requester: identity?.digest ?? null };
 }
 
 /** Observes the world with Masakari, and leaves out the views of controllers that have stopped. */
@@ -107,6 +92,8 @@ export async function updateKvValue<T>(
 		);
 	}
 }
+
+export const maintenanceKey = (host: string) => `maintenance/${escapeForKey(host)}`;
 
 /**
  * True if a value does not parse. A value from a later release does not count: it must not be

@@ -22,10 +22,6 @@ export function sectionText(heading: string, body: string): string[] {
 	return body === '' ? [] : [`${heading}\n${body}`];
 }
 
-/** Returns a count with a noun whose plural ends in "s": `1 host`, `2 hosts`. */
-export const countText = (count: number, noun: string): string =>
-	`${count} ${noun}${count === 1 ? '' : 's'}`;
-
 /** Returns ` until TIME` for an override that expires, and '' for one that does not. */
 export function untilText({ until }: { readonly until?: number }): string {
 	return until === undefined ? '' : ` until ${timeText(until)}`;

@@ -2,13 +2,14 @@
 
 import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import { countText } from '../../../handlers/lib/messages/text.ts';
 import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import { novaLimits } from '../../../handlers/lib/open-context.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { countText } from '../cli/tables.ts';
 import type { CheckResult } from './preflight.ts';
+import { emptyResult, mergeResults, passedResult, resultWithFindings } from './preflight.ts';
 
 /**
  * A service that does not exist. Nova answers an update of it with 404 if the caller is allowed to
@@ -42,11 +43,8 @@ export async function checkForceDownPermission(
 			: [{ request: 'PUT /os-services/ID', error: update.error }]),
 	];
 	if (refusals.length === 0)
-		return {
-			findings: [],
-			passed: ['Nova: hostmonitor is allowed to force a compute service down'],
-		};
-	return { passed: [], findings: refusals.map((refusal) => finding('nova-refuses', 1, refusal)) };
+		return passedResult('Nova: hostmonitor is allowed to force a compute service down');
+	return resultWithFindings(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
 }
 
 const maxHostsToQuery = 5;
@@ -65,14 +63,14 @@ export async function checkVmList(
 	for (const host of hosts.length > 0 ? hosts : [nonexistentService.host]) {
 		const vms = await nova.readVms(host);
 		if (!vms.ok)
-			return { passed: [], findings: [finding('vms-unlisted', 1, { of: host, error: vms.error })] };
+			return resultWithFindings(finding('vms-unlisted', 1, { of: host, error: vms.error }));
 		if (vms.value.length > 0) {
 			const listed = `${countText(vms.value.length, 'VM')} on ${host}`;
-			return { passed: [`Nova: lists ${listed} in time for vm_disks: ask`], findings: [] };
+			return passedResult(`Nova: lists ${listed} in time for vm_disks: ask`);
 		}
 	}
 	const passed = `Nova: lists VMs, but found none on ${countText(hosts.length, 'host')}, so its access to Neutron is untested`;
-	return { passed: [passed], findings: [] };
+	return passedResult(passed);
 }
 
 /** Tries those requests to Nova that the configuration depends on. */
@@ -84,15 +82,11 @@ export async function checkNova(
 	const { fencing, holdsForDisks } = config.settings;
 	const forcesDown = fencing.mode !== 'none' && fencing.forceDown;
 	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
-	if (!authorize) return { passed: [], findings: [] };
+	if (!authorize) return emptyResult;
 	// With the limits of a cycle, so that a cell that hangs is noticed.
 	const nova = openNova(authorize, { signal, ...novaLimits });
-	const results = [
+	return mergeResults([
 		...(forcesDown ? [await checkForceDownPermission(nova)] : []),
 		...(holdsForDisks ? [await checkVmList(nova, services)] : []),
-	];
-	return {
-		passed: results.flatMap(({ passed }) => passed),
-		findings: results.flatMap(({ findings }) => findings),
-	};
+	]);
 }

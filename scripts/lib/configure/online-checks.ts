@@ -34,12 +34,13 @@ import {
 	openConfiguredAuthorize,
 } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import { countText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
 import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
 import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { isInForce, type Stored } from '../../../handlers/lib/model/world.ts';
+import { pausesInForce, type Stored } from '../../../handlers/lib/model/world.ts';
 import {
 	otherMonitorFindings,
 	unmonitoredFindings,
@@ -61,16 +62,18 @@ import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import type { Call } from '../cli/command.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
-import { countText } from '../cli/tables.ts';
 import { type ChecklistFacts, decideChecklist } from './checklist.ts';
 import { checkNova } from './nova-checks.ts';
 import {
 	type CheckResult,
 	checkBmcs,
 	checkSessionAndWrites,
+	emptyResult,
 	findAddressesOnWrongNetwork,
 	findMissingReachChecks,
 	findUnansweredAddresses,
+	mergeResults,
+	resultWithFindings,
 } from './preflight.ts';
 import { checkCephBlocklist, checkKdumpPort } from './proof-checks.ts';
 
@@ -79,9 +82,6 @@ import { checkCephBlocklist, checkKdumpPort } from './proof-checks.ts';
  * notifications, and those are rare.
  */
 const notificationHistoryMs = 7 * 86_400_000;
-
-const resultWithFindings = (...findings: Finding[]): CheckResult => ({ passed: [], findings });
-const emptyResult = resultWithFindings();
 
 const networkUnreadableFinding = (network: string, error: string) =>
 	finding('network-unreadable', 2, { network, error });
@@ -283,28 +283,21 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 	const { signal } = run;
 	const hub = config.networks[config.settings.hub];
 	if (hub === undefined) throw new Error(`no agent of the hub ${config.settings.hub}`);
-	const inspectionByNetwork = new Map<string, NetworkInspection>();
-	const networkResults = await Promise.all(
-		config.settings.networks.map(async (network) => {
-			try {
-				const inspected = await inspectNetwork(network, config, signal);
-				inspectionByNetwork.set(network, inspected);
-				return checkNetwork(inspected);
-			} catch (error) {
-				return resultWithFindings(networkUnreadableFinding(network, messageOf(error)));
-			}
-		}),
+	const outcomes = await Promise.all(
+		config.settings.networks.map((network) =>
+			inspectNetwork(network, config, signal).catch((error: unknown) =>
+				resultWithFindings(networkUnreadableFinding(network, messageOf(error))),
+			),
+		),
 	);
-	const inspections = config.settings.networks.flatMap(
-		(network) => inspectionByNetwork.get(network) ?? [],
-	);
+	const inspections = outcomes.filter((outcome) => 'reading' in outcome);
 	const reads = Object.fromEntries(inspections.map(({ network, reading }) => [network, reading]));
 	const agent = openConsul(hub, signal);
 	const diagnostics = openDiagnostics(config, agent, run);
 	const nova = await diagnostics.readServices();
 	const kv = openKv(agent, config.kvPrefix);
 	const kvRead = kv.readAll();
-	const self = inspectionByNetwork.get(config.settings.hub)?.self;
+	const self = inspections.find(({ network }) => network === config.settings.hub)?.self;
 	const stored = kvRead.then(({ entries, index }) => parseStored(entries, index));
 	// If KV is unreadable, the other checks use only what the networks show now.
 	const storedOrEmpty = stored.catch(() => parseStored([], 0));
@@ -342,15 +335,14 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 		),
 	);
 	const results: ServicesResult[] = [
-		...networkResults,
+		...outcomes.map((outcome) => ('reading' in outcome ? checkNetwork(outcome) : outcome)),
 		checkControllerName(inspections),
 		agentResult,
 		entries,
 		...otherResults,
 	];
 	return {
-		passed: results.flatMap(({ passed }) => passed),
-		findings: results.flatMap(({ findings }) => findings),
+		...mergeResults(results),
 		identities: results.find(({ identities }) => identities)?.identities,
 	};
 }
@@ -368,10 +360,9 @@ async function readProtectionInAct({ file }: Config, call: Call) {
 		settings: { ...settings, mode: 'act' as const },
 		stored: { ...stored, views: Object.fromEntries(views), paused: null },
 	};
-	const pauses = Object.values(stored.paused?.value.pauses ?? {});
 	return {
 		protection: decideProtection(plan(acting), notifierFaults(masakariFindings(world, operator))),
-		isPaused: pauses.some((pause) => isInForce(pause, world.now)),
+		isPaused: pausesInForce(world).length > 0,
 	};
 }
 

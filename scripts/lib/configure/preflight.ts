@@ -38,6 +38,18 @@ export interface CheckResult {
 	readonly findings: readonly Finding[];
 }
 
+export const resultWithFindings = (...findings: Finding[]): CheckResult => ({
+	passed: [],
+	findings,
+});
+export const passedResult = (text: string): CheckResult => ({ passed: [text], findings: [] });
+export const emptyResult = resultWithFindings();
+
+export const mergeResults = (results: readonly CheckResult[]): CheckResult => ({
+	passed: results.flatMap(({ passed }) => passed),
+	findings: results.flatMap(({ findings }) => findings),
+});
+
 /**
  * Creates a session like the one for the lock, and tests the permission to write each kind of key.
  * The lock itself is not taken.
@@ -70,11 +82,9 @@ export async function checkSessionAndWrites(
 	const error = errors.find((message) => message !== null);
 	if (error)
 		findings.push(finding('write-refused', 2, { keys: keys.filter((_, i) => errors[i]), error }));
-	return {
-		passed:
-			findings.length > 0 ? [] : ['KV: this controller can create sessions and write its keys'],
-		findings,
-	};
+	return findings.length > 0
+		? resultWithFindings(...findings)
+		: passedResult('KV: this controller can create sessions and write its keys');
 }
 
 /** This controller's addresses by interface, as `os.networkInterfaces` returns them. */
@@ -200,7 +210,7 @@ export async function checkBmcs(
 ): Promise<CheckResult & Pick<ReturnType<typeof summarizeIdentities>, 'identities'>> {
 	const vectors = vectorsOf(settings, currentSnapshots(settings, world.reads, world.stored));
 	if (settings.fencing.mode === 'none' || fencingFile === undefined || vectors.size === 0)
-		return { passed: [], findings: [], identities: { verified: [], unverified: [], foreign: [] } };
+		return { ...emptyResult, identities: { verified: [], unverified: [], foreign: [] } };
 	const fencing = { file: fencingFile, settings: settings.fencing, known: hostsOfConsul(world) };
 	const fenceEndDeadline =
 		systemClock.uptime() + bmcQueryLimitSeconds + checkTimeoutMs(settings.fencing) / 1000;

@@ -9,6 +9,7 @@ import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { CheckResult } from './preflight.ts';
+import { emptyResult, passedResult, resultWithFindings } from './preflight.ts';
 
 type Observed = Pick<World, 'reads' | 'stored'>;
 
@@ -18,11 +19,11 @@ export async function checkKdumpPort(
 	{ reads, stored }: Observed,
 ): Promise<CheckResult> {
 	const { down = {} } = currentSnapshots(settings, reads, stored)[settings.hub] ?? {};
-	if (!settings.fencing.kdump || Object.keys(down).length > 0) return { passed: [], findings: [] };
+	if (!settings.fencing.kdump || Object.keys(down).length > 0) return emptyResult;
 	const error = await kdumpPortError();
 	return error === null
-		? { passed: [`kdump: UDP port ${kdumpPort} is free. Firewalls are not tested`], findings: [] }
-		: { passed: [], findings: [finding('kdump-port-unusable', 1, { port: kdumpPort, error })] };
+		? passedResult(`kdump: UDP port ${kdumpPort} is free. Firewalls are not tested`)
+		: resultWithFindings(finding('kdump-port-unusable', 1, { port: kdumpPort, error }));
 }
 
 /** Tests that Ceph can be queried, and sees the hosts at their own addresses. It blocks nothing. */
@@ -32,7 +33,7 @@ export async function checkCephBlocklist(
 	signal: AbortSignal,
 ): Promise<CheckResult> {
 	const { block } = settings.fencing;
-	if (block === undefined || fencingFile === undefined) return { passed: [], findings: [] };
+	if (block === undefined || fencingFile === undefined) return emptyResult;
 	const ceph = openCeph(fencingFile, signal);
 	const { findings, summary } = await checkCeph(block, { ceph, kv, settings });
 	return { passed: findings.length === 0 ? [`block: ${summary}`] : [], findings };

@@ -16,7 +16,7 @@ import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credenti
 import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
+import { countText, nameListText } from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import { cephCapsNotes, type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
@@ -24,7 +24,7 @@ import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { allAgentsOf, fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
 import { knownAgentAt } from '../../../handlers/lib/schema/files/known-agents.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
+import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { checkIdentities } from './bmc-identities.ts';
 import { checklistText } from './checklist.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';

@@ -19,8 +19,6 @@ export const jsonFile = (name: string, content: Record<string, unknown>): Render
 });
 
 export interface WatchesAndChecksInput {
-	/** Network names, in the order of the matrix. */
-	readonly networks: readonly string[];
 	readonly hub: string;
 	readonly kvPrefix: string;
 	readonly configFile: string;
@@ -43,10 +41,8 @@ export interface WatchesAndChecksInput {
  * controller. Paths must be absolute, because agents run in `/`.
  */
 export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFile {
-	const { networks, hub, kvPrefix, network, configFile } = input;
-	if (!networks.includes(network)) {
-		throw new UsageError(`unknown network "${network}". The networks are ${networks.join(', ')}`);
-	}
+	const { hub, kvPrefix, network, configFile } = input;
+
 	const node = requireAbsolute('node', input.node ?? '/usr/lib/hostmonitor/bin/node');
 	const prefix = requireAbsolute('prefix', input.prefix ?? '/usr/lib/hostmonitor');
 	const config = ['--config', requireAbsolute('configuration file', configFile)];

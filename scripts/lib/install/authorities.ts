@@ -8,10 +8,10 @@ import { existsSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
+import { countText } from '../../../handlers/lib/messages/text.ts';
 import { caWarnDays } from '../../../handlers/lib/report/agents-check.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
 import type { Call } from '../cli/command.ts';
-import { countText } from '../cli/tables.ts';
 import { runConsulTls } from './consul-program.ts';
 import { readKeyFile } from './secrets.ts';
 

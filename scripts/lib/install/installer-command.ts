@@ -151,17 +151,12 @@ async function run(call: Call): Promise<CommandResult> {
 	const host = requireOneArgument(hosts, 'HOST');
 	await ensureCertificates(config, keysDirectory, call);
 	const secrets = await loadOrCreateSecrets(keysDirectory);
-	const files = await filesForHost(config, role, host, keysDirectory, secrets);
+	const filesWith = (variant: Config) => filesForHost(variant, role, host, keysDirectory, secrets);
+	const files = await filesWith(config);
 	// The Consul version is only known on the target host, so the script contains the files for every
 	// version.
 	for (const version of Object.values(firstConsulVersionWith)) {
-		for (const file of await filesForHost(
-			withDefaultConsulVersion(config, version),
-			role,
-			host,
-			keysDirectory,
-			secrets,
-		)) {
+		for (const file of await filesWith(withDefaultConsulVersion(config, version))) {
 			const previous = files.findLast(({ path }) => path === file.path);
 			if (previous?.content !== file.content) files.push({ ...file, minConsulVersion: version });
 		}

@@ -86,9 +86,8 @@ async function watchesAndChecksFile(
 	hostSecrets?: HostSecrets,
 ) {
 	const { file, kvPrefix, settings } = config;
-	const { networks, hub, fencing } = settings;
-	const rendered = renderWatchesAndChecks({
-		networks,
+	const { hub, fencing } = settings;
+	return renderWatchesAndChecks({
 		hub,
 		kvPrefix,
 		configFile: file,
@@ -105,7 +104,6 @@ async function watchesAndChecksFile(
 			hostSecrets?.secrets.token(tokenPurposes.service) ??
 			(await readOptionalSecretFile(config.agents?.serviceTokenFile)),
 	});
-	return rendered;
 }
 
 export async function renderAgentFiles(
@@ -257,17 +255,13 @@ async function run(call: Call): Promise<CommandResult> {
 	const hostSecrets = await loadOrCreateHostSecrets(values.host, certificates, { isDryRun: check });
 	const unit = { name: 'systemd/consul@.service', content: readEmbeddedFiles().agentUnit };
 	const files: RenderedFile[] = role && !network ? [unit] : [];
-	for (const networkName of networks) {
-		if (!role) files.push(await watchesAndChecksFile(config, networkName, values));
-		for (const file of role
-			? await renderAgentFiles(config, networkName, role, values, hostSecrets)
-			: []) {
-			files.push({ ...file, name: join(network ? '' : networkName, file.name) });
-		}
-		if (!role || !certificates || !tls) continue;
-		for (const { name, content } of await readCertificateFiles(certificates, networkName, role)) {
-			files.push({ name: join(network ? '' : networkName, name), content });
-		}
+	for (const name of networks) {
+		const own = role
+			? await renderAgentFiles(config, name, role, values, hostSecrets)
+			: [await watchesAndChecksFile(config, name, values)];
+		if (role && certificates && tls)
+			own.push(...(await readCertificateFiles(certificates, name, role)));
+		files.push(...own.map((file) => ({ ...file, name: join(network ? '' : name, file.name) })));
 	}
 	const { lines, differingPaths } = await writeOrDiffFiles(out, files, { checkOnly: check });
 	return {

@@ -14,6 +14,7 @@ import {
 	readJson,
 } from '../../../handlers/lib/io/consul/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { countText } from '../../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseKeyrings,
@@ -21,7 +22,6 @@ import {
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
-import { countText } from '../cli/tables.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import {
 	ensureCertificates,

@@ -3,6 +3,7 @@
 import { chmod, chown, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
+import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
 import type { RenderedFile } from './agent-config.ts';
 
 /**
@@ -112,7 +113,7 @@ async function writeAtomically(
 		await rename(temporary, path);
 	} catch (error) {
 		await rm(temporary, { force: true });
-		const reason = messageOf(error).split(', ')[0];
-		throw new InputError(`${path} cannot be written: ${reason}`, { cause: error });
+
+		throw new InputError(`${path} cannot be written: ${fileErrorText(error)}`, { cause: error });
 	}
 }

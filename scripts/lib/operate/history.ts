@@ -2,14 +2,14 @@
 
 import { historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { timeText } from '../../../handlers/lib/messages/text.ts';
+import { countText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseDuration } from '../../../handlers/lib/schema/primitives.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import type { Call, Command } from '../cli/command.ts';
 import { hostsInKv, resolveHosts } from '../cli/host-arguments.ts';
-import { countText, jsonText, tableText } from '../cli/tables.ts';
+import { jsonText, tableText } from '../cli/tables.ts';
 import { type Outage, type OutageOutcome, outagesIn } from './outages.ts';
 
 const dayMs = 86_400_000;

@@ -35,7 +35,8 @@ import {
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
 import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
-import { readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
+import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
+import { incidentKey, readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
 	type Command,
@@ -69,7 +70,7 @@ function reasonNotToForget(host: string, world: World): string | null {
 const markIncidentForgotten = (host: string, forgotten: CommandRecord, operator: OperatorContext) =>
 	updateKvValue(
 		operator,
-		`hosts/${escapeForKey(host)}`,
+		incidentKey(host),
 		parseIncident,
 		(openIncident) => openIncident && { ...openIncident, forgotten },
 	);
@@ -266,34 +267,21 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	const hasStoppedVms = hostsWithStoppedVms({ stored }).some((other) => other.host === host);
-	if (hasStoppedVms) {
-		const key = annotationKey('vm-watch', host);
-		await updateKvValue(
-			operator,
-			key,
-			annotationParsers['vm-watch'],
-			(watch) => watch && { ...watch, acknowledged },
-		);
-	}
-	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(
-		(other) => other.host === host,
-	);
-	if (hasReturnedEarly) {
-		const key = annotationKey('early-return', host);
-		await updateKvValue(
-			operator,
-			key,
-			annotationParsers['early-return'],
-			(current) => current && { ...current, acknowledged },
-		);
-	}
+	const isAbout = (other: { readonly host: string }) => other.host === host;
+	const hasStoppedVms = hostsWithStoppedVms({ stored }).some(isAbout);
+	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(isAbout);
+	const markAcknowledged = <T extends object>(key: string, parse: KvValueParser<T>) =>
+		updateKvValue(operator, key, parse, (value) => value && { ...value, acknowledged });
+	if (hasStoppedVms)
+		await markAcknowledged(annotationKey('vm-watch', host), annotationParsers['vm-watch']);
+	if (hasReturnedEarly)
+		await markAcknowledged(annotationKey('early-return', host), annotationParsers['early-return']);
 	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
 	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const hasNetworkAlert = await hasAlertFromNetworks(host, operator);
 	const openIncident = await updateKvValue(
 		operator,
-		`hosts/${escapeForKey(host)}`,
+		incidentKey(host),
 		parseIncident,
 		(incident) => {
 			if (

@@ -8,7 +8,7 @@ import { hostsRecoveredWithoutDelay } from '../../../handlers/lib/decide/what-if
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { nameListText, overrideText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
-import { escapeForKey, pauseNameOf } from '../../../handlers/lib/model/names.ts';
+import { pauseNameOf } from '../../../handlers/lib/model/names.ts';
 import { isInForce, type Stored, type World } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
@@ -28,6 +28,7 @@ import {
 } from '../cli/command.ts';
 import { hostsInKv, knownHosts, resolveHosts } from '../cli/host-arguments.ts';
 import {
+	maintenanceKey,
 	type OperatorContext,
 	updateKvValue,
 	withDryRunKv,
@@ -227,15 +228,10 @@ async function clearMaintenance(
 	const cleared = new Set<string>();
 	const warnings = await releaseHoldIfConfirmed(operator, values, async (target) => {
 		for (const host of hosts) {
-			await updateKvValue(
-				target,
-				`maintenance/${escapeForKey(host)}`,
-				parseHostOverride,
-				(before) => {
-					if (before) cleared.add(host);
-					return null;
-				},
-			);
+			await updateKvValue(target, maintenanceKey(host), parseHostOverride, (before) => {
+				if (before) cleared.add(host);
+				return null;
+			});
 		}
 		return cleared.size > 0;
 	});
@@ -285,14 +281,10 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 	const unknown = hosts.filter((host) => !known.has(host));
 	printResolvedHosts(hosts, why, call);
 	for (const host of hosts) {
-		await writePauseOrMaintenance(
-			operator,
-			`maintenance/${escapeForKey(host)}`,
-			parseHostOverride,
-			() => {
-				return { version: 1, ...override };
-			},
-		);
+		await writePauseOrMaintenance(operator, maintenanceKey(host), parseHostOverride, () => ({
+			version: 1,
+			...override,
+		}));
 	}
 	const notified = hosts.filter((host) => stored.incidents[host]?.value.state === 'notified');
 	// Nova is queried last, so the hosts are already held however long it takes.

@@ -6,12 +6,11 @@
 import { shutdownMaintenance } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { isPowerOffCommitted } from '../../../handlers/lib/model/incident.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { updateKvValue } from '../cli/operator.ts';
+import { maintenanceKey, updateKvValue } from '../cli/operator.ts';
 
 /**
  * How long KV requests are retried. Another controller may just have rebooted, and the hub needs up
@@ -35,11 +34,8 @@ async function run(call: Call): Promise<CommandResult> {
 			const { incidents } = await readStored(operator);
 			if (isPowerOffCommitted(incidents[self]?.value))
 				return { text: `${self} is being fenced, so it is not put into maintenance.` };
-			await updateKvValue(
-				operator,
-				`maintenance/${escapeForKey(self)}`,
-				parseHostOverride,
-				(current) => shutdownMaintenance(current, clock.now()),
+			await updateKvValue(operator, maintenanceKey(self), parseHostOverride, (current) =>
+				shutdownMaintenance(current, clock.now()),
 			);
 			return { text: `${self} is in maintenance until it is back.` };
 		} catch (error) {

@@ -4,7 +4,7 @@
  */
 
 import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { countText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
@@ -69,9 +69,6 @@ export interface FailureReport {
 		readonly lines: readonly string[];
 	}[];
 }
-
-export const countText = (count: number, singular: string, plural = `${singular}s`): string =>
-	`${count} ${count === 1 ? singular : plural}`;
 
 /** Formats a duration roughly, because real times vary by some seconds. */
 export function roughDurationText(seconds: number): string {

@@ -6,6 +6,7 @@
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
+import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -29,7 +30,7 @@ async function readText(file: string, signal: AbortSignal): Promise<string> {
 			chunks.push(chunk);
 		}
 	} catch (cause) {
-		throw new InputError(`--kv ${file}: cannot be read: ${messageOf(cause).split(', ')[0]}`, {
+		throw new InputError(`--kv ${file}: cannot be read: ${fileErrorText(cause)}`, {
 			cause,
 		});
 	}

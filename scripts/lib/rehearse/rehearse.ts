@@ -4,7 +4,8 @@
  */
 
 import { writeFile } from 'node:fs/promises';
-import { ConfigError, InputError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
+import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
@@ -220,9 +221,7 @@ async function run(call: Call): Promise<CommandResult> {
 	} catch (error) {
 		return {
 			text,
-			error: new InputError(
-				`--html ${html}: cannot be written: ${messageOf(error).split(', ')[0]}`,
-			),
+			error: new InputError(`--html ${html}: cannot be written: ${fileErrorText(error)}`),
 		};
 	}
 	call.printToStderr(`Wrote the HTML report to ${html}.`);

@@ -3,13 +3,18 @@
  * the HTML page are rendered from it alone.
  */
 
-import { nameListText, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
+import {
+	countText,
+	nameListText,
+	overrideText,
+	timeText,
+} from '../../../handlers/lib/messages/text.ts';
 import { powerOffMode } from '../../../handlers/lib/model/settings.ts';
-import { isInForce } from '../../../handlers/lib/model/world.ts';
+import { pausesInForce } from '../../../handlers/lib/model/world.ts';
 import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { durationText } from '../cli/tables.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
-import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
+import { type FailureReport, roughDurationText } from './failure-report.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 import { tokenFile } from './kv-export.ts';
@@ -66,9 +71,6 @@ const notSimulated = [
 	'Variation in timing. Each failure is simulated once; real times differ by several seconds.',
 ];
 
-const activePauses = ({ stored, now }: RehearsalInput) =>
-	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
-
 const listIfAny = (names: readonly string[], what: string) =>
 	names.length > 0 ? [`${what}: ${nameListText(names)}.`] : [];
 
@@ -85,7 +87,7 @@ function currentDeviationsOf(input: RehearsalInput): string[] {
 					'mode: observe is set, so no host is reported yet. The results show what mode: act would do.',
 				]
 			: []),
-		...listIfAny(activePauses(input).map(overrideText), 'Recoveries are paused'),
+		...listIfAny(pausesInForce(input).map(overrideText), 'Recoveries are paused'),
 		...listIfAny(inMaintenance, 'In maintenance'),
 		...listIfAny(
 			settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc,
@@ -122,7 +124,7 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 			'With these settings, a switch restart causes healthy hosts to be evacuated.',
 		],
 		[
-			activePauses(input).length > 0,
+			pausesInForce(input).length > 0,
 			'paused',
 			'Resume recoveries when the work is done.',
 			'No host is evacuated during a pause. To simulate the cloud without it, add --all-well.',

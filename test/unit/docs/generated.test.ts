@@ -84,7 +84,6 @@ test('the documented labels are those of the metrics that a real cloud exported'
 
 test('the page on the architecture has each check with its interval and timeout', () => {
 	const { content } = renderWatchesAndChecks({
-		networks: ['a'],
 		hub: 'a',
 		network: 'a',
 		kvPrefix: 'p',

@@ -36,7 +36,6 @@ import { consulBinary } from '../../harness/consul/agent.ts';
 const consulD = resolve(import.meta.dirname, '../../../consul.d');
 const networks = ['management', 'tenant', 'storage'];
 const defaultInput: WatchesAndChecksInput = {
-	networks,
 	hub: 'management',
 	kvPrefix: 'hostmonitor',
 	configFile: '/etc/hostmonitor/hostmonitor.yaml',
@@ -285,10 +284,12 @@ test('only the hub watches the snapshots and has the checks, and fencing adds it
 	const ids = services[0].checks.map(({ id }: { id: string }) => id);
 	assert.deepEqual(ids, ['hostmonitor-pipeline', 'hostmonitor-masakari', 'hostmonitor-fencing']);
 });
-test('a path that is not absolute, or a network that does not exist, is a usage error', () => {
-	for (const change of [{ prefix: 'lib' }, { node: 'node' }, { network: 'nosuch' }]) {
+test('a path that is not absolute, or a network that does not exist, is a usage error', async (t) => {
+	for (const change of [{ prefix: 'lib' }, { node: 'node' }]) {
 		assert.throws(() => renderWatchesAndChecks({ ...defaultInput, ...change }), UsageError);
 	}
+	const files = ['--out', makeTempDirectory(t), '--config', join(consulD, 'hostmonitor.yaml')];
+	await assert.rejects(run('--network', 'nosuch', ...files), /unknown network "nosuch"/);
 });
 test('a controller may write its own view, and no other', () => {
 	const rules = controllerRules('hostmonitor', 'C1');

@@ -9,6 +9,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { escapeForKey } from '../../model/names.ts';
 import type { Period } from '../../model/world.ts';
+import { orNullOnError } from '../failures.ts';
 
 /** The period ends with the latest failed read, so the hub may still be down. */
 export interface HubOutageRecord {
@@ -16,14 +17,6 @@ export interface HubOutageRecord {
 	read(): Period | null;
 	write(period: Period): void;
 	clear(): void;
-}
-
-function orNullOnError<T>(action: () => T): T | null {
-	try {
-		return action();
-	} catch {
-		return null;
-	}
 }
 
 /** The file has one line: the boot id, and the period in seconds since that boot. */

@@ -2,10 +2,10 @@
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../errors.ts';
 import { type CachedToken, validateCachedToken } from '../../schema/answers/keystone-answers.ts';
 import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { digest } from '../../schema/files/config.ts';
+import { fileErrorText, orNullOnError } from '../failures.ts';
 
 /** A cached token. The cache only saves time, so any problem with it is treated as a cache miss. */
 export interface TokenFile {
@@ -33,7 +33,7 @@ export function cacheDirProblem(directory: string): string | null {
 		fs.accessSync(directory, fs.constants.W_OK | fs.constants.X_OK);
 		return null;
 	} catch (error) {
-		const [reason = ''] = messageOf(error).split(', ');
+		const reason = fileErrorText(error);
 		if (reason.startsWith('ENOENT'))
 			return 'does not exist (hostmonitor creates it if it has the permission)';
 		return `cannot be used: ${reason}`;
@@ -76,30 +76,21 @@ export function writePrivateFile(path: string, content: string): void {
 }
 
 /**
- * Returns null if `work` throws. A cache failure costs only one more Keystone request in the next
- * run, and `validate` reports it.
+ * Returns the token cache for this cloud. The directory is created on the first write. A failure
+ * costs only one more Keystone request in the next run, and `validate` reports it.
  */
-function ignoringErrors<T>(work: () => T): T | null {
-	try {
-		return work();
-	} catch {
-		return null;
-	}
-}
-
-/** Returns the token cache for this cloud. The directory is created on the first write. */
 export function openTokenFile(directory: string, cloud: CloudConfig): TokenFile {
 	const path = join(directory, `token-${identityDigest(cloud)}.json`);
-	const read = () => ignoringErrors(() => readPrivateToken(path));
+	const read = () => orNullOnError(() => readPrivateToken(path));
 	return {
 		read,
 		write: (cached) => {
-			ignoringErrors(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
+			orNullOnError(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
 			if (cacheDirProblem(directory) === null)
-				ignoringErrors(() => writePrivateFile(path, JSON.stringify(cached)));
+				orNullOnError(() => writePrivateFile(path, JSON.stringify(cached)));
 		},
 		drop: (token) => {
-			if (read()?.token === token) ignoringErrors(() => fs.unlinkSync(path));
+			if (read()?.token === token) orNullOnError(() => fs.unlinkSync(path));
 		},
 	};
 }

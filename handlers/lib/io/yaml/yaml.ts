@@ -18,7 +18,7 @@ import {
 	type YAMLError,
 	type YAMLMap,
 } from 'yaml';
-import { ConfigError, messageOf } from '../../errors.ts';
+import { ConfigError } from '../../errors.ts';
 import { maxAliasExpansions, maxFileEntries, maxFileMiB, maxNestingDepth } from '../../limits.ts';
 import {
 	configError,
@@ -27,6 +27,7 @@ import {
 	type YamlOptions,
 } from '../../schema/files/operator-file.ts';
 import { pointerTo, quote, segmentsOf, truncate, valueAt } from '../../schema/validate.ts';
+import { fileErrorText } from '../failures.ts';
 import { contentProblemOf, findDamage } from './text-damage.ts';
 import { findExcess, tooDeepMessage } from './yaml-limits.ts';
 
@@ -45,8 +46,7 @@ export function readOperatorFile(file: string): { readonly text: string; readonl
 		if (!isUtf8(bytes)) throw new Error('it is not UTF-8 text: save it as UTF-8');
 		return { text: bytes.toString('utf8'), stat };
 	} catch (cause) {
-		// Node's own message repeats the path: `ENOENT: no such file or directory, open '…'`.
-		const [reason = ''] = messageOf(cause).split(', ');
+		const reason = fileErrorText(cause);
 		const hint = reason.startsWith('EACCES')
 			? ". Use sudo, or check the file's owner and mode"
 			: '';

@@ -10,11 +10,10 @@
 
 import { InputError } from '../../../../handlers/lib/errors.ts';
 import type { HostOverride, Override, Pauses } from '../../../../handlers/lib/model/kv.ts';
-import { escapeForKey } from '../../../../handlers/lib/model/names.ts';
 import { isInForce } from '../../../../handlers/lib/model/world.ts';
 import { parseHostOverride, parsePauses } from '../../../../handlers/lib/schema/kv/stored.ts';
 import { type Call, createOverride } from '../../cli/command.ts';
-import { type OperatorContext, updateKvValue } from '../../cli/operator.ts';
+import { maintenanceKey, type OperatorContext, updateKvValue } from '../../cli/operator.ts';
 
 /**
  * All tests use one pause, so only one runs at a time. Two at once could power off two Consul
@@ -49,8 +48,6 @@ export interface FenceTestHolds {
 	/** Renews the pause and the host's maintenance until `step` has ended, unless they were ended. */
 	renewDuring<T>(host: string, step: Promise<T>): Promise<T>;
 }
-
-const maintenanceKey = (host: string) => `maintenance/${escapeForKey(host)}`;
 
 export function openFenceTestHolds(operator: OperatorContext, { env }: Call): FenceTestHolds {
 	const { clock } = operator;

@@ -5,6 +5,7 @@ import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import { awaitsNotification } from '../../../../handlers/lib/decide/host/state.ts';
 import type { PowerReading } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import {
+	countText,
 	healthText,
 	nameListText,
 	overrideText,
@@ -13,7 +14,6 @@ import {
 import type { ComputeService, Vm } from '../../../../handlers/lib/model/openstack.ts';
 import { powerOffMode } from '../../../../handlers/lib/model/settings.ts';
 import { isInForce, type World } from '../../../../handlers/lib/model/world.ts';
-import { countText } from '../../cli/tables.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
 
 /** What Nova shows of a host, or why it could not be read. */
