@@ -145,6 +145,7 @@ class Play {
 			const hasHub = world.hasQuorum('management');
 			const readsNova = hasHub && !wasNovaAway(world, 0) && !history('masakari-away').isTrue;
 			history('quorum').set(hasHub && world.hasQuorum('storage'));
+			history('nova-times-out').set(world.nova.answerSeconds > 10);
 			history('nova-unreadable').set(
 				history('nova-away').isTrue ||
 					world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),

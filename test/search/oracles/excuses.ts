@@ -51,6 +51,7 @@ export const excuses = {
 	// Proofs
 	'no-proof': notPoweredOff,
 	'switched-on-after-its-power-off': notPoweredOff,
+	'unblock-needs-ceph': 'docs/ceph-block.md#lift-a-block',
 	'kdump-needs-nova': kdump,
 	'outage-began-before-the-panic': kdump,
 

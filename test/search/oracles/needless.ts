@@ -193,7 +193,10 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 		(other) => other !== host && wasCutOffToo(other) && ranThen(other),
 	);
 	const isPlanned = (other: string) =>
-		history('maintenance', other).was() || history('shut-down', other).was(now - cutAt + 30);
+		history('maintenance', other).was() ||
+		history('shut-down', other).was(now - cutAt + 30) ||
+		// The product has just tried to power it off again, and expects it to go down.
+		(history('bmc-ignores', other).isTrue && history('evacuation-finished', other).beganAt > cutAt);
 	const failedApart = (other: string) =>
 		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt - 15) ||
 		outagesOf(world, other).every(({ from, to }) => to < cutAt || from > cutAt + 125);

@@ -62,6 +62,8 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'clean-shutdown': () =>
 			history('shut-down', host).isTrue ||
+			// It was shut down again before Nova could have corrected the VM's status.
+			(isOnlyStopped && history('shut-down', host).longestBetween(stop.to, stop.to + 60) > 0) ||
 			[since, ...(isOnlyStopped ? [stop.from] : [])].some(
 				(at) => history('shut-down', host).longestBetween(at - 1, at + 1) > 0,
 			),
@@ -71,8 +73,11 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
 			(isOnlyStopped &&
-				(history('nova-unreadable').was(age) || (isRunning && !history('heard', host).isTrue))) ||
-			(report?.status === 'finished' && nova.answerSeconds > 10),
+				(history('nova-unreadable').was(age) ||
+					history('nova-times-out').was(age) ||
+					(isRunning && !history('heard', host).isTrue))) ||
+			(report?.status === 'finished' &&
+				(history('nova-times-out').isTrue || history('nova-away').isTrue)),
 		'joins-a-paged-outage': () =>
 			isRunning &&
 			!nova.canWrite(host) &&
@@ -84,7 +89,9 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 					hosts.some((other) => isPaged(world, other) && !nova.canWrite(other)),
 			),
 		'reboot-of-a-server-in-maintenance': () =>
-			controllers.includes(host) && history('maintenance', host).was(age),
+			controllers.includes(host) &&
+			// That of its shutdown lasts until its own check has run again.
+			(history('maintenance', host).was(age) || history('shut-down', host).was(age + 60)),
 	});
 	if (seconds <= maxSilenceSeconds) return;
 	const text = `${vm.id} of ${host} has been down for ${Math.round(age)} s without a page`;
@@ -192,12 +199,16 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		'forgotten-by-consul': () =>
 			2 * controllers.filter((name) => history('boot', name).was(age)).length >=
-			world.workingControllers().length,
+			world.workingControllers(['management', 'storage']).length,
 		'nova-still-hears-it': () =>
 			history('agent-unreachable', host).isTrue &&
 			history('heard', host).isTrue &&
 			!history('blocked', host).isTrue,
 		'no-proof': () => !canBeProven(world, { vm, host, since }),
+		'unblock-needs-ceph': () =>
+			state === 'running' &&
+			history('blocked', host).isTrue &&
+			history('ceph-monitors-away').isTrue,
 		'local-disks': () =>
 			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
 			(world.has('local-disks') && history('nova-slow').isTrue),
@@ -211,7 +222,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			2 * (world.workingControllers().length - 1) <= controllers.length,
 		'switched-on-after-its-power-off': () =>
 			history('power-off-sent', host).was(age + 1) &&
-			state !== 'off' &&
+			(state !== 'off' || history('off', host).periods.some(({ to }) => since < to && to < now)) &&
 			!history('blocked', host).isTrue,
 	});
 	if (seconds > maxWaitSeconds)

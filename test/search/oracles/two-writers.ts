@@ -25,6 +25,10 @@ export function judgeProof(world: World, verdicts: Verdicts, action: Action, hos
 	verdicts.judge('two-writers/false-proof', `${action} of ${host}, which has power and no block`, {
 		'operator-ran-recover': () => history('recover', host).was(900),
 		'wrong-bmc': () => isWrongBmcUnnoticeable(world, host, world.now),
+		// Only KV recalls a client at an unknown address once its session has ended.
+		'history-lost-with-kv': () =>
+			world.cloud.ceph.clientAddresses.has(host) &&
+			history('kv-lost').beganAt > history('without-disks', host).beganAt,
 	});
 }
 

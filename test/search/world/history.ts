@@ -10,6 +10,7 @@ export type CloudCondition =
 	| 'nova-away'
 	/** It is away, or no working controller reaches it. */
 	| 'nova-unreadable'
+	| 'nova-times-out'
 	| 'nova-slow'
 	| 'rabbitmq-away'
 	| 'masakari-away'
@@ -61,6 +62,7 @@ export type MachineCondition =
 	| 'clock-wrong'
 	| 'maintenance'
 	| 'maintenance-expires'
+	| 'maintenance-ordered'
 	| 'recover'
 	| 'acknowledged'
 	| 'disabled-by-hand'

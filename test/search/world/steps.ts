@@ -214,17 +214,18 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		});
 	},
 
-	maintenance: (world, name) =>
-		order(
-			world,
-			world.history('maintenance', name),
-			['maintenance', name],
-			['maintenance', '--clear', name, '--yes'],
-		),
+	maintenance: (world, name) => {
+		world.history('maintenance-ordered', name).mark();
+		const clear = ['maintenance', '--clear', name, '--yes'] as const;
+		return order(world, world.history('maintenance', name), ['maintenance', name], clear);
+	},
 	'maintenance-that-expires': (world, name, { until }) => {
 		const maintenance = world.history('maintenance', name);
 		const end = order(world, maintenance, ['maintenance', name, '--for', `${until?.[1]}s`]);
+		const setAt = world.now;
 		return () => {
+			// A later maintenance has replaced this one, with its end.
+			if (world.history('maintenance-ordered', name).beganAt > setAt) return;
 			if (maintenance.isTrue) world.history('maintenance-expires', name).mark();
 			end();
 		};
