@@ -4,7 +4,7 @@
  */
 
 import type { Context } from '../context.ts';
-import { isComputeAlive } from '../decide/host/heartbeats.ts';
+import { sendsHeartbeats } from '../decide/host/heartbeats.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
 import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import type { Finding } from '../model/finding.ts';
@@ -24,7 +24,9 @@ const servicesOf = ({ services }: Observed) => (services?.ok ? [...services.byHo
 /** Whether nova-compute runs on a host whose VMs may have been evacuated, and no alert says so. */
 function mayRunOldCopies(host: string, service: ComputeService, observed: Observed): boolean {
 	const { stored } = observed;
-	if (!isComputeAlive(service, observed.heartbeats.get(host))) return false;
+	// Nova has a dead host up for a minute if `forced_down` is cleared, so that takes a heartbeat.
+	const isTracked = observed.heartbeats.has(host);
+	if (!(isTracked ? sendsHeartbeats(host, observed) : service.isUp)) return false;
 	if (stored.annotations.blocked[host]) return false;
 	const incident = unreturnedIncident(host, stored);
 	if (incident === undefined) return service.isForcedDown;

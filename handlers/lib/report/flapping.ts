@@ -23,8 +23,8 @@ export const hasFailedRepeatedly = (host: string, { view }: Plan): boolean =>
 const minUnreachableMs = 30_000;
 
 /**
- * Whether the host was flapping, and now stays down: on all networks for twice `confirm`, after
- * which a hold is critical, or on some for `timers.stormCooldown`.
+ * Whether the host was flapping, and now stays down: on all networks for twice `confirm` and for
+ * `grace_period`, after which another finding is critical, or on some for `timers.stormCooldown`.
  */
 export function staysDownAfterFlapping(host: string, { hosts, view, world }: Plan): boolean {
 	const { uptime, settings } = world;
@@ -35,7 +35,8 @@ export function staysDownAfterFlapping(host: string, { hosts, view, world }: Pla
 	// `graceStartOf` starts again when a host loses its last network.
 	const failedForMs = (uptime - (graceStartOf(state) ?? uptime)) * 1000;
 	const isUnreachable = vector !== undefined && isUpNowhere(vector);
-	return isUnreachable && failedForMs >= Math.max(2 * settings.confirmMs, minUnreachableMs);
+	const { confirmMs, gracePeriodMs = 0 } = settings;
+	return isUnreachable && failedForMs >= Math.max(2 * confirmMs, gracePeriodMs, minUnreachableMs);
 }
 
 /** Returns the finding for a flapping host, or null. */

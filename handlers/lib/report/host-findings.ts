@@ -58,7 +58,7 @@ import { decideVerdict } from '../model/matrix.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '../model/world.ts';
 import { finding } from './findings.ts';
-import { flappingFinding } from './flapping.ts';
+import { flappingFinding, hasFailedRepeatedly } from './flapping.ts';
 
 /**
  * A host that left Consul and has not returned is a warning, and then critical, after these times.
@@ -227,8 +227,10 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	const holds = holdsOn(host, plan);
 	// Between a POST and its record, our own notification closes a gate. Nothing waits for that.
 	const isBeingRecorded = holds.length === 1 && holds[0]?.kind === 'told-already';
+	// A host that crashes after each boot is always in a new grace period, which must not hide it.
+	const isInBootLoop = holds.length === 0 && hasFailedRepeatedly(host, plan);
 	const level =
-		facts && hostState && graceStartOf(hostState) !== null
+		facts && hostState && graceStartOf(hostState) !== null && !isInBootLoop
 			? failedHostLevel(hostState, facts, world, isBeingRecorded ? [] : hostState.holds)
 			: isLate
 				? 2

@@ -14,7 +14,7 @@ import {
 import { emptiedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { phaseOf } from '../host/state.ts';
+import { isHeldBy, ownView, phaseOf } from '../host/state.ts';
 import { vectorWithUpFromPeers } from '../host/vote.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 
@@ -74,8 +74,13 @@ export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
 export function novaHold(_: HostFacts, world: World): Cause | null {
 	const { services, stored } = world;
 	if (services === null) return null;
-	if (services.ok)
-		return receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
+	if (services.ok) {
+		// If the last host that was up fails too, that does not show that Nova works again.
+		const staysHeld =
+			[...(ownView(world)?.hosts.values() ?? [])].some((state) => isHeldBy(state, 'nova')) &&
+			![...services.byHost.values()].some(({ isUp }) => isUp);
+		return staysHeld || receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
+	}
 	const isAway =
 		controllersWithoutNova(world).includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;

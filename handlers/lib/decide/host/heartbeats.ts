@@ -50,6 +50,10 @@ export function keepsSendingHeartbeats(host: string, { heartbeats }: Tracked): b
 export const hasMissedHeartbeats = (host: string, { heartbeats }: Tracked, count = 1): boolean =>
 	(heartbeats.get(host)?.missed ?? 0) >= count;
 
+/** Whether the host has sent a heartbeat, and has missed none since. */
+export const sendsHeartbeats = (host: string, tracked: Tracked): boolean =>
+	hasRecentHeartbeat(host, tracked) && !hasMissedHeartbeats(host, tracked);
+
 /** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
 	service.isUp || (beats !== undefined && beats.received > 0 && beats.missed === 0);

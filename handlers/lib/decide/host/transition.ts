@@ -39,7 +39,7 @@ import {
 	outageStartsOf,
 	returnedAt,
 } from './state.ts';
-import { vectorWithUpFromPeers } from './vote.ts';
+import { otherViews, vectorWithUpFromPeers } from './vote.ts';
 
 /**
  * Returns the host's next state, or null if it is healthy and nothing about it has to be stored.
@@ -155,7 +155,11 @@ function failedState(facts: HostFacts, world: World): HostState {
 	}
 
 	// The outage is new, or this controller has rebooted. The grace period starts in both cases.
-	const dates = dateOutage(facts, ongoing ?? startOfNotifiedOutage(facts, indexes, world), world);
+	const recorded =
+		ongoing ??
+		startOfNotifiedOutage(facts, indexes, world) ??
+		startSeenByPeers(facts, indexes, world);
+	const dates = dateOutage(facts, recorded, world);
 	const previousReturn = returnedAt(last);
 	return { ...state, status: { kind: 'failed', since: world.uptime, ...dates, previousReturn } };
 }
@@ -174,6 +178,28 @@ function startOfNotifiedOutage(
 	const { outages = indexes, opened_at, failed_at = opened_at, last_seen_at = null } = incident;
 	if (isNewOutage(facts, indexes, outages, world)) return null;
 	return { failedAtMs: failed_at, lastSeenAtMs: last_seen_at };
+}
+
+/**
+ * Returns the times of another controller that has judged this outage while this one could not.
+ * Otherwise all hosts that failed while a network was unreadable here would seem to fail together.
+ */
+function startSeenByPeers(
+	facts: HostFacts,
+	indexes: HostState['outages'],
+	world: World,
+): WallTimes | null {
+	const undecidedSeconds = world.uptime - (facts.last?.undecidedSince ?? world.uptime);
+	if (undecidedSeconds <= timers.detectionSkew) return null;
+	const earliestMs = world.now - (undecidedSeconds + timers.detectionSkew) * 1000;
+	const failures = otherViews(world).flatMap(([, { hosts }]) => {
+		const { status, outages } = hosts.get(facts.host) ?? emptyState;
+		return status.kind === 'failed' && !isNewOutage(facts, indexes, outages, world) ? [status] : [];
+	});
+	// A time outside this span is from a wrong clock.
+	const isPlausible = ({ failedAtMs }: WallTimes) =>
+		(failedAtMs ?? 0) >= earliestMs && (failedAtMs ?? 0) <= world.now;
+	return failures.find(isPlausible) ?? null;
 }
 
 /** Dates the outage for the storm gate. `recorded` is null unless the outage was dated before. */

@@ -53,7 +53,11 @@ export function hostsThatCannotBlocklist(sessions: readonly CephSession[], snaps
 	});
 }
 
-/** Returns the record with Ceph's current clients. A host that is not up keeps its last entry. */
+/**
+ * Returns the record with Ceph's current clients. A host that is not up keeps its last entry. If it
+ * has no session, an unknown client may be its own. That doubt has to outlast the client's session,
+ * which Ceph ends five minutes after the host was cut off.
+ */
 export function withCephClients(
 	before: CephClients,
 	clients: readonly string[],
@@ -68,10 +72,15 @@ export function withCephClients(
 		Object.fromEntries([...Object.entries(last).filter(isKept), ...current].sort());
 	const { cannot_blocklist: lastUnable = {}, ...rest } = before;
 	const unable = merge(lastUnable, hostsThatCannotBlocklist(sessions, snapshot));
+	const suspects = [
+		...up,
+		...Object.entries(before.seen).filter((entry) => isKept(entry) && !clients.includes(entry[1])),
+	];
+	const doubts = unknown ? suspects.map(([host]) => [host, unknown] as const) : [];
 	return {
 		...rest,
 		seen: merge(before.seen, unknown ? [] : up.filter(([, address]) => clients.includes(address))),
-		doubted: merge(before.doubted, unknown ? up.map(([host]) => [host, unknown] as const) : []),
+		doubted: merge(before.doubted, doubts),
 		...(Object.keys(unable).length > 0 && { cannot_blocklist: unable }),
 	};
 }
