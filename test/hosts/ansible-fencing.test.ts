@@ -1,5 +1,5 @@
 /**
- * Tests the section "Fencing" of docs/install-ansible.md on real Debian hosts, with its own
+ * Tests docs/ansible-fencing.md and docs/kolla.md on real Debian hosts, with their own
  * examples: Debian's fence_ipmilan runs in the Consul agent's unit, against simulated BMCs.
  */
 
@@ -9,17 +9,20 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { bmcPassword } from '../harness/fence/bmc.ts';
 import { slow } from '../suites/slow.ts';
 import { provideFencePackages } from './fence-packages.ts';
+import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 let workDir: string;
 let hosts: Hosts;
 let stopServers = () => {};
+let swapBmcs: () => Promise<unknown>;
 /** The lines that `bmcs-and-masakari.ts` prints. */
 const serverLog: string[] = [];
 
@@ -30,16 +33,15 @@ const listKdumpFiles = 'find /etc/systemd/system -path "*kdump*"';
 
 const pathOf = (name: string) => join(workDir, name);
 
-/** Writes the guide's examples, with the user and the cipher suite of the simulated BMCs. */
-function writeExamples(): void {
-	const guide = readFileSync(join(root, 'docs/install-ansible.md'), 'utf8');
-	const section = guide.slice(guide.indexOf('\n## Fencing\n'));
-	const blocks = section.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
-	// These hosts have neither kdump nor Ceph.
-	const examples = blocks.filter((text) => !text.includes('hostmonitor_kdump'));
-	for (const [i, name] of ['vault.yml', 'plain.yml', 'multinode', 'kolla.yml'].entries()) {
-		const text = (examples[i] ?? assert.fail(`the guide has no example for ${name}`))
+/** Writes a guide's first examples, with the user and the cipher suite of the simulated BMCs. */
+function writeExamples(page: string, names: readonly string[]): void {
+	const guide = readFileSync(join(root, 'docs', page), 'utf8');
+	const examples = guide.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
+	for (const [i, name] of names.entries()) {
+		const text = (examples[i] ?? assert.fail(`${page} has no example for ${name}`))
+			.replace('bmc_username: hostmonitor', 'bmc_username: admin')
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
+			.replace(/# (hostmonitor_bmc_defaults: .* cipher:) 17/, '$1 3')
 			.replace('quote it', bmcPassword);
 		writeFileSync(pathOf(name), text);
 	}
@@ -117,7 +119,16 @@ describe('fencing with the playbook', slow, () => {
 		const running = execa(file, args, { cwd: root, reject: false, stderr: 'inherit' });
 		stopServers = () => running.kill();
 		running.stdout.on('data', (chunk) => serverLog.push(...String(chunk).trim().split('\n')));
-		writeExamples();
+		swapBmcs = () => {
+			const lines = serverLog.length;
+			running.stdin.write('swap\n');
+			return eventually(() => serverLog.length > lines, { what: 'the swap' });
+		};
+		for (const n of [2, 3])
+			await setHardware(hosts, `h${n}`, { ...identityOf(n), channels: { 1: `10.9.0.${n - 1}` } });
+		const examples = ['vault.yml', 'login.yml', 'plain.yml', 'multinode', 'kolla.yml'];
+		writeExamples('ansible-fencing.md', examples);
+		writeExamples('kolla.md', ['vault.yml', 'globals.yml']);
 		writeInventory();
 		writeFileSync(pathOf('vault-password'), 'vault');
 		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
@@ -152,9 +163,21 @@ describe('fencing with the playbook', slow, () => {
 		assert.match(output, /not be checked\. .*hostmonitor_keys: \S+damaged\.keys is damaged/);
 	});
 
+	test('two swapped BMCs are named before anything is installed', async (t) => {
+		await swapBmcs();
+		t.after(swapBmcs);
+		const { changed, output } = await runPlaybook(2, ...plainAnsible());
+		assert.match(
+			output,
+			/hostmonitor_bmc: .* h2 .* h3.*\[bmc-foreign\].* h3 .* h2.*\[bmc-foreign\]/,
+		);
+		assert.deepEqual(changed, []);
+		assert.equal(await hosts.sh('h1', listPackages), initialPackages);
+	});
+
 	test('a first installation has fencing, and the files have their owners and modes', async () => {
 		const { output } = await runPlaybook(0, ...plainAnsible());
-		assert.match(output, /BMCs: 2 of 2 /);
+		assert.match(output, /ok bmcs 2 of 2 proven/);
 		assert.equal(await fencingMode(), 'power-off');
 		assert.equal(
 			await hosts.sh('h1', 'cd /etc/hostmonitor; stat -c "%U:%G %a" fencing.yaml matrix.yaml'),
@@ -214,12 +237,56 @@ describe('fencing with the playbook', slow, () => {
 		assert.deepEqual(changed, []);
 	});
 
-	test('once the playbook has turned fencing on, a host that dies is powered off and then reported', async () => {
-		await runPlaybook(0, ...plainAnsible());
+	test("with the variables of kolla-ansible's page, the cloud is ready to act", async () => {
+		const engine = '/etc/kolla/masakari-engine';
+		await hosts.sh('h1', `mkdir -p ${engine}; echo '[DEFAULT]' >${engine}/masakari.conf`);
+		// These hosts have one interface, and no Keystone.
+		const ownVariables = {
+			hostmonitor_deployment_dir: workDir,
+			hostmonitor_consul: consulBinary(),
+			hostmonitor_keys: pathOf('hostmonitor.keys'),
+			hostmonitor_storage_interface: 'host0',
+			network_interface: 'host0',
+			hostmonitor_clouds: '',
+			hostmonitor_admin: '',
+		};
+		const { output } = await runPlaybook(0, '-e', JSON.stringify(ownVariables));
+		assert.match(output, /ok bmcs 2 of 2 .* ok wait 3m.*"ready to act\. Next: .* set mode: act"/);
+		// node_exporter runs as another user.
+		const readMetrics = 'runuser -u nobody -- cat /var/lib/hostmonitor-metrics/*.prom';
+		await eventually(() => hosts.sh('h1', readMetrics), { everyMs: 1000, what: 'the metrics' });
+	});
+
+	test('a login is enough: the playbook finds the BMCs, and prints them', async () => {
+		const cipher = JSON.stringify({ hostmonitor_bmc_defaults: { options: { cipher: 3 } } });
+		const { output } = await runPlaybook(0, '-i', pathOf('login.yml'), '-e', cipher);
+		assert.match(output, /compute-2: BMC 10.9.0.2 \(LAN channel 1\), UUID \S+, serial 7XK5QN3/);
+		assert.match(output, /2 of 2 hosts are protected/);
+	});
+
+	/** Does not wait five minutes for the agent to run it. */
+	const runFencingCheck = () =>
+		hosts.sh('h1', 'runuser -u consul -- /usr/lib/hostmonitor/checks/fencing || true');
+	const notifications = () => serverLog.filter((line) => line.startsWith('STOPPED'));
+
+	test('once the BMCs are swapped, the next check is critical, and a crash cuts no power', async () => {
+		await swapBmcs();
+		assert.match(await runFencingCheck(), findingLinePattern('bmc-foreign', 2, 'h2'));
 		// Its BMC still reports on, as that of a host that hangs.
 		await hosts.powerOff('h2');
-		await eventually(() => serverLog.length > 1, { what: 'the notification' });
-		assert.deepEqual(serverLog, ['listens', 'STOPPED h2: h2 is off, h3 is on']);
+		const heldLine = findingLinePattern('held-by-power', 2, 'BMC of h3');
+		const isHeld = async () => heldLine.test(await hosts.sh('h1', 'hostmonitor status || true'));
+		await eventually(isHeld, { timeoutMs: 180_000, everyMs: 1000, what: 'the hold' });
+		assert.deepEqual(notifications(), []);
+		await swapBmcs();
+		assert.equal(serverLog.at(-1), 'swapped after 0 power-offs');
+	});
+
+	test('with the right BMCs, that host is powered off and then reported', async () => {
+		await runFencingCheck();
+		const wait = { timeoutMs: 180_000, what: 'the notification' };
+		await eventually(() => notifications().length > 0, wait);
+		assert.deepEqual(notifications(), ['STOPPED h2: h2 is off, h3 is on']);
 	});
 
 	test('the removal also takes away the fence agents and their dependencies', async () => {

@@ -29,6 +29,7 @@ test('hostmonitor_block gives files with a block, also without any BMC', async (
 		hostmonitor_management_interface: 'eth0',
 		hostmonitor_tenant_interface: 'eth0',
 		hostmonitor_storage_interface: 'eth1',
+		_hostmonitor_copy: join(workDir, 'none.deb'),
 		_hostmonitor_host: 'h1',
 		_hostmonitor_addresses: { management: '10.1.0.9', storage: '10.2.0.9' },
 	};

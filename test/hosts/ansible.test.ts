@@ -193,6 +193,9 @@ before(async () => {
 			),
 		),
 	);
+	await hosts.sh('h4', 'mkdir -p /etc/kolla/nova-compute; cat >/etc/kolla/nova-compute/nova.conf', {
+		input: '[DEFAULT]\nreport_interval = 30\n',
+	});
 	await hosts.sh('h5', 'systemd-run -q --socket-property=ListenStream=5001 true');
 	await hosts.sh('h2', 'systemd-run -q --unit kolla-masakari_hostmonitor-container sleep infinity');
 	for (const host of ['h1', 'h2', 'h6'])
@@ -216,6 +219,14 @@ after(async () => {
 test("the playbook and the role pass ansible-lint's production profile", async () => {
 	const args = ['--offline', '--profile', 'production', '--strict'];
 	await execa('ansible-lint', args, { cwd: join(root, 'scripts/ansible'), env, all: true });
+});
+
+test("the role's scripts and the fake hardware pass ruff", async () => {
+	const args = '--no-cache --config scripts/ansible/ruff.toml scripts/ansible test/hosts'.split(
+		' ',
+	);
+	await execa('ruff', ['check', ...args], { cwd: root, env, all: true });
+	await execa('ruff', ['format', '--diff', ...args], { cwd: root, env, all: true });
 });
 
 test('an inventory without our groups is an error', async () => {
@@ -334,6 +345,8 @@ test('one command brings bare hosts to a protected cloud, and says what it found
 		/"Network tenant: host0, the same as management"/,
 		/"Network storage: storage, 10.79.0.2 on h1"/,
 		/"VM disks: local/,
+		/"WARNING: report_interval is 30 in \/etc\/kolla\/nova-compute\/nova.conf on h4\./,
+		/"not ready to act. To fix: .*alarms/,
 		/own host monitor runs on h2, .* disable --now kolla-masakari_hostmonitor-container"/,
 	])
 		assert.match(output, line);

@@ -36,6 +36,7 @@ const specDetails: Readonly<Record<string, object>> = {
 	hostmonitor_controllers: { type: 'list' },
 	hostmonitor_computes: { type: 'list' },
 	hostmonitor_fence_packages: { type: 'list' },
+	hostmonitor_bmc: { type: 'raw' },
 	// The role checks it, with a message that explains `off`.
 	hostmonitor_fencing: { type: 'raw' },
 };
@@ -44,7 +45,7 @@ const specDetails: Readonly<Record<string, object>> = {
  * Ansible evaluates the options of `main` on every host. These may use variables that only compute
  * hosts have, or a vault that only fencing needs.
  */
-const fencingFileOptions = ['hostmonitor_bmc', 'hostmonitor_bmc_defaults', 'hostmonitor_block'];
+const fencingFileOption = /^hostmonitor_(bmc|block$)/;
 
 function ansibleTypeOf(value: unknown): string {
 	if (typeof value === 'boolean') return 'bool';
@@ -56,15 +57,14 @@ function ansibleTypeOf(value: unknown): string {
 /** Returns the role's meta/argument_specs.yml. */
 export function argumentSpecs(): string {
 	const options = variablesOf(readRepositoryFile(defaultsFile)).map((variable) => {
-		const { name } = variable;
 		const value: unknown = parse(variable.value.startsWith('{{') ? '"{{"' : variable.value);
 		const description = variable.description.replaceAll('\n', ' ').replaceAll(/`(.+?)`/g, 'C($1)');
 		// Ansible would evaluate a default that is a template. An empty one may also be given as null.
 		const isShown = !/^(""|\[]|{})$|{{/.test(variable.value);
 		const spec = { description, type: ansibleTypeOf(value), ...(isShown && { default: value }) };
-		return [name, { ...spec, ...specDetails[name] }] as const;
+		return [variable.name, { ...spec, ...specDetails[variable.name] }] as const;
 	});
-	const isForFencingFile = ([name]: readonly [string, object]) => fencingFileOptions.includes(name);
+	const isForFencingFile = ([name]: readonly [string, object]) => fencingFileOption.test(name);
 	const argument_specs = {
 		main: {
 			short_description: 'Install, update or remove hostmonitor and its Consul agents',

@@ -71,3 +71,9 @@ test('each hostmonitor command in a guide exists, with its options', () => {
 		[],
 	);
 });
+
+test('the page for kolla-ansible has at most ten steps and 900 words', () => {
+	const page = readRepositoryFile('docs/kolla.md');
+	assert.ok((page.match(/^\*\*\d+\. /gm) ?? assert.fail('it has no steps')).length <= 10);
+	assert.ok(page.split(/\s+/).length <= 900);
+});

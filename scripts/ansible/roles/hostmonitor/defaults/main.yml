@@ -68,10 +68,16 @@ hostmonitor_masakari: { cloud: monitor }
 hostmonitor_mode: act
 # The fencing mode: `none`, `verify` or `power-off`.
 hostmonitor_fencing: none
-# A compute host's entry in fencing.yaml, such as `{ options: { ip: 10.9.0.1 } }`. Set it per host.
+# The user on all BMCs. If it is set, every compute host gets an entry in fencing.yaml, with the address
+# that its own BMC reports.
+hostmonitor_bmc_username: ""
+# The password of that user. Take it from a vault.
+hostmonitor_bmc_password: ""
+# A compute host's entry in fencing.yaml, such as `{ options: { ip: 10.9.0.1 } }`, or `false` if it has no
+# BMC. Set it per host. The playbook adds the host's `identity` and its BMC's address, unless they are here.
 hostmonitor_bmc: {}
 # The section `defaults` of fencing.yaml: the fence agent and the options that all hosts share. Take
-# passwords from a vault.
+# passwords from a vault. Without an agent, it is `fence_ipmilan` with `lanplus`.
 hostmonitor_bmc_defaults: {}
 # If `true`, a host that runs its crash kernel is reported at once: the setting `fencing.kdump`. Compute
 # hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself.
@@ -85,7 +91,7 @@ hostmonitor_block_after: ""
 # How long a host that is down on all networks waits for its recovery, such as `110s`. Empty means 45 s.
 hostmonitor_grace_period: ""
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has
-# a `hostmonitor_bmc`.
+# a BMC.
 hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.get('pkg_mgr') == 'apt' else ['fence-agents-all'] }}"
 # The path of a custom matrix on the control node. It is copied to the controllers.
 hostmonitor_matrix: ""
@@ -105,6 +111,6 @@ hostmonitor_batch: 20
 # Evacuations are paused while the playbook changes an existing installation. If the playbook fails,
 # the pause expires after this time.
 hostmonitor_pause: 30m
-# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, or while a
-# failed host has not been reported yet. Set `false` to use the playbook to repair an installation.
+# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, a BMC is another
+# host's, or a failed host has not been reported yet. Set `false` to use the playbook to repair an installation.
 hostmonitor_look_first: true

@@ -117,8 +117,7 @@ argument_specs:
         description: How long a host that is down on all networks waits for its recovery, such as C(110s). Empty means 45 s.
         type: str
       hostmonitor_fence_packages:
-        description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a
-          C(hostmonitor_bmc).
+        description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC.
         type: list
       hostmonitor_matrix:
         description: The path of a custom matrix on the control node. It is copied to the controllers.
@@ -147,19 +146,28 @@ argument_specs:
         type: str
         default: 30m
       hostmonitor_look_first:
-        description: If C(true), the playbook changes nothing while C(hostmonitor validate --online) fails, or while a failed
-          host has not been reported yet. Set C(false) to use the playbook to repair an installation.
+        description: If C(true), the playbook changes nothing while C(hostmonitor validate --online) fails, a BMC is another
+          host's, or a failed host has not been reported yet. Set C(false) to use the playbook to repair an
+          installation.
         type: bool
         default: true
   fencing-file:
     short_description: The BMCs, which main reads if fencing is enabled
     options:
+      hostmonitor_bmc_username:
+        description: The user on all BMCs. If it is set, every compute host gets an entry in fencing.yaml, with the address that
+          its own BMC reports.
+        type: str
+      hostmonitor_bmc_password:
+        description: The password of that user. Take it from a vault.
+        type: str
       hostmonitor_bmc:
-        description: "A compute host's entry in fencing.yaml, such as C({ options: { ip: 10.9.0.1 } }). Set it per host."
-        type: dict
+        description: "A compute host's entry in fencing.yaml, such as C({ options: { ip: 10.9.0.1 } }), or C(false) if it has no
+          BMC. Set it per host. The playbook adds the host's C(identity) and its BMC's address, unless they are here."
+        type: raw
       hostmonitor_bmc_defaults:
         description: "The section C(defaults) of fencing.yaml: the fence agent and the options that all hosts share. Take
-          passwords from a vault."
+          passwords from a vault. Without an agent, it is C(fence_ipmilan) with C(lanplus)."
         type: dict
       hostmonitor_block:
         description: The section C(block) of fencing.yaml, with the key from a vault. If it is set, a host whose BMC fails is

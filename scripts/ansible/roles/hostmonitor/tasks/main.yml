@@ -1,4 +1,4 @@
-# The steps of the role, in their order. docs/install-ansible.md describes the tags.
+# The steps of the role, in their order. docs/ansible-playbook.md describes the tags.
 - name: Read the inventory
   tags: always
   any_errors_fatal: true
@@ -19,7 +19,7 @@
 
 - name: Gather host names and addresses
   ansible.builtin.setup:
-    gather_subset: ["!all", "!min", network, platform, pkg_mgr]
+    gather_subset: ["!all", "!min", network, platform, pkg_mgr, python]
   tags: always
 
 - name: Check the variables

@@ -27,6 +27,20 @@
     validate: sh -c 'trap "rm -f $1" EXIT; install "$0" "$1" && "$1" version' %s /usr/bin/consul.new
   when: "'/' in hostmonitor_consul"
 
+# Compat 0.4.0: that release refuses the whole file if it has an identity.
+- name: Remove the identities from fencing.yaml before a downgrade to a release without them
+  ansible.builtin.copy:
+    content: "{{ _hostmonitor_fencing_text }}"
+    dest: /etc/hostmonitor/fencing.yaml
+    owner: consul
+    group: consul
+    mode: "0600"
+  when:
+    - _hostmonitor_role == 'controller' and _hostmonitor_before.rc == 0
+    - _hostmonitor_bmc_hosts | length > 0 and not _hostmonitor_knows_identity | bool
+  diff: false
+  no_log: true
+
 - name: Install the hostmonitor package (.deb)
   ansible.builtin.apt:
     deb: "{{ _hostmonitor_copy }}"
@@ -59,6 +73,16 @@
   when: _hostmonitor_role == 'controller'
   changed_when: false
 
+# Compat 0.4.0: the same for this key.
+- name: Remove masakari.wait after a downgrade to a release without it
+  ansible.builtin.shell:
+    cmd: |
+      grep -rqF /masakari/wait /usr/lib/hostmonitor/scripts || ! grep -qs '^ *wait:' hostmonitor.yaml ||
+        sed -i '/^masakari:/,/^[^ ]/{/^ *wait:/d}' hostmonitor.yaml
+    chdir: /etc/hostmonitor
+  when: _hostmonitor_role == 'controller'
+  changed_when: false
+
 - name: Write OpenStack's CA file
   ansible.builtin.copy:
     content: "{{ _hostmonitor_ca_text }}\n"
@@ -76,6 +100,13 @@
   when: _hostmonitor_role == 'controller' and (_hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool)
   diff: false
   no_log: true
+
+# An existing directory may be node_exporter's own, and keeps its owner.
+- name: Create the directory for metrics
+  ansible.builtin.command:
+    argv: [install, -d, -m, "0755", -o, consul, -g, consul, "{{ hostmonitor_config.metrics_dir }}"]
+    creates: "{{ hostmonitor_config.metrics_dir }}"
+  when: _hostmonitor_role == 'controller' and hostmonitor_config.metrics_dir | default('') is match('/')
 
 - name: Copy the matrix
   ansible.builtin.copy:

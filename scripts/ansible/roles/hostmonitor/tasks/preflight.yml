@@ -35,6 +35,10 @@
     _hostmonitor_invalid_input: [65, 78] # the exit codes of `hostmonitor validate`
   run_once: true
 
+- name: Check that each BMC is that of its host
+  ansible.builtin.import_tasks: bmc-identities.yml
+  when: _hostmonitor_knows_identity | bool
+
 - name: Check that the cloud was not installed manually or with other keys
   ansible.builtin.import_tasks: manual-install.yml
 

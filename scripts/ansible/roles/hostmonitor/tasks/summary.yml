@@ -15,6 +15,9 @@
   changed_when: false
   check_mode: false
 
+- name: Read the settings of Nova and Masakari
+  ansible.builtin.import_tasks: openstack-settings.yml
+
 - name: Derive the kind of VM disks from the inventory
   ansible.builtin.set_fact:
     _hostmonitor_derived_disks: >-

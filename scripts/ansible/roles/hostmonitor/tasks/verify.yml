@@ -1,4 +1,4 @@
-# Waits until the hosts are protected, and shows the status.
+# Waits until the hosts are protected, and shows the status and the checklist.
 # Compat 0.2.0: that release has no `findings`. A host that --limit leaves out may be off.
 - name: Wait until all hosts are protected
   ansible.builtin.command: hostmonitor status --json
@@ -45,4 +45,22 @@
       | map('trim') | list
       + (_hostmonitor_all_keys.stderr_lines | default([]) if hostmonitor_rotate else []) + _hostmonitor_warnings }}
   failed_when: _hostmonitor_waited is failed
+  run_once: true
+
+# The validation during the installation ran while recoveries were paused.
+- name: Run hostmonitor validate --online for its checklist
+  ansible.builtin.command: runuser -u consul -- hostmonitor validate --online
+  delegate_to: "{{ _hostmonitor_first }}"
+  run_once: true
+  register: _hostmonitor_verdict
+  failed_when: false
+  changed_when: false
+
+# An open point fails no run: it may be one that the operator accepts. Compat 0.4.0: that release has no checklist.
+- name: Show whether the cloud is ready to act
+  ansible.builtin.debug:
+    msg: "{{ _hostmonitor_checklist.splitlines() }}"
+  vars:
+    _hostmonitor_checklist: "{{ _hostmonitor_verdict.stdout | regex_search('(?ms)^checklist.*') or '' }}"
+  when: _hostmonitor_checklist | length > 0
   run_once: true

@@ -73,7 +73,11 @@ _hostmonitor_record: /var/lib/hostmonitor-ansible
 _hostmonitor_read_record: >-
   cat {{ _hostmonitor_record }} 2>/dev/null ||
   {{ '{ echo binary; echo user; }' if '/' in hostmonitor_consul and _hostmonitor_found.stdout else 'true' }}
+# The scripts in files/ run with the Python that Ansible uses on the host.
+_hostmonitor_python: "{{ ansible_facts.python.executable }}"
+_hostmonitor_etc: /etc
 _hostmonitor_installed_config: /etc/hostmonitor/hostmonitor.yaml
+_hostmonitor_installed_fencing: /etc/hostmonitor/fencing.yaml
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
 _hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
@@ -94,6 +98,15 @@ _hostmonitor_keeps_block: >-
 _hostmonitor_fence_packages: >-
   {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
+_hostmonitor_knows_identity: "{{ _hostmonitor_identity_support.rc | default(1) == 0 }}"
+# Then a compute host may be one that is not monitored, and needs no BMC.
+_hostmonitor_chooses_hosts: "{{ hostmonitor_config.hosts.include is defined or hostmonitor_config.hosts.exclude is defined }}"
+_hostmonitor_without_address: >-
+  {{ _hostmonitor_machines | default({}) | dict2items | selectattr('value.address', 'defined') | rejectattr('value.address') | list }}
+# If the engines differ, the shortest wait is the one that can fail an evacuation.
+_hostmonitor_masakari_wait: >-
+  {{ _hostmonitor_openstack | default([]) | selectattr('key', 'defined') | selectattr('key', 'eq', 'wait_period_after_service_update')
+  | map(attribute='value') | select('ge', 0) | select('le', 86400) | sort | map('regex_replace', '$', 's') | first | default('') }}
 _hostmonitor_sends_kdump: >-
   {{ _hostmonitor_settings.fencing.kdump | default(false) | bool and inventory_hostname in hostmonitor_computes
   and ansible_facts.pkg_mgr == 'apt' }}
@@ -192,7 +205,7 @@ _hostmonitor_gone: >-
   {{ networks | sum(attribute='left', start=[]) | unique | difference(networks | sum(attribute='up', start=[]))
   | difference(networks | sum(attribute='down', start=[]))
   | difference(ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower')) }}
-# Findings that are expected before the agents are installed.
+# Findings that are expected before the agents are installed, or that another task reports.
 _hostmonitor_bare_codes:
   [
     network-unreadable,
@@ -201,6 +214,7 @@ _hostmonitor_bare_codes:
     session-refused,
     write-refused,
     bmc-unreadable,
+    bmc-foreign,
     ceph-unreadable,
     block-unsafe,
   ]

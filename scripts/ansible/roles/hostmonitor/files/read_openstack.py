@@ -1,0 +1,146 @@
+"""Prints, as JSON, the options of this host's OpenStack services that matter for an evacuation.
+
+The playbook sends this file to the host's Python on stdin. It changes nothing, and prints no other
+option and no line of a file, because those contain passwords.
+
+Arguments: ETC KOLLA_DIR ROLE..., where a role is `controller` or `compute`.
+"""
+
+import glob
+import json
+import os
+import re
+import sys
+
+SERVICE_TYPE = ("keystone_authtoken", "service_type", "")
+
+# By kolla-ansible's name of a service: its project, the role of its hosts, and its options with their defaults.
+SERVICES = {
+    "masakari-api": ("masakari", "controller", [SERVICE_TYPE]),
+    "masakari-engine": (
+        "masakari",
+        "controller",
+        [
+            ("DEFAULT", "wait_period_after_service_update", 180),
+            ("DEFAULT", "host_failure_recovery_threads", 3),
+            ("host_failure", "evacuate_all_instances", True),
+            ("host_failure", "ignore_instances_in_error_state", False),
+            ("host_failure", "ha_enabled_instance_metadata_key", "HA_Enabled"),
+            ("host_failure", "add_reserved_host_to_aggregate", False),
+        ],
+    ),
+    "neutron-server": ("neutron", "controller", [SERVICE_TYPE]),
+    "nova-api": ("nova", "controller", [SERVICE_TYPE, ("DEFAULT", "service_down_time", 60)]),
+    "nova-compute": (
+        "nova",
+        "compute",
+        [("DEFAULT", "resume_guests_state_on_host_boot", False), ("DEFAULT", "report_interval", 10)],
+    ),
+    "placement-api": ("placement", "controller", [SERVICE_TYPE]),
+}
+
+BOOLEANS = {**dict.fromkeys(["true", "1", "yes", "on"], True), **dict.fromkeys(["false", "0", "no", "off"], False)}
+REFERENCE = re.compile(r"\$(?:\{(?:(\w+)\.)?(\w+)\}|(?:(\w+)\.)?(\w+))")
+MAX_REFERENCE_DEPTH = 10
+
+
+class Unreadable(Exception):
+    pass
+
+
+def list_files(directory, project, service):
+    """Returns the files in oslo.config's default order. A later one overrides an earlier one."""
+    files = [os.path.join(directory, f"{name}.conf") for name in (project, service)]
+    snippets = [path for file in files for path in sorted(glob.glob(os.path.join(glob.escape(f"{file}.d"), "*.conf")))]
+    return [path for path in files + snippets if os.path.isfile(path)]
+
+
+def section_name(name):
+    return name if name == "DEFAULT" else name.lower()
+
+
+def read_assignments(path):
+    """Returns the last value of each (section, key), by the rules of oslo.config."""
+    try:
+        with open(path, encoding="utf-8", errors="replace") as file:
+            lines = [line.rstrip() for line in file]
+    except OSError as error:
+        raise Unreadable(f"{path}: {error.strerror}") from error
+    values, section, last_option = {}, None, None
+    for number, line in enumerate(lines, 1):
+        if line.startswith((" ", "\t")):
+            if line.lstrip().startswith(("#", ";")):
+                continue
+            if last_option is None:
+                raise Unreadable(f"{path}:{number}: this line is indented, but continues no value")
+            values[last_option] += "\n" + line.lstrip()
+            continue
+        last_option = None
+        if not line or line.startswith(("#", ";")):
+            continue
+        if re.fullmatch(r"\[.+\]", line):
+            section = section_name(line[1:-1])
+            continue
+        assignment = re.fullmatch(r"([^\[=:][^=:]*)[=:](.*)", line)
+        if assignment is None or section is None:
+            raise Unreadable(f"{path}:{number}: expected [SECTION] or KEY = VALUE")
+        last_option = (section, assignment[1].strip())
+        values[last_option] = re.sub(r"""^(["'])(.*)\1$""", r"\2", assignment[2].strip())
+    return values
+
+
+def follow_references(values, section, text):
+    """Replaces a value that is `$name` or `${section.name}` by that option's."""
+    for _ in range(MAX_REFERENCE_DEPTH):
+        reference = REFERENCE.fullmatch(text)
+        if reference is None:
+            break
+        section, key = section_name(reference[1] or reference[3] or section), reference[2] or reference[4]
+        text = values.get((section, key), values.get(("DEFAULT", key), text))
+    return text
+
+
+def parse_value(values, section, key, default):
+    """Returns the option as the type of its default. Raises ValueError or KeyError if it is none."""
+    text = values[section, key]
+    if isinstance(default, str):
+        # A reference could name a password, and so could a line that was indented by mistake.
+        if re.search(r"[$\n]", text):
+            raise ValueError
+        return text
+    text = follow_references(values, section, text)
+    return BOOLEANS[text.lower()] if isinstance(default, bool) else int(text)
+
+
+def read_options(files, options):
+    """Yields each option with the file that sets it. For a default, that is the first file."""
+    values, origins = {}, {}
+    for path in files:
+        assignments = read_assignments(path)
+        values.update(assignments)
+        origins.update(dict.fromkeys(assignments, path))
+    for section, key, default in options:
+        file = origins.get((section, key), files[0])
+        try:
+            value = parse_value(values, section, key, default) if values.get((section, key)) else default
+            yield {"key": key, "value": value, "default": default, "file": file}
+        except (KeyError, ValueError):
+            yield {"error": f"{file}: the value of {key} is not understood"}
+
+
+def read_services(etc, kolla_dir, roles):
+    # Where kolla-ansible runs the services, files in /etc are left over from something else.
+    is_kolla = any(os.path.isdir(os.path.join(kolla_dir, service)) for service in SERVICES)
+    for service, (project, role, options) in SERVICES.items():
+        directory = os.path.join(kolla_dir, service) if is_kolla else os.path.join(etc, project)
+        files = list_files(directory, project, service)
+        if role not in roles or not files:
+            continue
+        try:
+            results = list(read_options(files, options))
+        except Unreadable as error:
+            results = [{"error": str(error)}]
+        yield from ({"service": service, **result} for result in results)
+
+
+print(json.dumps(list(read_services(sys.argv[1], sys.argv[2], sys.argv[3:]))))
