@@ -15,6 +15,7 @@ export const setups = {
 	receivers: 'sh scripts/setup-receivers',
 	chromium: 'sh scripts/setup-chromium',
 	fencing: 'sh scripts/setup-fencing',
+	sushy: 'sh scripts/setup-sushy',
 	ceph: 'sh scripts/setup-ceph',
 	ansible: 'sh scripts/setup-ansible',
 	machine: 'sh scripts/setup-machine',

@@ -152,6 +152,14 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, 'test/fencing/', 'test/partition/', 'scripts/setup-fencing'],
 		cores: 1,
 	},
+	redfish: {
+		proves: "A host's identity selects and verifies its system in OpenStack's Redfish emulator",
+		tier: 'nightly',
+		setup: ['fencing', 'receivers', 'sushy'],
+		command: nodeTest('test/redfish/*.test.ts'),
+		covers: [...lib('io/fence/', 'model/identity.ts'), 'test/redfish/', 'scripts/setup-sushy'],
+		cores: 0.5,
+	},
 	ceph: {
 		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
 		tier: 'ci',
