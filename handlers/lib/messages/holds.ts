@@ -131,7 +131,7 @@ const remedies: {
 			'This hold ends with the next check of the right BMC; a power-off may follow.',
 			host,
 		),
-		...(owner && { next: `correct that on every controller. ${owner} is not powered off.` }),
+		...(owner && { next: `correct that on every controller. Leave ${owner} on.` }),
 	}),
 	'fell-together': ({ power, others }, host) => {
 		const { name } = host;
