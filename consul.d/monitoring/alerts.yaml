@@ -209,8 +209,8 @@ groups:
           summary: A controller's clock differs from Masakari's by {{ printf "%.0f" $value }} s
           description: >-
             This stops no VM. The other controllers take over.
-            Next: if chronyc tracking on {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}confirms
-            that, correct it there with: chronyc makestep
+            Next: if chronyc tracking on {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}shows
+            a wrong clock, correct it there with: chronyc makestep
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#clock-wrong-clock-unknown
 
       - alert: HostmonitorPaused

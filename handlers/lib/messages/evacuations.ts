@@ -103,7 +103,14 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		const next = host
 			? `if ${host} is fit to run VMs, run: ${fixes.return({ name: host })}`
 			: `ask who disabled ${nameListText(disabledHosts.names)}. hostmonitor return enables only evacuated hosts.`;
-		return wording(next, repair, 'All other hosts are disabled in Nova. Nothing will retry.');
+		const parts = wording(
+			next,
+			repair,
+			'All other hosts are disabled in Nova. Nothing will retry.',
+		);
+		const leftOver =
+			host && `${host} is up, and was disabled automatically, as after an evacuation`;
+		return { ...parts, evidence: sentences(parts.evidence, leftOver) };
 	}
 	if (!proof)
 		return wording(`make sure that ${name} is off, before you repair or move anything.`, repair);

@@ -39,7 +39,7 @@ const permissions = 'docs/requirements.md#openstack-credentials';
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'masakari-unreadable': () => ({
 		summary: 'This controller cannot log in to Masakari, or cannot reach it',
-		outlook: 'Failed hosts are evacuated only if another controller can.',
+		outlook: 'If that is so on every controller, no failed host is evacuated.',
 		next: "after a 401, renew the credentials in Keystone, then in each controller's clouds.yaml. Otherwise check masakari-api.",
 	}),
 	'masakari-refuses': ({ status }) => ({

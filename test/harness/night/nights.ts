@@ -122,7 +122,7 @@ export function pagerText(alert: string, host: string): string {
 	const rule = rules.find((candidate) => candidate.alert === `Hostmonitor${alert}`);
 	if (!rule?.annotations) throw new Error(`${file} has no alert ${alert}`);
 	const { summary, description, runbook_url: url = '' } = rule.annotations;
-	return [summary, description, runbookCommand(url)]
+	return [summary, description, `Runbook: ${runbookCommand(url)}`]
 		.join('\n')
 		.replace(/{{ with \$labels\.host }}.*{{ end }}/, '2 hosts')
 		.replaceAll('{{ $labels.host }}', host)
