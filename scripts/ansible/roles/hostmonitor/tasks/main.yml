@@ -47,11 +47,6 @@
   when: hostmonitor_state == 'present'
   tags: [preflight, install]
 
-- name: Verify that the hosts are protected
-  ansible.builtin.import_tasks: verify.yml
-  when: hostmonitor_state == 'present' and not ansible_check_mode
-  tags: [install, verify]
-
 # Not the tag `never`, which any tag of the calling play would override.
 - name: Send a test alarm from each controller
   ansible.builtin.command: hostmonitor events --test
@@ -63,3 +58,9 @@
   ansible.builtin.include_tasks: absent.yml
   when: hostmonitor_state == 'absent'
   tags: install
+
+# It is the last, or a skipped task's line for each host would push the verdict off the screen.
+- name: Verify that the hosts are protected
+  ansible.builtin.import_tasks: verify.yml
+  when: hostmonitor_state == 'present' and not ansible_check_mode
+  tags: [install, verify]
