@@ -251,7 +251,7 @@ describe('fencing with the playbook', slow, () => {
 			hostmonitor_admin: '',
 		};
 		const { output } = await runPlaybook(0, '-e', JSON.stringify(ownVariables));
-		assert.match(output, /ok bmcs 2 of 2 .* ok wait 3m.*"ready to act\. Next: .* set mode: act"/);
+		assert.match(output, /ok bmcs 2 of 2 .* ok wait 3m.* - 'ready to act\. Next: .* set mode: act/);
 		// node_exporter runs as another user.
 		const readMetrics = 'runuser -u nobody -- cat /var/lib/hostmonitor-metrics/*.prom';
 		await eventually(() => hosts.sh('h1', readMetrics), { everyMs: 1000, what: 'the metrics' });
@@ -266,7 +266,10 @@ describe('fencing with the playbook', slow, () => {
 
 	/** Does not wait five minutes for the agent to run it. */
 	const runFencingCheck = () =>
-		hosts.sh('h1', 'runuser -u consul -- /usr/lib/hostmonitor/checks/fencing || true');
+		hosts.sh(
+			'h1',
+			'cd /usr/lib/hostmonitor; runuser -u consul -- bin/node checks/fencing.js || true',
+		);
 	const notifications = () => serverLog.filter((line) => line.startsWith('STOPPED'));
 
 	test('once the BMCs are swapped, the next check is critical, and a crash cuts no power', async () => {

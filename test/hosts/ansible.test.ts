@@ -13,7 +13,7 @@ import { execa } from 'execa';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
-import { slowIf } from '../suites/slow.ts';
+import { slow, slowIf } from '../suites/slow.ts';
 import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -396,7 +396,7 @@ test("the administrator's password is on no host, and the keys are in the vault"
 	assert.match(readFileSync(join(workDir, 'hostmonitor.keys'), 'utf8'), /^\$ANSIBLE_VAULT;/);
 });
 
-test('a cloud that was installed with other keys is left alone', async () => {
+test('a cloud that was installed with other keys is left alone', slow, async () => {
 	const keys = join(workDir, 'other.keys');
 	// Packs the keys as the guide does for a manual installation.
 	const make = 'hostmonitor installer --role compute --keys /srv/keys h4 >/dev/null';
