@@ -225,7 +225,6 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 		);
 		const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate vm-1';
 		assert.match(await runSuggested(evacuate), /host +compute-2/);
-		await runSuggested('hostmonitor acknowledge compute-1');
 	},
 };
 

@@ -74,7 +74,7 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		evidence: vms?.why.length ? `Failed VMs: ${vms.why.join(', ')}` : notificationText(facts),
 		outlook,
 		next,
-		...onlyIf(`${repair} When all VMs work`.trim(), fixes.acknowledge(facts)),
+		...onlyIf(`${repair} If the alert stays when all VMs work`.trim(), fixes.acknowledge(facts)),
 	});
 	if (vms !== null && vms.running === vms.total)
 		return {
@@ -91,7 +91,7 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 	const loss = hasSharedDisks
 		? ''
 		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
-	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}.`;
+	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}. That ends the alert.`;
 	// Some releases of Nova leave an evacuated VM stopped.
 	if (facts.status === 'finished' && vms?.failed === 0)
 		return wording(

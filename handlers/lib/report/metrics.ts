@@ -5,7 +5,11 @@ import { snapshotLists } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../decide/recovery/early-return.ts';
-import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/problems.ts';
+import {
+	isFinishedByHand,
+	problemsOfReturnedHosts,
+	recoveryProblem,
+} from '../decide/recovery/problems.ts';
 import { needsPowerOff } from '../decide/recovery/still-in-use.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
@@ -48,6 +52,7 @@ function stateLabelOf(incident: Incident, now: number): string {
 	if (acknowledged) return 'acknowledged';
 	// The old VMs of a blocked host cannot write. It has the finding `host-blocked` instead.
 	if (stillSendsHeartbeats(incident) && nonPowerProofOf(incident) !== 'block') return 'alive';
+	if (isFinishedByHand(incident)) return 'finished';
 	return masakari_status === 'ignored'
 		? masakari_status
 		: (recoveryProblem(incident, now) ?? masakari_status);

@@ -4,7 +4,10 @@ import { readHostVms } from '../../../handlers/lib/act/send-events.ts';
 import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
 import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
-import { recoveryProblem } from '../../../handlers/lib/decide/recovery/problems.ts';
+import {
+	isFinishedByHand,
+	recoveryProblem,
+} from '../../../handlers/lib/decide/recovery/problems.ts';
 import { shorten } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { isUpNowhere } from '../../../handlers/lib/model/health.ts';
@@ -18,7 +21,7 @@ import { tableText } from '../cli/tables.ts';
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
 		if (recoveryProblem(incident, plan.world.now)) return 'waits for you';
-		const isFinished = incident.masakari_status === 'finished';
+		const isFinished = incident.masakari_status === 'finished' || isFinishedByHand(incident);
 		return isFinished ? 'waits for its return' : 'Masakari evacuates it';
 	}
 	const [hold] = holdsOn(host, plan);

@@ -12,6 +12,7 @@ import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
 import {
+	isFinishedByHand,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
@@ -289,6 +290,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 				hasNetworkAlert ||
 				hasReturnedEarly ||
 				recoveryProblem(incident, now) ||
+				isFinishedByHand(incident) ||
 				stillSendsHeartbeats(incident)
 			) {
 				return incident && { ...incident, acknowledged };

@@ -5,6 +5,7 @@
 
 import { failedAtMs, liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import {
+	isFinishedByHand,
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
 } from '../../../handlers/lib/decide/recovery/problems.ts';
@@ -152,7 +153,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
 	if (!('attempt' in record)) return 'held';
 	if (record.state !== 'notified') return 'closed_at' in record ? 'not-notified' : 'recovering';
-	const problem = recoveryProblem(record, now);
+	const problem = isFinishedByHand(record) ? 'failed' : recoveryProblem(record, now);
 	if (problem) return `evacuation-${problem}`;
 	const { masakari_status, vms } = record;
 	return masakari_status === 'finished' && vms?.running === vms?.total ? 'evacuated' : 'evacuating';

@@ -102,6 +102,30 @@ test('only VMs that ran before, and still exist, have to run again', async () =>
 	assert.deepEqual([total, running, failed], [1, 1, 0]);
 });
 
+test('the alert of a failed evacuation ends once an operator has moved the last VM', async () => {
+	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
+	sandbox.open().masakari.readNotificationStatus = async () => ({ ok: true, status: 'failed' });
+	const [a, b] = [vm('a', 'ACTIVE'), vm('b', 'ACTIVE')];
+	sandbox.nova.vms = { n1: [a, b] };
+	await sandbox.runCycles(6);
+	const afterMoving = async (...moved: (typeof a)[]) => {
+		sandbox.nova.evacuations = moved.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+		sandbox.nova.vms = { n1: [a, b].filter((one) => !moved.includes(one)), n2: moved };
+		await sandbox.runCycles(1);
+		const { plan } = await runOneCycle(sandbox);
+		const samples = decideMetrics(plan, '').flatMap((metric) => metric.samples);
+		return [
+			decidePipelineFindings(plan).find(({ host }) => host === 'n1')?.code,
+			samples.some(({ labels }) => labels?.['state'] === 'failed'),
+		];
+	};
+	assert.deepEqual(await afterMoving(a), ['recovery-failed', true]);
+	assert.deepEqual(await afterMoving(a, b), ['host-reported', false]);
+	// Scripts that acknowledge it afterwards keep working.
+	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
+	assert.ok(incidentIn(sandbox)?.acknowledged);
+});
+
 test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
 	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
 	const { masakari } = sandbox.open();

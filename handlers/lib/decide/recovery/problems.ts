@@ -16,6 +16,12 @@ import { followAfterReturnMs, isCurrent, recentRecoveries } from './vms.ts';
  */
 const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_000];
 
+/** Whether all VMs run, and the last has started after Masakari gave up (I17). */
+export const isFinishedByHand = ({ masakari_status, status_at = Infinity, vms }: Incident) =>
+	(masakari_status === 'failed' || masakari_status === 'ignored') &&
+	vms?.running === vms?.total &&
+	(vms?.last_at ?? 0) > status_at;
+
 /**
  * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
  * has ended it and will not retry. `stalled` means that it makes no progress.
@@ -29,6 +35,7 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 		vms,
 	} = incident;
 	if (state !== 'notified') return null;
+	if (isFinishedByHand(incident)) return null;
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished') {
 		if (vms === undefined || vms.running === vms.total) return null;
