@@ -10,10 +10,16 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
-import { type Bmc, startBmc } from '../harness/fence/bmc.ts';
+import { type BmcIdentity, bmcPassword, startBmc } from '../harness/fence/bmc.ts';
 import { startFakeOpenStack } from '../harness/night/fake-openstack.ts';
+import { identityOf, setHardware } from '../hosts/hardware.ts';
 import { type Hosts, openHosts } from '../hosts/hosts.ts';
-import { createVirtualMachine, sshOptions, type VirtualMachine } from './virtual-machine.ts';
+import {
+	createVirtualMachine,
+	machineIdentity,
+	sshOptions,
+	type VirtualMachine,
+} from './virtual-machine.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const workDir = process.env['MACHINE_DIR'] ?? assert.fail('run this with: npm test -- machine');
@@ -26,7 +32,8 @@ const ports = { keystone: 5000, masakari: 15868 };
 /** Whether an earlier run with KEEP=1 has installed this cloud. */
 export const isKept = existsSync(pathOf('hostmonitor.keys'));
 
-function writeInventory(bmcs: Readonly<Record<'h3' | 'h4', Bmc>>): void {
+/** Writes an inventory without the BMCs' addresses, which the playbook has to find. */
+function writeInventory(): void {
 	const user = { username: 'hostmonitor', password, user_domain_name: 'Default' };
 	const project = { project_name: 'admin', project_domain_name: 'Default' };
 	const auth = { auth_url: `http://${bridgeAddress}:${ports.keystone}/v3`, ...user, ...project };
@@ -42,21 +49,19 @@ function writeInventory(bmcs: Readonly<Record<'h3' | 'h4', Bmc>>): void {
 		hostmonitor_storage_interface: 'storage',
 		hostmonitor_clouds: pathOf('clouds.yaml'),
 		hostmonitor_fencing: 'power-off',
+		hostmonitor_bmc_username: 'admin',
+		hostmonitor_bmc_password: bmcPassword,
+		hostmonitor_bmc_defaults: { options: { cipher: 3 } },
 		hostmonitor_kdump: true,
 		// These tests fail one host several times within an hour.
 		hostmonitor_config: { storm: { per_hour: 50 } },
 	};
-	// The hosts have their own ipmitool.
-	const bmcOf = ({ options: { ipmitool_path: _, ...options } }: Bmc) => ({
-		hostmonitor_bmc: { agent: 'fence_ipmilan', options },
-	});
 	const at = (number: number) => ({ ansible_host: `10.77.0.${number + 1}` });
-	const h3 = { ...at(3), ...bmcOf(bmcs.h3) };
 	// Debian 13 has a package for each fence agent, and the image has this one.
-	const h4 = { ...at(4), ...bmcOf(bmcs.h4), hostmonitor_fence_packages: ['fence-agents-ipmilan'] };
+	const h4 = { ...at(4), hostmonitor_fence_packages: ['fence-agents-ipmilan'] };
 	const groups = {
 		control: { hosts: { h1: at(1), h2: at(2), h4 } },
-		compute: { hosts: { h3, h4 } },
+		compute: { hosts: { h3: at(3), h4 } },
 	};
 	writeFileSync(pathOf('inventory.yml'), JSON.stringify({ ...groups, all: { vars } }));
 }
@@ -99,19 +104,25 @@ async function runPlaybook(...args: readonly string[]): Promise<string> {
 	return all;
 }
 
+async function startBmcAt(address: string, identity: BmcIdentity) {
+	await execa('ip', ['addr', 'replace', `${address}/24`, 'dev', 'br0']);
+	return await startBmc(address, 'KILL', 623, identity);
+}
+
 /** Powers the machine on, and starts all that is around it. Nothing is installed. */
 export async function startCloud() {
 	const hosts = openHosts({});
 	const bmcs = {
-		h3: await startBmc(bridgeAddress, 'KILL', 6233),
-		h4: await startBmc(bridgeAddress, 'KILL', 6234),
+		h3: await startBmcAt('10.77.0.103', identityOf(3)),
+		h4: await startBmcAt('10.77.0.104', machineIdentity),
 	};
+	await setHardware(hosts, 'h3', { ...identityOf(3), channels: { 1: '10.77.0.103' } });
 	const machine = await createVirtualMachine(workDir, bmcs.h4);
 	machine.powerOn();
 	/** No host runs a nova-compute, so the tests say when that of the machine would send heartbeats. */
 	const novaCompute = { isRunning: true };
 	const sendsHeartbeats = (host: string) => host !== 'h4' || novaCompute.isRunning;
-	writeInventory(bmcs);
+	writeInventory();
 	// A kept cloud would fence the machine during its boot, if it could reach OpenStack.
 	await machine.untilBooted();
 	if (!isKept) await slowDownConsul(hosts, machine);

@@ -14,7 +14,7 @@ import type { Finding } from '../../handlers/lib/model/finding.ts';
 import { timersMs } from '../../handlers/lib/model/timers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { bridgeAddress, type Cloud, isKept, startCloud } from './cloud.ts';
-import { emulationTimeoutMs } from './virtual-machine.ts';
+import { emulationTimeoutMs, machineIdentity } from './virtual-machine.ts';
 
 let cloud: Cloud;
 /** Each failure that Masakari was told of, with the machine's power at that moment. */
@@ -115,8 +115,14 @@ test('the machine is hardened like the other test hosts', async () => {
 	assert.equal(await cloud.machine.sh(`umask; ${noexec} | grep -cw noexec`), '0077\n4');
 });
 
-test('the playbook installs it, and finds its crash kernel', { skip: isKept }, async () => {
-	assert.match(await cloud.runPlaybook(), /no crash kernel on h3, so/);
+test('the playbook installs it, and finds its BMC and its crash kernel', {
+	skip: isKept,
+}, async () => {
+	const output = (await cloud.runPlaybook()).replaceAll(/\s+/g, ' ');
+	const { uuid, serial } = machineIdentity;
+	assert.ok(output.includes(`h4: BMC 10.77.0.104 (LAN channel 1), UUID ${uuid}, serial ${serial}`));
+	assert.match(output, /ok bmcs 2 of 2 proven/);
+	assert.match(output, /no crash kernel on h3, so/);
 });
 
 test("its units for kdump are the guide's, and do not run in an ordinary kernel", async () => {

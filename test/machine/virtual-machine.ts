@@ -1,6 +1,6 @@
 /**
  * The test host h4: the Debian 13 of `scripts/setup-machine`, with its own kernel, under QEMU's
- * software emulation. Its BMC ends QEMU.
+ * software emulation. Its BMC ends QEMU, and is connected to its IPMI interface.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -11,11 +11,15 @@ import { execa } from 'execa';
 import { eventually } from '../harness/eventually.ts';
 import type { Bmc } from '../harness/fence/bmc.ts';
 import { withParentDeathSignal } from '../harness/processes.ts';
+import { identityOf } from '../hosts/hardware.ts';
 import { sshKey } from '../hosts/hosts.ts';
 
 const imageDir = resolve(import.meta.dirname, '../../.cache/machine');
 /** The second octet of each network. It is also part of the card's MAC address, which names the card. */
 export const networkOctets = { host0: 77, tenant: 78, storage: 79 } as const;
+
+const systemInterfacePort = 9002;
+export const machineIdentity = { ...identityOf(4), systemInterfacePort };
 
 /** Emulation on a busy machine needs minutes for what a server does in seconds. */
 export const emulationTimeoutMs = 900_000;
@@ -84,6 +88,9 @@ export async function createVirtualMachine(workDir: string, bmc: Bmc): Promise<V
 		...['-append', [...kernelOptions, kernelMark].join(' ')],
 		...['-drive', `file=${disk},format=raw,if=virtio,cache=unsafe`, '-device', 'virtio-rng-pci'],
 		...['-serial', `file:${consoleFile}`],
+		...['-uuid', machineIdentity.uuid, '-smbios', `type=1,serial=${machineIdentity.serial}`],
+		...['-chardev', `socket,id=bmc,host=127.0.0.1,port=${systemInterfacePort},reconnect=1`],
+		...['-device', 'ipmi-bmc-extern,id=bmc,chardev=bmc', '-device', 'isa-ipmi-kcs,bmc=bmc'],
 		...(await plugCards()),
 	];
 	let qemu: ChildProcess | undefined;

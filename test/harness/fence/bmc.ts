@@ -84,6 +84,8 @@ export interface BmcIdentity {
 	/** The machine's UUID. The BMC sends its bytes in reverse, as IPMI prescribes. */
 	readonly uuid?: string;
 	readonly serial?: string;
+	/** A port on loopback, at which QEMU can connect the machine's own IPMI interface. */
+	readonly systemInterfacePort?: number;
 }
 
 const guidOf = ({ uuid = 'a123456789abcdefa123456789abcdef' }: BmcIdentity) =>
@@ -109,7 +111,9 @@ addr ${address} ${port}
 priv_limit admin
 allowed_auths_admin none md2 md5 straight
 guid ${guidOf(identity)}
+lan_config_program "sh ${dir}/lan"
 endlan
+${identity.systemInterfacePort ? `serial 15 127.0.0.1 ${identity.systemInterfacePort} codec VM` : ''}
 chassis_control "${dir}/chassis"
 user 2 true "admin" "${bmcPassword}" admin 10 none md2 md5 straight
 `;
@@ -135,6 +139,7 @@ export async function startBmc(
 		path('cmd'),
 		`mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 1 2\nmc_set_guid 0x20 ${guidOf(identity)}\n${fruCommand(identity)}mc_enable 0x20\n`,
 	);
+	writeFileSync(path('lan'), `echo ip_addr:${address}; echo ip_addr_src:static\n`);
 	writeFileSync(path('power'), '1\n');
 	writeFileSync(path('signal'), signal);
 	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(fenceAgent, 'utf8'))?.[1] ?? '';
