@@ -54,6 +54,9 @@
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   register: _hostmonitor_tokens
+  # A new cluster of Consul 1.8 enables its ACLs only once all servers have gossiped that they support them.
+  until: "'legacy mode' not in _hostmonitor_tokens.stderr | default('')"
+  retries: 3
   changed_when: _hostmonitor_tokens.stdout | trim | length > 0
 
 # "hostmonitor" occurs in the output only if a token for the service or for a controller was set up.
