@@ -120,7 +120,14 @@ function canBeProven(world: World, { host, since }: Outage): boolean {
  */
 function hasFailedTogether(world: World, host: string): boolean {
 	const { hosts, history, now } = world;
-	const own = outagesOf(world, host);
+	// A host that is held for its heartbeats fails when Nova gives it up.
+	const startsOf = (one: string) =>
+		outagesOf(world, one).flatMap(({ from }) =>
+			history('agent-unreachable', one).periods.some((lost) => lost.from < from && from < lost.to)
+				? [from, from + world.nova.downSeconds]
+				: [from],
+		);
+	const own = startsOf(host);
 	const seenAt = (at: number) =>
 		Math.max(at, history('quorum').periods.find(({ to }) => to > at + 10)?.from ?? at);
 	return hosts.some((other) => {
@@ -129,10 +136,8 @@ function hasFailedTogether(world: World, host: string): boolean {
 			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to) ||
 			world.nova.evacuations.some(({ from, vm }) => from === other && world.downVms.has(vm));
 		const isSimultaneous = (at: number) =>
-			own.some(({ from }) => Math.abs(seenAt(from) - seenAt(at)) < (hadVmsAt(at) ? 140 : 25));
-		return (
-			outages.some(({ to }) => to > now - 330) && outages.some(({ from }) => isSimultaneous(from))
-		);
+			own.some((from) => Math.abs(seenAt(from) - seenAt(at)) < (hadVmsAt(at) ? 140 : 25));
+		return outages.some(({ to }) => to > now - 330) && startsOf(other).some(isSimultaneous);
 	});
 }
 
