@@ -25,8 +25,8 @@ const servicesOf = ({ services }: Observed) => (services?.ok ? [...services.byHo
 function mayRunOldCopies(host: string, service: ComputeService, observed: Observed): boolean {
 	const { stored } = observed;
 	// Nova has a dead host up for a minute if `forced_down` is cleared, so that takes a heartbeat.
-	const isTracked = observed.heartbeats.has(host);
-	if (!(isTracked ? sendsHeartbeats(host, observed) : service.isUp)) return false;
+	const beats = observed.heartbeats.get(host);
+	if (!(beats ? sendsHeartbeats(beats) : service.isUp)) return false;
 	if (stored.annotations.blocked[host]) return false;
 	const incident = unreturnedIncident(host, stored);
 	if (incident === undefined) return service.isForcedDown;

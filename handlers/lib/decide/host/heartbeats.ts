@@ -51,12 +51,12 @@ export const hasMissedHeartbeats = (host: string, { heartbeats }: Tracked, count
 	(heartbeats.get(host)?.missed ?? 0) >= count;
 
 /** Whether the host has sent a heartbeat, and has missed none since. */
-export const sendsHeartbeats = (host: string, tracked: Tracked): boolean =>
-	hasRecentHeartbeat(host, tracked) && !hasMissedHeartbeats(host, tracked);
+export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
+	received > 0 && missed === 0;
 
 /** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
-	service.isUp || (beats !== undefined && beats.received > 0 && beats.missed === 0);
+	service.isUp || (beats !== undefined && sendsHeartbeats(beats));
 
 /** Whether Nova has every host down that Consul has up, as it does without its message bus. */
 export function receivesNoHeartbeats(
