@@ -3,7 +3,7 @@
  * OpenStack, switch, clocks and journals that an exercise can break.
  */
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { untilSerfHealth } from '../consul/api.ts';
@@ -206,7 +206,9 @@ net.connect = (to, ...rest) =>
 	connect(/journal/.test(to.path) ? { ...to, path: "${journal}" } : to, ...rest);`;
 	const importOption = `--import "data:text/javascript;base64,${Buffer.from(script).toString('base64')}"`;
 	const text = `#!/bin/sh\n. '${environment}'\nexec '${process.execPath}' ${importOption} "$@"\n`;
-	writeFileSync(node, text, { mode: 0o755 });
+	// The agents run it at any time, and Linux refuses to open a file for writing while it starts it.
+	writeFileSync(`${node}.new`, text, { mode: 0o755 });
+	renameSync(`${node}.new`, node);
 }
 
 /** The cloud is repaired when each VM runs exactly once, and no check is critical. */
