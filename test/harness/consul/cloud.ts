@@ -3,7 +3,7 @@
  * the files of `consul.d/`.
  */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
@@ -311,7 +311,9 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 			const file = join(dir, 'hostmonitor.yaml');
 			// Probes are off: all hosts share one kernel here, so a refused connection proves nothing.
 			const content = { networks, agent_probe: false, ...settings };
-			writeFileSync(file, `${JSON.stringify(content, null, '\t')}\n`);
+			// A check may be reading it.
+			writeFileSync(`${file}.new`, `${JSON.stringify(content, null, '\t')}\n`);
+			renameSync(`${file}.new`, file);
 			return file;
 		},
 	};
