@@ -1,6 +1,6 @@
 /**
  * The findings of checks/pipeline: problems with hosts, incidents, networks, controllers and KV.
- * `host-findings.ts` decides the finding of a single host.
+ * `host-findings.ts` and `incident-findings.ts` decide the finding of a single host.
  */
 
 import { isNewOutage, outageIndexes } from '../decide/host/outage.ts';
@@ -19,13 +19,13 @@ import { escapeForKey, hostIdOf } from '../model/names.ts';
 import { isInForce, pausesInForce, type Stored, type World } from '../model/world.ts';
 import { blockedHostFindings } from './block-findings.ts';
 import { finding, worstFirst } from './findings.ts';
+import { hostFindingWithoutIncident } from './host-findings.ts';
 import {
 	earlyReturnFindings,
-	hostFindingWithoutIncident,
 	incidentFinding,
 	recoveryFinding,
 	stoppedVmFindings,
-} from './host-findings.ts';
+} from './incident-findings.ts';
 import { cloudSituation, inSituation } from './situation.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */

@@ -8,7 +8,7 @@ import type { Finding, Situation } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { powerOffMode } from '../model/settings.ts';
 import type { World } from '../model/world.ts';
-import { standingProof } from './host-findings.ts';
+import { standingProof } from './incident-findings.ts';
 
 /** Returns how many VMs were running when the host failed, or null if Nova has not said. */
 export function vmCountOf(host: string, { stored }: World): number | null {

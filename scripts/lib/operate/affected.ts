@@ -13,7 +13,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { isUpNowhere } from '../../../handlers/lib/model/health.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
 import { readServices } from '../../../handlers/lib/observe.ts';
-import { standingProof } from '../../../handlers/lib/report/host-findings.ts';
+import { standingProof } from '../../../handlers/lib/report/incident-findings.ts';
 import { vmCountOf } from '../../../handlers/lib/report/situation.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
