@@ -50,6 +50,10 @@ export function keepsSendingHeartbeats(host: string, { heartbeats }: Tracked): b
 export const hasMissedHeartbeats = (host: string, { heartbeats }: Tracked, count = 1): boolean =>
 	(heartbeats.get(host)?.missed ?? 0) >= count;
 
+/** Whether Nova has other hosts up, by whose heartbeats this host's silence is being counted. */
+export const hasWitnesses = (host: string, { heartbeats }: Tracked): boolean =>
+	Object.keys(heartbeats.get(host)?.witnesses ?? {}).length > 0;
+
 /** Whether the host has sent a heartbeat, and has missed none since. */
 export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 	received > 0 && missed === 0;
