@@ -6,6 +6,7 @@
 import { gates } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
 import { evaluateHost } from '../decide/host/evaluate.ts';
+import { controllersWithoutNova } from '../decide/host/heartbeats.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import { isPlannedOutage } from '../decide/host/probes.ts';
@@ -45,6 +46,15 @@ const [leftWarnSeconds, leftCriticalSeconds] = [1800, 7200];
 /** Consul can take this long to accept an agent that has moved to another port. */
 const agentRejoinMs = 300_000;
 
+/** Whether a hold stops only this controller, while another can report the host (I18). */
+function isLeftToPeer({ gate }: HostState['holds'][number], world: World): boolean {
+	const withoutNova = controllersWithoutNova(world);
+	const isOwnFault = gate === 'clock' || (gate === 'nova' && withoutNova.includes(world.self));
+	const canReport = (name: string) =>
+		!world.stored.notifiers[name]?.value.faults.length && !withoutNova.includes(name);
+	return isOwnFault && otherViews(world).some(([name]) => canReport(name));
+}
+
 /** Returns the level for a failed host that is not being recovered; 0 means no finding yet. */
 export function failedHostLevel(
 	hostState: HostState,
@@ -72,12 +82,9 @@ export function failedHostLevel(
 				? 1
 				: 0;
 	}
-	// A host that no gate holds is only waiting for its grace period. So is one that only this
-	// controller's clock holds, if another controller can report it (I18).
-	const { settings, stored } = world;
-	const canPeerNotify = () =>
-		otherViews(world).some(([name]) => !stored.notifiers[name]?.value.faults.length);
-	const isUnheld = holds.every(({ gate }) => gate === 'clock' && canPeerNotify());
+	// A host that no gate holds is only waiting for its grace period.
+	const { settings } = world;
+	const isUnheld = holds.every((hold) => isLeftToPeer(hold, world));
 	const waitMs = Math.max(
 		settings.confirmMs,
 		isUnheld ? gracePeriodMs(mayBeFenced && incident ? incident.vector : vector, settings) : 0,
