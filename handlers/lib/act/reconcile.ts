@@ -4,17 +4,19 @@
  */
 
 import type { Context } from '../context.ts';
+import { stoppedNotifications } from '../decide/gates/gates.ts';
 import { sendsHeartbeats } from '../decide/host/heartbeats.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
-import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
+import { countOldCopies, unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import type { Finding } from '../model/finding.ts';
+import { finalStatuses } from '../model/incident.ts';
 import type { ComputeService } from '../model/openstack.ts';
 import type { World } from '../model/world.ts';
 import { finding } from '../report/findings.ts';
 import { journalTexts } from '../report/journal.ts';
-import { putAnnotation } from '../store.ts';
+import { deleteAnnotation, putAnnotation } from '../store.ts';
 
-type Observed = Pick<World, 'stored' | 'services' | 'heartbeats' | 'now'>;
+type Observed = Pick<World, 'stored' | 'services' | 'heartbeats' | 'masakari' | 'now'>;
 
 /** The evacuations of at most this many hosts are read in one run. */
 const maxQueriedHosts = 16;
@@ -33,26 +35,53 @@ function mayRunOldCopies(host: string, service: ComputeService, observed: Observ
 	return incident.state === 'notified' && !earlyReturnOf(host, incident, stored);
 }
 
+/** Stores or ends the alarm for a host that has no incident to hold it. */
+async function setAlarm(host: string, name: string | null, observed: Observed, context: Context) {
+	const { stored, now: at } = observed;
+	const entry = stored.annotations['old-copies'][host];
+	if (entry && !name) await deleteAnnotation(context.kv, 'old-copies', host, entry.index);
+	if (entry || !name) return;
+	await putAnnotation(context, stored, 'old-copies', host, { version: 1, name, at });
+	context.log('warn', journalTexts.returnedEarly(name), { host });
+}
+
 /**
- * Raises the alert for hosts that run old copies (I17). nova-compute removes them when it starts,
- * before its first heartbeat, and their evacuations are then no longer `done`. Returns the findings
- * that no incident can hold.
+ * nova-compute removes old copies when it starts, before its first heartbeat, and their evacuations
+ * are then no longer `done`. Without an incident no cycle keeps the host off, so an evacuation that
+ * is still to come counts, too.
  */
-export async function findOldCopies(observed: Observed, context: Context): Promise<Finding[]> {
-	const { stored, now } = observed;
+async function checkSuspect(host: string, name: string, observed: Observed, context: Context) {
+	const { stored, masakari, now } = observed;
+	const evacuations = await context.nova?.readEvacuations(name);
+	if (!evacuations?.ok) return;
+	const incident = unreturnedIncident(host, stored);
+	if (incident === undefined) {
+		const status = stoppedNotifications(observed, host)[0]?.status ?? 'finished';
+		const isInDanger = countOldCopies(evacuations.value) > 0 || !finalStatuses.includes(status);
+		if (isInDanger || masakari?.ok)
+			await setAlarm(host, isInDanger ? name : null, observed, context);
+	} else if (evacuations.value.some(({ status }) => status === 'done')) {
+		await putAnnotation(context, stored, 'early-return', host, newEarlyReturn(incident, now));
+		context.log('warn', journalTexts.returnedEarly(name), { host });
+	}
+}
+
+/** Raises the alarm for hosts that run old copies (I17). A failed reading ends none. */
+export async function findOldCopies(observed: Observed, context: Context): Promise<void> {
+	const { stored, services } = observed;
+	if (!services?.ok) return;
 	const suspects = servicesOf(observed).filter(([host, service]) =>
 		mayRunOldCopies(host, service, observed),
 	);
-	const findings = suspects.slice(0, maxQueriedHosts).map(async ([host, { host: name }]) => {
-		const evacuations = await context.nova?.readEvacuations(name);
-		if (!evacuations?.ok || evacuations.value.every(({ status }) => status !== 'done')) return [];
-		const incident = unreturnedIncident(host, stored);
-		if (incident === undefined) return [{ ...finding('vms-run-twice', 2, { name }), host }];
-		await putAnnotation(context, stored, 'early-return', host, newEarlyReturn(incident, now));
-		context.log('warn', journalTexts.returnedEarly(name), { host });
-		return [];
-	});
-	return (await Promise.all(findings)).flat();
+	const cleared = Object.keys(stored.annotations['old-copies']).filter(
+		(host) => unreturnedIncident(host, stored) || !suspects.some(([other]) => other === host),
+	);
+	await Promise.all([
+		...suspects
+			.slice(0, maxQueriedHosts)
+			.map(([host, service]) => checkSuspect(host, service.host, observed, context)),
+		...cleared.map((host) => setAlarm(host, null, observed, context)),
+	]);
 }
 
 /** Reports those of `hosts` that are forced down, and have neither an incident nor another finding. */
@@ -62,7 +91,9 @@ export const forcedDownFindings = (
 	others: readonly Finding[],
 ): Finding[] =>
 	servicesOf(observed).flatMap(([host, { host: name, isForcedDown }]) => {
-		if (!isForcedDown || !hosts.has(host) || observed.stored.incidents[host]) return [];
+		const { incidents, annotations } = observed.stored;
+		if (!isForcedDown || !hosts.has(host) || incidents[host] || annotations['old-copies'][host])
+			return [];
 		const isNamed = others.some(
 			(found) => found.host === host || found.host === name.toLowerCase(),
 		);

@@ -75,8 +75,10 @@ async function takeStepsPatiently({ world, steps }: Plan, patient: Context): Pro
 async function compareWithNova(current: Plan, context: Context) {
 	const patient = { ...withPatientNova(context), latestRequestStart: context.clock.uptime() + 1 };
 	const findOld = async () => {
-		const observed = { ...(await refreshHeartbeats(context)), now: current.world.now };
-		return { observed, oldCopies: await findOldCopies(observed, patient) };
+		const { now, masakari } = current.world;
+		const observed = { ...(await refreshHeartbeats(context)), now, masakari };
+		await findOldCopies(observed, patient);
+		return observed;
 	};
 	const [found] = await Promise.all([
 		findOld(),
@@ -143,7 +145,7 @@ export async function checkMasakari(
 ): Promise<CheckResult> {
 	const world = await observeWithMasakari(context);
 	const current = plan(world);
-	const [inMasakari, { observed, oldCopies }] = await Promise.all([
+	const [inMasakari, observed] = await Promise.all([
 		compareWithMasakari(world, context, config, loadIdentity),
 		compareWithNova(current, context),
 		recordClock(world, context),
@@ -152,7 +154,7 @@ export async function checkMasakari(
 	const hosts = masakari.ok ? masakari.hosts : new Map<string, SegmentHost>();
 	const segments = new Set([...hosts.values()].map(({ segment }) => segment));
 	const healthyText = passingTexts.masakari(hosts.size, segments.size, settings.mode === 'act');
-	const named = [...oldCopies, ...inMasakari.findings];
+	const named = inMasakari.findings;
 	const findings = [...named, ...forcedDownFindings(hosts, observed, named)];
 	return {
 		findings,

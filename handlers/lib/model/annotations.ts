@@ -182,6 +182,8 @@ export const annotationShapes = {
 	}),
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
+	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
+	'old-copies': shape.kvValue({ name: shape.name, at: shape.time }),
 	'vm-watch': vmWatchShape,
 };
 

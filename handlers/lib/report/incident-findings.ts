@@ -15,6 +15,7 @@ import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { needsPowerOff } from '../decide/recovery/still-in-use.ts';
 import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
 import { reasonNotToRefence } from '../decide/refence.ts';
+import { reasons } from '../messages/reasons.ts';
 import type {
 	EarlyReturnFacts,
 	Finding,
@@ -78,6 +79,13 @@ export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
 	});
 }
+
+/** Reports hosts that run despite an evacuation whose incident KV has lost (I16). */
+export const oldCopyFindings = ({ stored }: World): Finding[] =>
+	Object.entries(stored.annotations['old-copies']).map(([host, { value }]) => {
+		const returned = { state: 'left-on', offs: 0, reason: reasons.noIncident } as const;
+		return { ...finding('vms-run-twice', 2, { name: value.name, returned }), host };
+	});
 
 /** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
 const isStillForcedDown = (record: ClosedIncident | undefined): boolean =>

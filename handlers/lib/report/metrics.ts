@@ -112,6 +112,10 @@ function hostMetrics(plan: Plan): Metric[] {
 			value: Math.round(record.opened_at / 1000),
 		};
 	});
+	for (const [host, { value }] of Object.entries(world.stored.annotations['old-copies'])) {
+		if (records.has(host) || early.has(host)) continue;
+		openedSamples.push({ labels: { host, state: 'alive' }, value: Math.round(value.at / 1000) });
+	}
 	return [
 		gauge('hosts', hostCounts),
 		gauge('hosts_unrecovered', [{ value: unrecovered.size }]),

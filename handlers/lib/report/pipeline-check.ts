@@ -23,6 +23,7 @@ import { hostFindingWithoutIncident } from './host-findings.ts';
 import {
 	earlyReturnFindings,
 	incidentFinding,
+	oldCopyFindings,
 	recoveryFinding,
 	stoppedVmFindings,
 } from './incident-findings.ts';
@@ -145,6 +146,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...stuckLockFindings(world, kvPrefix),
 		...rewrittenHealthCheckFindings(plan, kvPrefix),
 		...earlyReturnFindings(plan),
+		...oldCopyFindings(world),
 		...blockedHostFindings(plan),
 		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),

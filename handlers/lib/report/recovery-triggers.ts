@@ -60,7 +60,7 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	const { host, code } = found;
 	const incident = incidentOf(found, stored);
 	if (host === null || found.level < 2) return [];
-	// KV may have lost the incident of a block.
+	// KV may have lost the incident of a block or of an evacuation.
 	if (!incident) return [triggerOf('recovery-failed', [host, 0, code], found)];
 	const trigger = {
 		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),

@@ -99,7 +99,12 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 			'early-boot-with-a-page': isPaged,
 			acknowledged: () => history('acknowledged', host).was(now - reportedAt),
 			'no-quorum': () => !world.hasQuorum('management'),
-			'history-lost-with-kv': () => history('kv-lost').was(),
+			// Then only Nova shows it, by the heartbeats of a host that is forced down.
+			'history-lost-with-kv': () =>
+				history('kv-lost').was(maxSilenceSeconds) ||
+				(history('kv-lost').was() &&
+					(!history('forced-down', host).isTrue ||
+						history('shown-alive', host).age < maxSilenceSeconds)),
 		});
 		if (silentSeconds > maxSilenceSeconds)
 			verdicts.judge('two-writers/no-page', `${text}, and no page says so`);

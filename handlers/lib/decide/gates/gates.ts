@@ -402,7 +402,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 }
 
 /** Returns Masakari's STOPPED notifications of this host, newest first. */
-function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host: string) {
+export function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host: string) {
 	if (!masakari?.ok) return [];
 	const uuid = masakari.hosts.get(host)?.uuid;
 	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
