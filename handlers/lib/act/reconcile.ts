@@ -6,6 +6,7 @@
 import type { Context } from '../context.ts';
 import { stoppedNotifications } from '../decide/gates/gates.ts';
 import { sendsHeartbeats } from '../decide/host/heartbeats.ts';
+import { disabledByOperator } from '../decide/recovery/baseline.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
 import { countOldCopies, unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import type { Finding } from '../model/finding.ts';
@@ -31,7 +32,8 @@ function mayRunOldCopies(host: string, service: ComputeService, observed: Observ
 	if (!(beats ? sendsHeartbeats(beats) : service.isUp)) return false;
 	if (stored.annotations.blocked[host]) return false;
 	const incident = unreturnedIncident(host, stored);
-	if (incident === undefined) return service.isForcedDown;
+	const isDisabledByMasakari = !service.isEnabled && !disabledByOperator(service, undefined);
+	if (incident === undefined) return service.isForcedDown || isDisabledByMasakari;
 	return incident.state === 'notified' && !earlyReturnOf(host, incident, stored);
 }
 
@@ -48,16 +50,22 @@ async function setAlarm(host: string, name: string | null, observed: Observed, c
 /**
  * nova-compute removes old copies when it starts, before its first heartbeat, and their evacuations
  * are then no longer `done`. Without an incident no cycle keeps the host off, so an evacuation that
- * is still to come counts, too.
+ * is still to come counts too, if `forced_down` keeps Nova from refusing it.
  */
-async function checkSuspect(host: string, name: string, observed: Observed, context: Context) {
+async function checkSuspect(
+	host: string,
+	{ host: name, isForcedDown }: ComputeService,
+	observed: Observed,
+	context: Context,
+) {
 	const { stored, masakari, now } = observed;
 	const evacuations = await context.nova?.readEvacuations(name);
 	if (!evacuations?.ok) return;
 	const incident = unreturnedIncident(host, stored);
 	if (incident === undefined) {
 		const status = stoppedNotifications(observed, host)[0]?.status ?? 'finished';
-		const isInDanger = countOldCopies(evacuations.value) > 0 || !finalStatuses.includes(status);
+		const isInDanger =
+			countOldCopies(evacuations.value) > 0 || (isForcedDown && !finalStatuses.includes(status));
 		if (isInDanger || masakari?.ok)
 			await setAlarm(host, isInDanger ? name : null, observed, context);
 	} else if (evacuations.value.some(({ status }) => status === 'done')) {
@@ -79,7 +87,7 @@ export async function findOldCopies(observed: Observed, context: Context): Promi
 	await Promise.all([
 		...suspects
 			.slice(0, maxQueriedHosts)
-			.map(([host, service]) => checkSuspect(host, service.host, observed, context)),
+			.map(([host, service]) => checkSuspect(host, service, observed, context)),
 		...cleared.map((host) => setAlarm(host, null, observed, context)),
 	]);
 }

@@ -8,8 +8,8 @@ import { loadConfigFor } from '../../search/world/setup.ts';
 import { hostNames } from '../../simulation/scenario.ts';
 
 /** `pages` collects the codes of the critical events. */
-async function startCloud() {
-	const { settings } = await loadConfigFor({ fencing: 'power-off', features: [] });
+async function startCloud(fencing: 'power-off' | 'none' = 'power-off') {
+	const { settings } = await loadConfigFor({ fencing, features: [] });
 	const cloud = new Cloud(1, hostNames(6), settings);
 	const programs = new Programs(cloud);
 	const pages: (string | null)[] = [];
@@ -60,4 +60,12 @@ test('a host that boots during an evacuation that KV has lost is an alarm until 
 	cloud.machine('n01').enter('off');
 	await time.runUntil(400);
 	assert.ok(!hasAlarm());
+});
+
+test('without fencing, old copies are a page even if KV has lost their evacuation', async () => {
+	const { cloud, pages } = await startCloud('none');
+	cloud.networks.cut('n01', 20, 200);
+	cloud.time.at(190, cloud.kv.takeSnapshot());
+	await cloud.time.runUntil(320);
+	assert.ok(pages.includes('vms-run-twice'));
 });
