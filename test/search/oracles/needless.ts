@@ -3,7 +3,7 @@
 import type { Action } from '../../../scripts/lib/simulator/journal.ts';
 import { networks } from '../story.ts';
 import type { World } from '../world/world.ts';
-import { outagesOf, wasNovaAway } from './questions.ts';
+import { observedAt, outagesOf, unbrokenSince, wasNovaAway } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** The shortest outage that may be acted on, and for how long after its end. */
@@ -199,12 +199,13 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 		(history('bmc-ignores', other).isTrue && history('evacuation-finished', other).beganAt > cutAt);
 	const failedApart = (other: string) =>
 		outagesOf(world, other).some(({ from, to }) => from < cutAt - 45 && to > cutAt - 15) ||
-		outagesOf(world, other).every(({ from, to }) => to < cutAt || from > cutAt + 125);
-	// Gossip does not notice a link that is up for a few seconds.
-	const downSince = history('switch-down', host).periods.reduceRight(
-		(since, { from, to }) => (since - to < 15 ? from : since),
-		cutAt,
-	);
+		outagesOf(world, other).every(
+			({ from, to }) =>
+				to < cutAt ||
+				from > cutAt + 125 ||
+				observedAt(world, from) > observedAt(world, cutAt) + 125,
+		);
+	const downSince = unbrokenSince(history('switch-down', host).periods, cutAt);
 	return {
 		'alone-behind-its-switch': () => witnesses.length === 0,
 		'planned-outages-are-no-witnesses': () => witnesses.every(isPlanned),

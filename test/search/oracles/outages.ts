@@ -5,7 +5,7 @@
 
 import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
-import { hasWrongBmc, isOnHold, outagesOf } from './questions.ts';
+import { hasWrongBmc, isOnHold, observedAt, outagesOf, unbrokenSince } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 const [maxSilenceSeconds, maxWaitSeconds] = [600, 660];
@@ -128,15 +128,16 @@ function hasFailedTogether(world: World, host: string): boolean {
 				: [from],
 		);
 	const own = startsOf(host);
-	const seenAt = (at: number) =>
-		Math.max(at, history('quorum').periods.find(({ to }) => to > at + 10)?.from ?? at);
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
 		const hadVmsAt = (at: number) =>
 			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to) ||
 			world.nova.evacuations.some(({ from, vm }) => from === other && world.downVms.has(vm));
 		const isSimultaneous = (at: number) =>
-			own.some((from) => Math.abs(seenAt(from) - seenAt(at)) < (hadVmsAt(at) ? 140 : 25));
+			own.some(
+				(from) =>
+					Math.abs(observedAt(world, from) - observedAt(world, at)) < (hadVmsAt(at) ? 140 : 25),
+			);
 		return outages.some(({ to }) => to > now - 330) && startsOf(other).some(isSimultaneous);
 	});
 }
@@ -179,6 +180,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		);
 		return;
 	}
+	const lostAt = unbrokenSince(history('without-disks', host).periods, since);
 	const isDown = (one: string) => outagesOf(world, one).some(({ to }) => to > now - 330);
 	const countsInHour = (other: string) =>
 		other !== host &&
@@ -203,7 +205,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 				.every((name) => history('clock-wrong', name).isTrue),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		'forgotten-by-consul': () =>
-			2 * controllers.filter((name) => history('boot', name).was(age)).length >=
+			2 * controllers.filter((name) => history('boot', name).was(now - lostAt)).length >=
 			world.workingControllers(['management', 'storage']).length,
 		'nova-still-hears-it': () =>
 			history('agent-unreachable', host).isTrue &&

@@ -21,3 +21,14 @@ export const outagesOf = ({ history }: World, host: string): Period[] => [
 /** Whether the host's fence agent reaches another host, or another host's agent reaches this one. */
 export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
 	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));
+
+/** Returns when the controllers could first observe a failure that began at this time. */
+export const observedAt = ({ history }: World, at: number): number =>
+	Math.max(at, history('quorum').periods.find(({ to }) => to > at + 10)?.from ?? at);
+
+/** Returns when an outage began for gossip, which does not notice a link that is up for a few seconds. */
+export const unbrokenSince = (periods: readonly Period[], at: number): number =>
+	periods.reduceRight(
+		(since, { from, to }) => (since - to < 15 ? Math.min(from, since) : since),
+		at,
+	);
