@@ -111,7 +111,10 @@ function canBeProven(world: World, { host, since }: Outage): boolean {
 	// Ceph knows no address of a host whose VMs were down already.
 	const hadClient = since >= history('without-disks', host).beganAt && !history('kv-lost').was();
 	const isAddressKnown = cloud.ceph.clientAddresses.size === 0 && hadClient;
-	return world.has('block') && isCutOff && isAddressKnown && !history('ceph-monitors-away').isTrue;
+	// The pause after a failed block grows to 5 min.
+	return (
+		world.has('block') && isCutOff && isAddressKnown && !history('ceph-monitors-away').was(300)
+	);
 }
 
 /**

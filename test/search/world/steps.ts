@@ -82,7 +82,10 @@ const hideAgents =
 function order(world: World, condition: Condition, set: CommandLine, clear?: CommandLine): Ending {
 	let isWanted = true;
 	const clearUntilDone = async () => {
-		if (clear && !(await world.command(clear))) world.cloud.time.after(30, clearUntilDone);
+		if (!clear) return;
+		// The command also ends an order that was set or restored while it ran.
+		if (await world.command(clear)) condition.set(false);
+		else world.cloud.time.after(30, clearUntilDone);
 	};
 	void world.command([...set, '--reason', 'work']).then((ok) => {
 		if (!ok) return;
