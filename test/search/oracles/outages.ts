@@ -133,7 +133,9 @@ function hasFailedTogether(world: World, host: string): boolean {
 	const own = startsOf(host);
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
+		// A host is empty only if Nova says so.
 		const hadVmsAt = (at: number) =>
+			history('nova-unreadable').longestBetween(at, at + 25) > 0 ||
 			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to) ||
 			world.nova.evacuations.some(({ from, vm }) => from === other && world.downVms.has(vm));
 		const isSimultaneous = (at: number) =>

@@ -82,10 +82,13 @@ const hideAgents =
 function order(world: World, condition: Condition, set: CommandLine, clear?: CommandLine): Ending {
 	let isWanted = true;
 	const clearUntilDone = async () => {
+		const wasInForce = condition.isTrue;
+		condition.set(false);
 		if (!clear) return;
 		// The command also ends an order that was set or restored while it ran.
-		if (await world.command(clear)) condition.set(false);
-		else world.cloud.time.after(30, clearUntilDone);
+		if (await world.command(clear)) return condition.set(false);
+		if (wasInForce && !world.hasQuorum('management')) condition.set(true);
+		world.cloud.time.after(30, clearUntilDone);
 	};
 	void world.command([...set, '--reason', 'work']).then((ok) => {
 		if (!ok) return;
@@ -94,7 +97,6 @@ function order(world: World, condition: Condition, set: CommandLine, clear?: Com
 	});
 	const end = () => {
 		isWanted = false;
-		condition.set(false);
 		void clearUntilDone();
 	};
 	return end;
