@@ -33,6 +33,7 @@ import type { Finding, HeldHostFacts } from '../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../model/health.ts';
 import { isPowerOffCommitted, wasPowerOffSent } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
+import { timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, pausesInForce, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
@@ -134,6 +135,9 @@ function undecidedHostLevel(
 	const isRecent = unknownForMs < 2 * settings.confirmMs;
 	const isUpNowhere = Object.entries(vector).every(([network, health]) => {
 		const mayBeLagging = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
+		// A refusal shows only a kernel, and a boot would be over by now (I15).
+		if (probes[network]?.get(host) === 'refused' && unknownForMs >= timersMs.upElsewhereThreshold)
+			return true;
 		return health !== 'up' && !(health === 'unknown' && mayBeLagging && isRecent);
 	});
 	// A failed host only warns during a pause. A controller's reboot must not make it critical.
