@@ -189,8 +189,11 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 		history('switch-down', other).was(delay) ||
 		(history('switch-down', other).was(delay + 240) &&
 			history('switch-down', other).longestBetween(cutAt, cutAt + 50) >= 45);
+	// Gossip takes up to 13 s to detect a failure.
+	const isDetectable = (other: string) =>
+		history('switch-down', other).periods.some(({ from }) => from < now - delay - 13);
 	const witnesses = hosts.filter(
-		(other) => other !== host && wasCutOffToo(other) && ranThen(other),
+		(other) => other !== host && wasCutOffToo(other) && ranThen(other) && isDetectable(other),
 	);
 	const isPlanned = (other: string) =>
 		history('maintenance', other).was() ||
