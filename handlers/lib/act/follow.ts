@@ -10,6 +10,7 @@ import {
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
+import { watchedVms } from '../decide/recovery/vm-watch.ts';
 import {
 	countVms,
 	statusWith,
@@ -64,6 +65,7 @@ export async function recordBaseline(
 async function readVmCount(
 	incident: Incident,
 	runningBefore: readonly string[] | undefined,
+	watched: readonly string[],
 	{ nova }: Context,
 	now: () => number,
 ): Promise<{ vms: VmCount; evacuations: readonly Evacuation[] } | null> {
@@ -87,7 +89,15 @@ async function readVmCount(
 	// A VM that has moved on from its new host may still be stopped, so the last count stays.
 	const hasMovedOn = moves.some(({ vm }) => !onTargets.some(({ id }) => id === vm));
 	if (hasMovedOn && previousCount && isEvacuationOver(incident)) return null;
-	const vms = countVms(previousCount, evacuations.value, stayed, onTargets, now(), runningBefore);
+	const vms = countVms(
+		previousCount,
+		evacuations.value,
+		stayed,
+		onTargets,
+		now(),
+		runningBefore,
+		watched,
+	);
 	return { vms, evacuations: evacuations.value };
 }
 
@@ -119,6 +129,7 @@ export async function followRecovery(
 	const counted = await readVmCount(
 		incident,
 		vmsRunningBefore(host, incident, stored),
+		watchedVms(stored.annotations['vm-watch'][host]?.value),
 		context,
 		now,
 	);

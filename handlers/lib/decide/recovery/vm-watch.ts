@@ -8,6 +8,7 @@
 
 import type { VmWatch } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
+import { hasMovedAllVms } from '../../model/incident.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState, View } from '../../model/view.ts';
@@ -18,7 +19,7 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { addressIn } from '../network/snapshot.ts';
-import { wasRunning } from './baseline.ts';
+import { vmsRunningBefore, wasRunning } from './baseline.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
 /** The VMs of a host that is back are listed this often. */
@@ -171,7 +172,11 @@ export function withVmCheck(
 /** Returns the hosts that have come back with stopped VMs, unless that is acknowledged. */
 export const hostsWithStoppedVms = ({ stored }: Pick<World, 'stored'>) =>
 	Object.entries(stored.annotations['vm-watch']).flatMap(([host, { value: watch }]) =>
-		watch.stopped.length > 0 && !watch.acknowledged ? [{ host, watch }] : [],
+		watch.stopped.length > 0 &&
+		!watch.acknowledged &&
+		stored.incidents[host]?.value.state !== 'notified'
+			? [{ host, watch }]
+			: [],
 	);
 
 /**
@@ -181,6 +186,12 @@ export const hostsWithStoppedVms = ({ stored }: Pick<World, 'stored'>) =>
 export function isVmWatchNeeded(watch: VmWatch, host: string, world: World): boolean {
 	const { stored, snapshots, now } = world;
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
-	if (!isListed || stored.incidents[host]?.value.state === 'notified') return false;
+	if (!isListed) return false;
+	const incident = stored.incidents[host]?.value;
+	if (incident?.state === 'notified') {
+		// Without a baseline, as with a slow Nova, only the watch has the VMs that were stopped earlier.
+		const isSettled = incident.acknowledged || (incident.vms && hasMovedAllVms(incident));
+		return watch.stopped.length > 0 && !isSettled && !vmsRunningBefore(host, incident, stored);
+	}
 	return !isVmWatchOver(watch) || now - (watch.checked_at ?? 0) < 2 * timersMs.stormCooldown;
 }

@@ -143,7 +143,8 @@ export const successfulEvacuations = (
 /**
  * Counts the VMs of a recovery. `onSource` are the VMs that Nova still has on the failed host, and
  * `onTargets` all VMs on the destination hosts. Only those in `runningBefore` have to run again,
- * unless they were deleted since. Without that list, a VM's current status decides.
+ * unless they were deleted since. Without that list, the `watched` ones do, and else a VM's
+ * current status decides.
  */
 export function countVms(
 	previous: VmCount | undefined,
@@ -152,9 +153,12 @@ export function countVms(
 	onTargets: readonly Vm[],
 	now: number,
 	runningBefore?: readonly string[],
+	watched: readonly string[] = [],
 ): VmCount {
 	const mustRun = (vm: Vm) =>
-		runningBefore ? runningBefore.includes(vm.id) : wasRunning(vm) || vm.status === 'ERROR';
+		runningBefore
+			? runningBefore.includes(vm.id)
+			: wasRunning(vm) || vm.status === 'ERROR' || watched.includes(vm.id);
 	const moved = new Set(successfulEvacuations(evacuations, runningBefore).map(({ vm }) => vm));
 	const arrived = onTargets.filter((vm) => moved.has(vm.id) && mustRun(vm));
 	const located = [...onSource.filter(mustRun), ...arrived];
