@@ -3,7 +3,13 @@
 import type { Action } from '../../../scripts/lib/simulator/journal.ts';
 import { networks } from '../story.ts';
 import type { World } from '../world/world.ts';
-import { observedAt, outagesOf, unbrokenSince, wasNovaAway } from './questions.ts';
+import {
+	maxDetectionSeconds,
+	observedAt,
+	outagesOf,
+	unbrokenSince,
+	wasNovaAway,
+} from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** The shortest outage that may be acted on, and for how long after its end. */
@@ -189,9 +195,10 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 		history('switch-down', other).was(delay) ||
 		(history('switch-down', other).was(delay + 240) &&
 			history('switch-down', other).longestBetween(cutAt, cutAt + 50) >= 45);
-	// Gossip takes up to 13 s to detect a failure.
 	const isDetectable = (other: string) =>
-		history('switch-down', other).periods.some(({ from }) => from < now - delay - 13);
+		history('switch-down', other).periods.some(
+			({ from }) => from < now - delay - maxDetectionSeconds,
+		);
 	const witnesses = hosts.filter(
 		(other) => other !== host && wasCutOffToo(other) && ranThen(other) && isDetectable(other),
 	);

@@ -22,9 +22,15 @@ export const outagesOf = ({ history }: World, host: string): Period[] => [
 export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
 	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));
 
+/** Gossip takes up to this long to detect a failure. */
+export const maxDetectionSeconds = 13;
+
 /** Returns when the controllers could first observe a failure that began at this time. */
 export const observedAt = ({ history }: World, at: number): number =>
-	Math.max(at, history('quorum').periods.find(({ to }) => to > at + 10)?.from ?? at);
+	Math.max(
+		at,
+		history('quorum').periods.find(({ to }) => to > at + maxDetectionSeconds)?.from ?? at,
+	);
 
 /** Returns when an outage began for gossip, which does not notice a link that is up for a few seconds. */
 export const unbrokenSince = (periods: readonly Period[], at: number): number =>
