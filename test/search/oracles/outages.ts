@@ -185,7 +185,11 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		);
 		return;
 	}
-	const lostAt = unbrokenSince(history('without-disks', host).periods, since);
+	// For Consul, a boot with unreachable agents ends no outage.
+	const lostAt = unbrokenSince(
+		outagesOf(world, host).sort((a, b) => a.from - b.from),
+		since,
+	);
 	const isDown = (one: string) => outagesOf(world, one).some(({ to }) => to > now - 330);
 	const countsInHour = (other: string) =>
 		other !== host &&
@@ -233,7 +237,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			controllers.includes(host) &&
 			2 * (world.workingControllers().length - 1) <= controllers.length,
 		'switched-on-after-its-power-off': () =>
-			history('power-off-sent', host).was(age + 1) &&
+			history('power-off-sent', host).was(now - lostAt + 1) &&
 			(state !== 'off' || history('off', host).periods.some(({ to }) => since < to && to < now)) &&
 			!history('blocked', host).isTrue,
 	});
