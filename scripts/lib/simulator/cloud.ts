@@ -6,6 +6,7 @@
 import { runFencingJob } from '../../../handlers/lib/act/fencing-job.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers/lib/cycle.ts';
+import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
 import { heartbeatsKey } from '../../../handlers/lib/decide/host/heartbeats.ts';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -354,6 +355,15 @@ export class Cloud implements Environment {
 	#trySkipCycle(controller: Controller): boolean {
 		const { name, idle, lastPlan, bootedAt } = controller;
 		const secondsSinceCycle = this.time.seconds - bootedAt - (lastPlan?.world.uptime ?? -Infinity);
+		// Only a cycle starts the listener again. A late one would let a crash kernel's message expire.
+		const needsListener =
+			this.isThrottled &&
+			this.crashKernels.listeners.get(name)?.isAlive === false &&
+			lastPlan !== null &&
+			[...kdumpCandidatesByAddress(lastPlan.world).values()].some(
+				({ host }) => this.machine(host).announcesDump,
+			);
+		if (needsListener) return false;
 		if (this.isThrottled && secondsSinceCycle > 0 && secondsSinceCycle < throttledIntervalSeconds)
 			return true;
 		if (
