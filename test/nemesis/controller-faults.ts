@@ -295,8 +295,10 @@ const fileFaults: readonly Fault[] = [
 		}),
 	),
 	{
+		// This controller may vote against a recovery for five minutes. If another had forgotten the host,
+		// the vote would be a tie, which holds it (I9).
 		name: 'another matrix',
-		kind: 'files',
+		kind: 'agents',
 		scope: 'controller',
 		durationRangeMs: [5000, 15_000],
 		inject: changeMatrix,

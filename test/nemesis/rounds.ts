@@ -54,7 +54,10 @@ export type Heal = () => void | Promise<void>;
 /** A temporary fault. */
 export interface Fault {
 	readonly name: string;
-	/** A round has at most one fault of each kind, because two would undo or heal each other. */
+	/**
+	 * A round has at most one fault of each kind, because two would undo or heal each other. Two of
+	 * `agents` could also cost two of the three votes.
+	 */
 	readonly kind: 'processes' | 'agents' | 'files' | 'answers' | 'outage' | 'records';
 	/** Set if the fault affects one randomly chosen controller or agent. */
 	readonly scope?: 'controller' | 'agent';
