@@ -132,8 +132,9 @@ async function compareWithMasakari(
 		({ name }) => !blocked.some(({ host }) => host === name.toLowerCase()),
 	);
 	const returnFindings = [...blocked, ...(await checkPartlyReturnedHosts(others, stored, context))];
+	const isShared = context.settings.hasSharedDisks;
 	const findings = [
-		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix),
+		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix, isShared),
 		...configFindings,
 		...returnFindings,
 	];

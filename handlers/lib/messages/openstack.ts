@@ -65,13 +65,13 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'A wrong clock on this controller would go unnoticed.',
 		next: 'if HAProxy is in front of Masakari, configure: http-response set-header Date %[date,http_date]',
 	}),
-	'notification-unknown': ({ name, uuid, key, foreign }) => ({
+	'notification-unknown': ({ name, uuid, key, foreign }, situation) => ({
 		summary: `${name} is recorded as reported, but its VMs may never have been evacuated`,
 		evidence: `Notification ${uuid} is ${foreign ? 'for another host' : 'unknown to Masakari'}`,
 		outlook: 'It is not reported again.',
 		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
 		...onlyIf(
-			`Only if ${name} is powered off, and you accept an evacuation that erases local disks, ${clearOnMaintenanceText} and, after that`,
+			`Only if ${name} is powered off, and you accept an evacuation${situation.hasSharedDisks ? '' : ' that erases local disks'}, ${clearOnMaintenanceText} and, after that`,
 			fixes.deleteKey({ key }),
 		),
 	}),

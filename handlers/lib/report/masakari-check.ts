@@ -89,6 +89,7 @@ export function unknownNotificationFindings(
 	masakari: MasakariFacts,
 	{ incidents }: Pick<Stored, 'incidents'>,
 	kvPrefix: string,
+	hasSharedDisks = false,
 ): Finding[] {
 	return [...lookUps].flatMap(([host, answer]): Finding[] => {
 		const { name = host, uuid = null } = incidents[host]?.value ?? {};
@@ -97,9 +98,8 @@ export function unknownNotificationFindings(
 		const isOfOtherHost = answer.ok && others.some(([, other]) => other.uuid === answer.source);
 		if (answer.ok ? !isOfOtherHost : !answer.gone) return [];
 		const key = `${kvPrefix}/hosts/${escapeForKey(host)}`;
-		return [
-			{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOfOtherHost }), host },
-		];
+		const facts = { name, uuid, key, foreign: isOfOtherHost };
+		return [{ ...finding('notification-unknown', 2, facts, { hasSharedDisks }), host }];
 	});
 }
 

@@ -5,8 +5,10 @@ import { test } from 'node:test';
 import { parse } from 'yaml';
 import { eventMessages } from '../../../handlers/lib/messages/events.ts';
 import { groupEndMessage, overflowMessage } from '../../../handlers/lib/messages/groups.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import { readText } from '../../fixtures/repository.ts';
 import { findingAlerts, groupAlerts, recoveryAlerts } from '../../fixtures/samples/every-alert.ts';
+import { everyFinding } from '../../fixtures/samples/every-finding.ts';
 
 interface Rule {
 	readonly annotations?: { readonly summary: string; readonly description: string };
@@ -72,4 +74,11 @@ test('no message has brackets inside brackets', () => {
 		texts.filter((text) => /\([^)]*\(/.test(text)),
 		[],
 	);
+});
+
+test('with shared disks, no finding warns of the loss of local disks', () => {
+	const warning = everyFinding
+		.map(({ code, level, why }) => finding(code, level, why, { hasSharedDisks: true }))
+		.filter(({ code, text, details }) => code !== 'held-by-disks' && /erases/.test(text + details));
+	assert.deepEqual(warning, []);
 });
