@@ -4,7 +4,7 @@ import type { Code, Finding, FindingFacts, Level, Parts, Situation } from '../mo
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
 import { openStackMessages } from './openstack.ts';
-import { lineOf, runbookPath, type Templates } from './parts.ts';
+import { lineOf, runbookPath, sentences, type Templates } from './parts.ts';
 import { clockOffsetText, fixes, type Message, shorten } from './text.ts';
 
 const templates: Templates<FindingFacts> = {
@@ -26,6 +26,11 @@ export function messageFor<C extends Code>(
 	const more = isExplained ? fixes.explain({ name }) : `${runbookPath}#${code}`;
 	const evidence = error && `Cause: ${error}`;
 	const parts = { evidence, details: '', more, ...templates[code](facts, situation) };
+	// A domain would push the effect on VMs out of a mail's subject.
+	if (parts.summary.length > 80 && name && /^[^.]+\.[a-z]/i.test(name)) {
+		parts.summary = parts.summary.replaceAll(name, name.replace(/\..*/, ''));
+		parts.evidence = sentences(`Host: ${name}`, parts.evidence);
+	}
 	return { fix: null, ...parts, text: lineOf(parts) };
 }
 

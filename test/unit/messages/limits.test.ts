@@ -82,3 +82,12 @@ test('with shared disks, no finding warns of the loss of local disks', () => {
 		.filter(({ code, text, details }) => code !== 'held-by-disks' && /erases/.test(text + details));
 	assert.deepEqual(warning, []);
 });
+
+test("a host's domain moves from a long summary to the evidence", () => {
+	const name = 'compute-17.prod.fra1.cloud.example.org';
+	for (const { code, level, why } of everyFinding.filter(({ host }) => host === 'n1')) {
+		const { summary, text } = finding(code, level, { ...why, name }, { vms: 14 });
+		assert.ok(summary.length <= 80, summary);
+		assert.ok(text.includes(name), text);
+	}
+});
