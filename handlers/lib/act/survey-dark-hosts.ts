@@ -1,26 +1,25 @@
 /**
- * Asks Ceph and the capacity forecast about the hosts whose `fencing.block_after` has ended,
- * and stores the answers for all controllers. The rules are in `decide/recovery/dark-hosts.ts`.
+ * Stores for all controllers what `fencing.block_after` depends on: when the BMCs of held hosts last
+ * answered, and what Ceph and the capacity forecast say about the hosts whose time has ended.
+ * The rules are in `decide/recovery/dark-hosts.ts`.
  */
 
 import type { Context } from '../context.ts';
+import { isHeldByStormGates } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { hostIpIn } from '../decide/recovery/block-address.ts';
-import { blockAfterEnd } from '../decide/recovery/dark-hosts.ts';
+import { blockAfterEnd, hasAnsweringBmc, surveyOf } from '../decide/recovery/dark-hosts.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
 import { timersMs } from '../model/timers.ts';
+import type { HostFacts, World } from '../model/world.ts';
 import { putAnnotation } from '../store.ts';
 
-export async function surveyDarkHosts({ hosts, world }: Plan, context: Context): Promise<void> {
-	const { settings, stored, snapshots, services, uptime, now } = world;
+async function readObjections(hosts: readonly string[], world: World, context: Context) {
+	const { settings, snapshots, services } = world;
 	const { ceph } = context;
 	const network = settings.fencing.block ?? '';
-	const due = [...hosts.values()].filter(
-		(facts) => (blockAfterEnd(facts, world) ?? Infinity) <= uptime,
-	);
-	const ageMs = Math.abs(now - (stored.annotations['dark-hosts'][network]?.value.at ?? 0));
-	if (!ceph || due.length === 0 || ageMs < timersMs.darkHostSurveyLifetime / 3) return;
+	if (!ceph || hosts.length === 0) return {};
 	const [clients, health] = await Promise.all([ceph('clients'), ceph('test-health')]);
 	const fitsElsewhere = context.readForecast?.() ?? null;
 	const objectionTo = (host: string): string | null => {
@@ -35,6 +34,27 @@ export async function surveyDarkHosts({ hosts, world }: Plan, context: Context):
 			? 'its VMs would not fit on the other hosts'
 			: 'the capacity forecast is older than this outage';
 	};
-	const objections = Object.fromEntries(due.map(({ host }) => [host, objectionTo(host)]));
-	await putAnnotation(context, stored, 'dark-hosts', network, { version: 1, at: now, objections });
+	return Object.fromEntries(hosts.map((host) => [host, objectionTo(host)]));
+}
+
+export async function surveyDarkHosts({ hosts, world }: Plan, context: Context): Promise<void> {
+	const { settings, stored, uptime, now } = world;
+	const { block: network = '', blockAfterMs } = settings.fencing;
+	const last = surveyOf(world);
+	const isRecent = Math.abs(now - (last?.at ?? 0)) < timersMs.darkHostSurveyLifetime / 3;
+	if (blockAfterMs === undefined || isRecent) return;
+	const hostsThat = (matches: (facts: HostFacts) => boolean) =>
+		[...hosts.values()].filter(matches).map(({ host }) => host);
+	const due = hostsThat((facts) => (blockAfterEnd(facts, world) ?? Infinity) <= uptime);
+	const answering = hostsThat(
+		({ host, last: state }) => !!state && isHeldByStormGates(state) && hasAnsweringBmc(host, world),
+	);
+	if (due.length + answering.length === 0) return;
+	const answered_at = Object.fromEntries([
+		...Object.entries(last?.answered_at ?? {}).filter(([, at]) => now - at < blockAfterMs),
+		...answering.map((host) => [host, now]),
+	]);
+	const objections = await readObjections(due, world, context);
+	const survey = { version: 1, at: now, objections, answered_at } as const;
+	await putAnnotation(context, stored, 'dark-hosts', network, survey);
 }

@@ -172,6 +172,8 @@ export const annotationShapes = {
 	'dark-hosts': shape.kvValue({
 		at: shape.time,
 		objections: shape.recordOf(shape.orNull(shape.text)),
+		/** By host, when its BMC last answered. */
+		answered_at: shape.optional(shape.recordOf(shape.time)),
 	}),
 	'early-return': earlyReturnShape,
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */

@@ -11,7 +11,7 @@ import { hostNames } from '../../simulation/scenario.ts';
 const rack = hostNames(3);
 
 /** Cuts off three of nine hosts with their BMCs, and returns what is done to them until after `block_after`. */
-async function playDarkRack(change: (cloud: Cloud) => void = () => {}) {
+async function playDarkRack(change: (cloud: Cloud) => void = () => {}, untilSeconds = 560) {
 	const { settings } = await loadConfigFor({
 		fencing: 'power-off',
 		features: ['block', 'block-after'],
@@ -24,7 +24,7 @@ async function playDarkRack(change: (cloud: Cloud) => void = () => {}) {
 	const pages: string[] = [];
 	new Programs(cloud).startChecks(({ level, text }) => level === 'critical' && pages.push(text));
 	change(cloud);
-	await cloud.time.runUntil(560);
+	await cloud.time.runUntil(untilSeconds);
 	assert.deepEqual(cloud.bugs, []);
 	return { actions, pages };
 }
@@ -44,6 +44,18 @@ test('a dark rack is blocked in one round, and then reported although that excee
 		[true, true],
 	);
 	assert.equal(timesOf('report').length, 3);
+});
+
+test("block_after counts from the last answer of a rack's BMCs", async () => {
+	const silentFrom = 450;
+	const { actions } = await playDarkRack(({ power, time }) => {
+		power.bmcReading = () => (time.seconds < silentFrom ? 'on' : 'nothing');
+	}, 950);
+	const blocks = actions.filter(({ action }) => action === 'block');
+	assert.deepEqual(
+		blocks.map(({ at }) => at >= silentFrom + 300),
+		[true, true, true],
+	);
 });
 
 test('a dark rack is left alone while Ceph has its sessions', async () => {

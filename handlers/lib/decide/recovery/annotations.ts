@@ -59,6 +59,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		Object.entries<Entry<AnnotationValues[Kind]>>(stored.annotations[kind]).flatMap(
 			([host, { value, index }]) => (isNeeded(value, host) ? [] : [{ kind, host, index }]),
 		);
+	const { blockAfterMs = 0 } = world.settings.fencing;
 	return [
 		...outdatedOfKind('in-repair', ({ until }, host) => {
 			if (stored.maintenance[host]?.value.until !== until) return false;
@@ -77,7 +78,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		),
 		...outdatedOfKind(
 			'dark-hosts',
-			({ at }) => Math.abs(now - at) < 2 * timersMs.darkHostSurveyLifetime,
+			({ at }) => Math.abs(now - at) < timersMs.darkHostSurveyLifetime + blockAfterMs,
 		),
 		// An event that sums up the recovery may still follow, and names its power-offs.
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {

@@ -11,7 +11,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
-import type { HostFacts, World } from '../../model/world.ts';
+import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
 import { hasRecentHeartbeat, receivesNoHeartbeats } from '../host/heartbeats.ts';
 import {
 	graceStartOf,
@@ -22,13 +22,22 @@ import {
 } from '../host/state.ts';
 import { addressObjection, isDownForBlock } from './block-address.ts';
 
-/** Returns since when a failed host has shown no sign of life. */
-const silentSince = (state: HostState): number =>
-	Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0);
+export const surveyOf = ({ settings, stored }: World) =>
+	stored.annotations['dark-hosts'][settings.fencing.block ?? '']?.value;
+
+/** Returns since when neither a failed host nor its BMC has answered. */
+function silentSince(host: string, state: HostState, world: World): number {
+	const answeredAtMs = zeroIfFarAhead(surveyOf(world)?.answered_at?.[host] ?? 0, world.now);
+	const answeredAt = world.uptime - (world.now - answeredAtMs) / 1000;
+	return Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0, answeredAt);
+}
 
 /** Returns the last answers of the host's BMC, one for each controller that has read it lately. */
 const bmcAnswers = (host: string, world: World) =>
 	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
+
+export const hasAnsweringBmc = (host: string, world: World): boolean =>
+	bmcAnswers(host, world).some((answer) => answer !== 'nothing');
 
 /**
  * Returns when `block_after` ends for a host, or null if it does not apply. Hosts that failed at the
@@ -41,12 +50,11 @@ export function blockAfterEnd(facts: HostFacts, world: World): number | null {
 		return null;
 	// A host that we have tried to power off was not held, and is recovered as a single one.
 	if (last.isPlanned || incident?.fencing?.offs || incident?.state === 'notified') return null;
-	if (!isDownForBlock(facts, world.settings)) return null;
-	if (bmcAnswers(host, world).some((answer) => answer !== 'nothing')) return null;
-	const own = silentSince(last);
-	const starts = [...(ownView(world)?.hosts.values() ?? [])]
-		.filter(isLastKnownFailed)
-		.map(silentSince)
+	if (!isDownForBlock(facts, world.settings) || hasAnsweringBmc(host, world)) return null;
+	const own = silentSince(host, last, world);
+	const starts = [...(ownView(world)?.hosts ?? [])]
+		.filter(([, state]) => isLastKnownFailed(state))
+		.map(([other, state]) => silentSince(other, state, world))
 		.filter((start) => start <= own + timers.detectionSkew);
 	return Math.max(own, ...starts) + blockAfterMs / 1000;
 }
@@ -69,9 +77,9 @@ function novaObjection(host: string, world: World): string | null {
 	return isUp ? reasons.notDownInNova : null;
 }
 
-function surveyObjection(host: string, { settings, stored, now }: World): string | null {
-	const survey = stored.annotations['dark-hosts'][settings.fencing.block ?? '']?.value;
-	const isFresh = survey && Math.abs(now - survey.at) <= timersMs.darkHostSurveyLifetime;
+function surveyObjection(host: string, world: World): string | null {
+	const survey = surveyOf(world);
+	const isFresh = survey && Math.abs(world.now - survey.at) <= timersMs.darkHostSurveyLifetime;
 	const objection = isFresh ? survey.objections[host] : undefined;
 	return objection === undefined ? reasons.cephNotQueried : objection;
 }
