@@ -159,10 +159,9 @@ function withSelectorsOnly(agent: FenceAgent): FenceAgent {
 	if (!known) return agent;
 	const selectors = [...known.required, ...known.optional].flatMap((name) => {
 		const value = optionOf(agent, name);
-		// IPMI's target 0x20 is the BMC itself, and fence_openstack's `uuid` replaces `plug`.
-		if (!value || (name === 'target' && Number(value) === 0x20)) return [];
-		if (name === 'systems_uri') return [[name, value.toLowerCase().replace(/\/+$/, '')]];
-		return [[name === 'uuid' ? 'plug' : name, value]];
+		// IPMI's targets 0 and 0x20 are the BMC itself, and fence_openstack's `uuid` replaces `plug`.
+		if (!value || (name === 'target' && [0, 0x20].includes(Number(value)))) return [];
+		return [[name === 'uuid' ? 'plug' : name, value.toLowerCase().replace(/\/+$/, '')]];
 	});
 	return { ...agent, options: Object.fromEntries(selectors) };
 }
