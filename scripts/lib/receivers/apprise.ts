@@ -1,6 +1,6 @@
 /** The event program `apprise`: hands a short form of the event to Apprise's command. */
 
-import { access, constants } from 'node:fs/promises';
+import { access, constants, readFile } from 'node:fs/promises';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
 import { bodyLines } from '../../../handlers/lib/messages/parts.ts';
@@ -62,7 +62,17 @@ const runApprise = (file: string, options: readonly string[], body = '') =>
 const levels = ['critical', 'warning', 'info'];
 const logLine = /^[\d :,-]+ - ([A-Z ]+) - (.*)$/gm;
 /** Apprise warns of these, and still loads every URL. */
-const harmlessWarning = /^(Ignored|Invalid) asset|^Ignored entry|^Ignoring invalid token/;
+const harmlessWarning =
+	/^(Ignored|Invalid) asset|^Ignored entry (?!\S*:\/)|^Ignoring invalid token/;
+
+/**
+ * Counts the URLs in a file. Without a warning, Apprise takes two on one line for one, and keeps the
+ * last of two YAML keys. Those with `http` and `file` are left out: they may be images or includes.
+ */
+function countWrittenUrls(text: string): number {
+	const lines = text.replaceAll(/(^|\s)[#;].*/gm, '');
+	return lines.match(/(?<=^|[\s,"'])(?:[\w,-]+=)?(?!https?:|file:)[a-z]\w*:\/\//gim)?.length ?? 0;
+}
 
 /**
  * Has Apprise list its URLs, with their passwords hidden. `skipped` is what it says about the rest of
@@ -83,6 +93,11 @@ async function readUrls(file: string) {
 			levels: levels.filter((level) => tags.includes(level) || tags.includes('always')),
 		};
 	});
+	const written = countWrittenUrls(await readFile(file, 'utf8'));
+	if (skipped.length === 0 && written > urls.length)
+		skipped.push(
+			`the file has ${written} URLs, and Apprise finds ${urls.length}. Give each a line`,
+		);
 	return { urls, skipped };
 }
 

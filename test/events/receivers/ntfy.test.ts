@@ -23,6 +23,13 @@ before(async () => {
 
 const urlOf = (topic: string, server = address) => `ntfy://${server}/${topic}?mode=private`;
 
+/** Returns the line that includes a YAML file with this text. */
+function includeYaml(text: string): string {
+	const file = `${fileWith('')}.yml`;
+	writeFileSync(file, text);
+	return `include ${file}`;
+}
+
 async function messagesOf(topic: string): Promise<{ title: string; message: string }[]> {
 	const lines = await (await fetch(`http://${address}/${topic}/json?poll=1`)).text();
 	return lines.split('\n').flatMap((line) => (line ? [JSON.parse(line)] : []));
@@ -56,14 +63,23 @@ test('an alarm that Apprise sends to nobody is not delivered', async () => {
 });
 
 test('without --by-level, a URL with a tag gets every event, also from an included YAML file', async () => {
-	const yaml = `${fileWith('')}.yml`;
-	writeFileSync(yaml, `urls:\n  - ${urlOf('included')}:\n      - tag: oncall\n`);
-	await sendTest('apprise', `# Comment\n\nops = ${urlOf('tagged')}\ninclude ${yaml}\n`);
+	const included = includeYaml(`urls:\n  - ${urlOf('included')}:\n      - tag: oncall\n`);
+	await sendTest('apprise', `# Was: ${urlOf('old')}\n\nops = ${urlOf('tagged')}\n${included}\n`);
 	for (const topic of ['tagged', 'included']) assert.equal((await messagesOf(topic)).length, 1);
 });
 
 const missedReceivers: readonly (readonly [string, () => Promise<string>, RegExp, string[]?])[] = [
 	['is mistyped', async () => 'jsno://127.0.0.1/pager', /not loaded: .*on line 2/],
+	[
+		'shares a line',
+		async () => `json://${address}/a, json://${address}/b`,
+		/has 3 URLs, and Apprise finds 2/,
+	],
+	[
+		'is a mistyped second key in YAML',
+		async () => includeYaml(`urls:\n  - ${urlOf('y')}:\n    json:/127.0.0.1/pager:\n`),
+		/not loaded: Ignored entry json:/,
+	],
 	['is in a missing file', async () => 'include /nonexistent', /not loaded: .*nonexistent/],
 	[
 		'is included too deeply',
