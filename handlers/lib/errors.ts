@@ -64,6 +64,9 @@ export class MasakariError extends HostmonitorError {
 	readonly code = 'MASAKARI';
 }
 
+/** Keystone does not accept the password or the application credential. */
+export class CredentialsError extends MasakariError {}
+
 /** A write failed: others kept changing the key, Consul rejected the value, or a disk is full. */
 export class WriteError extends HostmonitorError {
 	readonly code = 'PARTLY';

@@ -203,7 +203,7 @@ export async function checkPartlyReturnedHosts(
 		const service = found.value;
 		if (service?.isEnabled && !service.isForcedDown) await recordInService(host, stored, context);
 		else if (service && !disabledByOperator(service, storedBaseline(host, stored)))
-			findings.push(finding('return-waits', 1, { name, error: reasons.partlyReturned(name) }));
+			findings.push(finding('return-waits', 1, { name, error: reasons.partlyReturned }));
 	}
 	return findings;
 }

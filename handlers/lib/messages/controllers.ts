@@ -68,7 +68,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	}),
 	'controller-cannot-notify': ({ controller }) => ({
 		summary: `Controller ${controller} cannot notify Masakari`,
-		outlook: othersAct,
+		outlook: `${othersAct} A repair shows here within a minute.`,
 		...run(`on ${controller}`, 'hostmonitor status'),
 	}),
 	'stands-back': ({ controller }) => ({

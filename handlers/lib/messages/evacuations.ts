@@ -106,10 +106,9 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		const parts = wording(
 			next,
 			repair,
-			'All other hosts are disabled in Nova. Nothing will retry.',
+			'Nova has no enabled host to move them to. Nothing will retry.',
 		);
-		const leftOver =
-			host && `${host} is up, and was disabled automatically, as after an evacuation`;
+		const leftOver = host && `${host} is up, but Masakari has left it disabled in Nova`;
 		return { ...parts, evidence: sentences(parts.evidence, leftOver) };
 	}
 	if (!proof)

@@ -159,7 +159,7 @@ const remedies: {
 		};
 	},
 	'fell-in-gap': ({ network }, host) => ({
-		until: `5 min after the outage of the whole ${network} network`,
+		until: `5 min after the whole ${network} network's outage has ended`,
 		cause: null,
 		...waitOrRecover(host),
 	}),

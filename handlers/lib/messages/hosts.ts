@@ -242,7 +242,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 	'ceph-unreadable': () => ({
 		summary: 'Ceph cannot be queried by this controller',
 		outlook: 'If no controller can query it, a host whose BMC fails would not be evacuated.',
-		next: 'check the section block in fencing.yaml, and the capabilities of its user.',
+		next: 'check the section "block" in fencing.yaml, and the capabilities of its user.',
 	}),
 	'block-unsafe': ({ addresses }) => ({
 		summary:

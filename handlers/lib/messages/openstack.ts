@@ -37,10 +37,12 @@ const permissions = 'docs/requirements.md#openstack-credentials';
 
 /** By finding code. */
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
-	'masakari-unreadable': () => ({
-		summary: 'This controller cannot log in to Masakari, or cannot reach it',
+	'masakari-unreadable': ({ bad_credentials: isRejected }) => ({
+		summary: `This controller cannot ${isRejected ? 'log in to' : 'query'} Masakari`,
 		outlook: 'If that is so on every controller, no failed host is evacuated.',
-		next: "after a 401, renew the credentials in Keystone, then in each controller's clouds.yaml. Otherwise check masakari-api.",
+		next: isRejected
+			? "renew the credentials in Keystone, then in each controller's clouds.yaml. No restart is needed."
+			: 'check masakari-api and Keystone.',
 	}),
 	'masakari-refuses': ({ status }) => ({
 		summary: "Masakari refuses hostmonitor's notifications",
@@ -88,7 +90,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'return-waits': ({ name }) => ({
 		summary: `${name} is back, but its return to service is not complete`,
 		outlook: 'It gets no VMs until then.',
-		next: 'remove that cause.',
+		...run('if it is fit to run VMs', fixes.return({ name })),
 	}),
 	'segment-disabled': ({ segment, names }) => ({
 		summary: `The failover segment ${segment} is disabled in Masakari`,

@@ -67,7 +67,7 @@ export const reasons = {
 	oldCopiesPossible:
 		'it stays blocked while Ceph has a client at its address, which may be the old copy of a deleted VM. Reboot it.',
 	blockDisabled:
-		'Ceph may still block it, and fencing.block is no longer set. Restore that setting and the section block in fencing.yaml until the block is lifted.',
+		'Ceph may still block it, and fencing.block is no longer set. Restore that setting and the section "block" in fencing.yaml until the block is lifted.',
 	notUnblocked: (error: string) => `its block in Ceph is not lifted yet: ${error}`,
 
 	// Masakari and Nova
@@ -86,18 +86,17 @@ export const reasons = {
 	poweredOffTooOften: (count: number) => `it was already tried ${count} times`,
 
 	// Returning a host to service
-	disabledByOthers: (host: Pick<SegmentHost, 'name' | 'segment'>, reason: string | null) => {
-		const { name, segment } = host;
+	disabledByOthers: (reason: string | null) =>
+		`it was disabled in Nova (${reason ?? 'no reason given'}), by an operator or by Masakari with a custom service_disable_reason.`,
+	enableByHand: ({ name, segment }: Pick<SegmentHost, 'name' | 'segment'>) => {
 		// Masakari comes first, so that the host gets no VMs while its failure would be ignored.
 		const enable = `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)} && openstack compute service set --enable ${shellQuote(name)} nova-compute`;
-		return `it was disabled in Nova (${reason ?? 'no reason given'}), by an operator or by Masakari with a custom service_disable_reason. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
+		return `Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
-	baselineUnknown: (name: string) =>
-		`${baselineUnknownText}. If it is fit to run VMs, run: ${fixes.return({ name })}`,
+	baselineUnknown: `${baselineUnknownText}.`,
 	enabledWithoutBaseline: (name: string) =>
 		`${baselineUnknownText}. If it should stay disabled, run: openstack compute service set --disable ${shellQuote(name)} nova-compute`,
-	partlyReturned: (name: string) =>
-		`Masakari has it in service, but Nova still has it disabled or forced down. If it is fit to run VMs, run: ${fixes.return({ name })}`,
+	partlyReturned: 'Masakari has it in service, but Nova still has it disabled or forced down.',
 	computeUnlisted: 'Nova does not list its nova-compute service. Check that its cell is up.',
 	noComputeHeartbeat: 'its nova-compute sends no heartbeats to Nova. Check that it is running.',
 	oldCopies: (count: number) =>

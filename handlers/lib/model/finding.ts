@@ -222,7 +222,7 @@ export interface ControllerFindingFacts {
 
 /** The facts of findings about Masakari and Nova, by code. */
 export interface OpenStackFindingFacts {
-	'masakari-unreadable': { error: string };
+	'masakari-unreadable': { error: string; bad_credentials?: true };
 	'masakari-refuses': Refusal;
 	'credentials-end': { ends_at: number };
 	/** `seconds`: how far this controller's clock is ahead of Masakari's. */

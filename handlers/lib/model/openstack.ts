@@ -104,7 +104,7 @@ export type MasakariFacts =
 			 */
 			readonly rows: readonly NotificationRow[];
 	  }
-	| { readonly ok: false; readonly error: string };
+	| { readonly ok: false; readonly error: string; readonly bad_credentials?: true };
 
 /** Why Masakari accepts no notification from us. `status` is absent if there was no HTTP answer. */
 export type Refusal = shape.TypeOf<typeof refusalShape>;

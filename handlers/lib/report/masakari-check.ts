@@ -36,7 +36,10 @@ export function decideMasakariFindings(
 	masakari: MasakariFacts,
 	permission: KnownPermission | null,
 ): Finding[] {
-	if (!masakari.ok) return [finding('masakari-unreadable', 2, { error: masakari.error })];
+	if (!masakari.ok) {
+		const { ok: _, ...facts } = masakari;
+		return [finding('masakari-unreadable', 2, facts)];
+	}
 	const comparison = compare(cloud, masakari);
 	return [
 		...permissionFindings(permission, cloud.now),

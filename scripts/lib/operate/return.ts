@@ -53,7 +53,9 @@ async function tryToReturn(
 		'person',
 	);
 	if (next.kind === 'refuse')
-		throw new InputError(`${name} is not returned to service: ${next.why}`);
+		throw new InputError(
+			`${name} is not returned to service: ${next.why} ${next.remedy ?? ''}`.trimEnd(),
+		);
 	return next.kind === 'wait' ? next.why : null;
 }
 

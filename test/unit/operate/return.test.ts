@@ -91,7 +91,7 @@ test('a host that is down is not returned, nor one that an operator has disabled
 	};
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'return', 'n1'),
-		/n1 is not returned .* \(bad memory\)/,
+		/n1 is not returned .* \(bad memory\).* Only if no operator objects.* --enable n1/,
 	);
 	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
 	await assert.rejects(
@@ -172,7 +172,7 @@ for (const baseline of ['missing', 'from an earlier outage']) {
 			segment_enabled: true,
 		};
 		assert.deepEqual(await autoReturnHosts([host], stored, sandbox.open()), [
-			finding('return-waits', 1, { name: 'n1', error: reasons.baselineUnknown('n1') }),
+			finding('return-waits', 1, { name: 'n1', error: reasons.baselineUnknown }),
 		]);
 		assert.deepEqual([sandbox.nova.service?.isEnabled, sandbox.onMaintenance.size], [false, 1]);
 		const messages: string[] = [];
@@ -223,7 +223,7 @@ test('a return that stops between Masakari and Nova is reported until it is comp
 	const servedAt = () => Object.values(storedIn(sandbox).history)[0]?.value.served_at;
 	assert.deepEqual(
 		[await check(), servedAt()],
-		[[finding('return-waits', 1, { name: 'n1', error: reasons.partlyReturned('n1') })], undefined],
+		[[finding('return-waits', 1, { name: 'n1', error: reasons.partlyReturned })], undefined],
 	);
 	const service = sandbox.nova.service ?? assert.fail();
 	sandbox.nova.service = { ...service, disabledReason: 'bad memory' };

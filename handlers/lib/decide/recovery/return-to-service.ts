@@ -40,7 +40,7 @@ export type ReturnStep =
 	| { readonly kind: 'end-maintenance' }
 	| { readonly kind: 'done' }
 	| { readonly kind: 'wait'; readonly why: string }
-	| { readonly kind: 'refuse'; readonly why: string };
+	| { readonly kind: 'refuse'; readonly why: string; readonly remedy?: string };
 
 /** The statuses of evacuations that may have left an old copy of the VM on the host. */
 const statusesWithOldCopy = ['accepted', 'pre-migrating', 'done'];
@@ -60,9 +60,12 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
 	const disabled = disabledByOperator(service, before);
-	if (disabled) return { kind: 'refuse', why: reasons.disabledByOthers(host, disabled.reason) };
+	if (disabled) {
+		const why = reasons.disabledByOthers(disabled.reason);
+		return { kind: 'refuse', why, remedy: reasons.enableByHand(host) };
+	}
 	if (returning.lacksRequiredBaseline && !service.isEnabled)
-		return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
+		return { kind: 'refuse', why: reasons.baselineUnknown };
 	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	const oldCopies = countOldCopies(evacuations);

@@ -4,7 +4,7 @@
  */
 
 import { answerText } from '../../decide/recovery/notification.ts';
-import { MasakariError, messageOf } from '../../errors.ts';
+import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
 import {
 	type CachedToken,
@@ -46,7 +46,7 @@ function authBodyOf({ identity, secret }: CloudConfig): object {
 const quotableStatuses = [401, 403, 404, 429];
 
 /** Describes why Keystone issued no token, without any data from the request. */
-function refusalMessage({ description, identity }: CloudConfig, response: HttpResponse): string {
+function refusalError({ description, identity }: CloudConfig, response: HttpResponse): Error {
 	const { status, statusText } = response;
 	const json = jsonBody(response);
 	const detail = answerText({
@@ -54,12 +54,17 @@ function refusalMessage({ description, identity }: CloudConfig, response: HttpRe
 		statusText,
 		json: quotableStatuses.includes(status) ? json : undefined,
 	});
-	if (status === 401) return `rejected the credentials of ${description}: ${detail}`;
+	if (status === 401)
+		return new CredentialsError(`rejected the credentials of ${description}: ${detail}`);
 	if (status === 404 && json !== undefined && identity.method === 'application_credential') {
-		return `cannot find the application credential of ${description}: ${detail}`;
+		return new CredentialsError(
+			`cannot find the application credential of ${description}: ${detail}`,
+		);
 	}
-	if (status === 300 || status === 404) return `auth_url is not a Keystone v3 endpoint: ${detail}`;
-	return `cannot issue a token: ${detail}`;
+	const cause = [300, 404].includes(status)
+		? 'auth_url is not a Keystone v3 endpoint'
+		: 'cannot issue a token';
+	return new Error(`${cause}: ${detail}`);
 }
 
 /** Returns Masakari's endpoint: the cloud's override, or else the entry in the token's catalog. */
@@ -103,7 +108,7 @@ async function requestToken(cloud: CloudConfig, requestOptions: RequestOptions) 
 		tls: cloud.tls,
 		...requestOptions,
 	});
-	if (response.status !== 201) throw new Error(refusalMessage(cloud, response));
+	if (response.status !== 201) throw refusalError(cloud, response);
 	const token = response.headers['x-subject-token'] ?? '';
 	if (!hasTokenFormat(token)) throw new Error('the response contains no token');
 	return { token, issued: parseTokenResponse(response.json(), 'the response').token };
@@ -141,7 +146,8 @@ export async function issueToken(
 /** Wraps an error without setting `cause`, and masks the secret in case a server has echoed it. */
 function keystoneError(cloud: CloudConfig, cause: unknown): MasakariError {
 	const detail = messageOf(cause).replaceAll(cloud.secret, '***');
-	return new MasakariError(truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400));
+	const text = truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400);
+	return cause instanceof CredentialsError ? new CredentialsError(text) : new MasakariError(text);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Reads Masakari's paginated lists, and estimates its clock from the responses. */
 
 import { generatedTimeAt } from '../../decide/recovery/notification.ts';
-import { MasakariError, messageOf } from '../../errors.ts';
+import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
 import {
 	type Page,
@@ -127,7 +127,8 @@ export async function readMasakariFacts(
 			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).clockOffsetMs ?? null;
 		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, hosts, rows };
 	} catch (error) {
-		return { ok: false, error: messageOf(error) };
+		const failure = { ok: false, error: messageOf(error) } as const;
+		return error instanceof CredentialsError ? { ...failure, bad_credentials: true } : failure;
 	}
 }
 

@@ -71,7 +71,7 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 	[
 		'a host that an operator has disabled is refused',
 		{ service: { disabledReason: 'bad memory' } },
-		`refuse: ${reasons.disabledByOthers({ name: 'n1', segment: 's' }, 'bad memory')}`,
+		`refuse: ${reasons.disabledByOthers('bad memory')}`,
 	],
 	[
 		'a host that was disabled without a reason is refused',
