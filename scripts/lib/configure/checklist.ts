@@ -120,7 +120,7 @@ function waitPoint({ config: { masakariWaitMs, settings }, findings }: Checklist
 	const isShort = masakariWaitMs <= serviceDownMs.byDefault;
 	const isRefused = firstOf(findings, 'nova-refuses', 'nova-unreadable');
 	if (fencing.mode !== 'none' && fencing.forceDown && !isRefused) {
-		if (!isShort) return ok(`${wait}: safe. In mode act, 0s would do`);
+		if (!isShort) return ok(`${wait}: safe. In mode act, ${option} may be 0`);
 		if (mode === 'act') return ok(`${wait}: safe, because hosts are forced down in Nova`);
 		return note(`${wait}: safe in mode act, but too short for Masakari's own host monitor`);
 	}
