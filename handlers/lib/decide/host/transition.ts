@@ -263,7 +263,11 @@ function lostNetworksSince(facts: HostFacts, world: World) {
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),
 	);
-	return Object.fromEntries(
-		[...lost, ...onlyKernelOn].map((network) => [network, last?.runsWithout[network] ?? uptime]),
-	);
+	// A host that has rejoined is not shutting down, so a leave that remains is an old one at once.
+	const hasRejoined = isRunning && facts.verdict === 'none' && last && isHeldBy(last, 'leaving');
+	const sinceOn = (network: string) =>
+		hasRejoined && left.includes(network)
+			? Math.max(0, uptime - timers.upElsewhereThreshold)
+			: (last?.runsWithout[network] ?? uptime);
+	return Object.fromEntries([...lost, ...onlyKernelOn].map((n) => [n, sinceOn(n)]));
 }
