@@ -64,8 +64,16 @@ export class MasakariError extends HostmonitorError {
 	readonly code = 'MASAKARI';
 }
 
-/** Keystone does not accept the password or the application credential. */
-export class CredentialsError extends MasakariError {}
+export type LoginMethod = 'password' | 'application_credential';
+
+/** Keystone does not accept our credentials. */
+export class CredentialsError extends MasakariError {
+	readonly method: LoginMethod;
+	constructor(method: LoginMethod, message: string) {
+		super(message);
+		this.method = method;
+	}
+}
 
 /** A write failed: others kept changing the key, Consul rejected the value, or a disk is full. */
 export class WriteError extends HostmonitorError {

@@ -180,7 +180,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	'password-expired': async () => {
 		const output = await runSuggested('hostmonitor status');
 		assert.match(output, findingLinePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
-		assert.match(output, /Next: renew the credentials/);
+		assert.match(output, /Next: renew the credentials with openstack user set/);
 		await runSuggested('openstack user set --password-prompt hostmonitor', { input: 'autumn\n' });
 		for (const { name } of testbed.cloud.controllers) {
 			await runCommand(`ssh ${name} sed -i 's/password:.*/password:\\ autumn/' clouds.yaml`);

@@ -35,13 +35,18 @@ const monitoringSteps = {
 const unprotected = 'It would not be evacuated if it failed now.';
 const permissions = 'docs/requirements.md#openstack-credentials';
 
+const renewCommands = {
+	password: 'openstack user set --password-prompt USER',
+	application_credential: 'openstack application credential create --role admin NAME',
+};
+
 /** By finding code. */
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
-	'masakari-unreadable': ({ bad_credentials: isRejected }) => ({
-		summary: `This controller cannot ${isRejected ? 'log in to' : 'query'} Masakari`,
+	'masakari-unreadable': ({ rejected }) => ({
+		summary: `This controller cannot ${rejected ? 'log in to' : 'query'} Masakari`,
 		outlook: 'If that is so on every controller, no failed host is evacuated.',
-		next: isRejected
-			? "renew the credentials in Keystone, then in each controller's clouds.yaml. No restart is needed."
+		next: rejected
+			? `renew the credentials with ${renewCommands[rejected]}. Then write them into each controller's clouds.yaml.`
 			: 'check masakari-api and Keystone.',
 	}),
 	'masakari-refuses': ({ status }) => ({

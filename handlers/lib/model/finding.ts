@@ -5,6 +5,7 @@
  */
 
 import type { Shortage } from '../capacity/forecast.ts';
+import type { LoginMethod } from '../errors.ts';
 import type { AddressChange, Vector } from './health.ts';
 import type { GateCode, ShownHold } from './hold.ts';
 import type { Attempt, Fencing, NonPowerProof, NotificationStatus, VmCount } from './incident.ts';
@@ -222,7 +223,7 @@ export interface ControllerFindingFacts {
 
 /** The facts of findings about Masakari and Nova, by code. */
 export interface OpenStackFindingFacts {
-	'masakari-unreadable': { error: string; bad_credentials?: true };
+	'masakari-unreadable': { error: string; rejected?: LoginMethod };
 	'masakari-refuses': Refusal;
 	'credentials-end': { ends_at: number };
 	/** `seconds`: how far this controller's clock is ahead of Masakari's. */

@@ -1,5 +1,6 @@
 /** The data from Nova and Masakari that decisions use, and the cached permission to notify. */
 
+import type { LoginMethod } from '../errors.ts';
 import * as shape from '../shape.ts';
 import type { NotificationStatus } from './incident.ts';
 
@@ -104,7 +105,7 @@ export type MasakariFacts =
 			 */
 			readonly rows: readonly NotificationRow[];
 	  }
-	| { readonly ok: false; readonly error: string; readonly bad_credentials?: true };
+	| { readonly ok: false; readonly error: string; readonly rejected?: LoginMethod };
 
 /** Why Masakari accepts no notification from us. `status` is absent if there was no HTTP answer. */
 export type Refusal = shape.TypeOf<typeof refusalShape>;

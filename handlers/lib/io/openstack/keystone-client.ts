@@ -55,9 +55,13 @@ function refusalError({ description, identity }: CloudConfig, response: HttpResp
 		json: quotableStatuses.includes(status) ? json : undefined,
 	});
 	if (status === 401)
-		return new CredentialsError(`rejected the credentials of ${description}: ${detail}`);
+		return new CredentialsError(
+			identity.method,
+			`rejected the credentials of ${description}: ${detail}`,
+		);
 	if (status === 404 && json !== undefined && identity.method === 'application_credential') {
 		return new CredentialsError(
+			identity.method,
 			`cannot find the application credential of ${description}: ${detail}`,
 		);
 	}
@@ -147,7 +151,9 @@ export async function issueToken(
 function keystoneError(cloud: CloudConfig, cause: unknown): MasakariError {
 	const detail = messageOf(cause).replaceAll(cloud.secret, '***');
 	const text = truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400);
-	return cause instanceof CredentialsError ? new CredentialsError(text) : new MasakariError(text);
+	return cause instanceof CredentialsError
+		? new CredentialsError(cause.method, text)
+		: new MasakariError(text);
 }
 
 /**

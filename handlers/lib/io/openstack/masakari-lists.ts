@@ -128,7 +128,7 @@ export async function readMasakariFacts(
 		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, hosts, rows };
 	} catch (error) {
 		const failure = { ok: false, error: messageOf(error) } as const;
-		return error instanceof CredentialsError ? { ...failure, bad_credentials: true } : failure;
+		return error instanceof CredentialsError ? { ...failure, rejected: error.method } : failure;
 	}
 }
 
