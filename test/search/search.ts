@@ -12,11 +12,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { type Case, kindOf } from './causes.ts';
+import { kindOf } from './causes.ts';
 import { explore } from './explore.ts';
 import { keptFiles, readStory } from './kept.ts';
 import { type Excuse, excuses } from './oracles/excuses.ts';
-import type { Violation } from './oracles/verdicts.ts';
+import type { Harm, Violation } from './oracles/verdicts.ts';
 import { play } from './play.ts';
 import { storyLines } from './story.ts';
 import { type Outcome, Workers } from './workers.ts';
@@ -41,42 +41,35 @@ function printCounts<Name extends string>(
 	);
 }
 
-/** A shrunk story, and the index of the story that it came from. */
-type Found = Case & Outcome & { readonly index: number };
-
-/** Prints the first story of each kind, and stores it for a replay. */
-function printKinds(seed: number, found: readonly Found[]): void {
+/** Prints a shrunk story, and stores it for a replay. `name` says where it came from. */
+function printFound(name: string, { story, played }: Outcome, harm: Harm): void {
+	const file = `${outputFolder}/${name}-${harm.replace('/', '-')}.json`;
 	mkdirSync(outputFolder, { recursive: true });
-	const kinds = new Map(found.toReversed().map((one) => [kindOf(one), one]));
-	for (const [, { harm, story, played, index }] of [...kinds].sort()) {
-		const file = `${outputFolder}/${seed}-${harm.replace('/', '-')}-${index}.json`;
-		writeFileSync(file, `${JSON.stringify(story)}\n`);
-		console.log(`${harm}: npm run search -- ${file}`);
-		print([...storyLines(story), ...played.violations.map(violationLine)]);
-	}
+	writeFileSync(file, `${JSON.stringify(story)}\n`);
+	console.log(`${harm}: npm run search -- ${file}`);
+	print([...storyLines(story), ...played.violations.map(violationLine)]);
 }
 
-/** Returns whether each story has passed. */
+/** Prints the first story of each kind as soon as it is found. Returns whether each has passed. */
 async function search(seed: number, count: number): Promise<boolean[]> {
 	const [workers, startMs] = [new Workers(), performance.now()];
-	const [excused, failed]: [Excuse[], (Case & { index: number })[]] = [[], []];
-	const results: boolean[] = [];
+	const [excused, harms, results]: [Excuse[], Harm[], boolean[]] = [[], [], []];
+	const kinds = new Set<string>();
 	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
 		excused.push(...played.excused);
-		failed.push(...played.violations.map(({ harm }) => ({ story, harm, index: results.length })));
+		for (const { harm } of played.violations) {
+			const shrunk = await workers.run(story, harm);
+			const kind = kindOf({ harm, story: shrunk.story });
+			if (!kinds.has(kind)) printFound(`${seed}-${results.length}`, shrunk, harm);
+			kinds.add(kind);
+			harms.push(harm);
+		}
 		results.push(played.violations.length === 0);
 	}
 	const perSecond = (1000 * count) / (performance.now() - startMs);
-	const found = await Promise.all(
-		failed.map(async (one) => ({ ...one, ...(await workers.run(one.story, one.harm)) })),
-	);
 	await workers.close();
-	printKinds(seed, found);
 	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
-	printCounts(
-		'Stories by harm:',
-		found.map(({ harm }) => harm),
-	);
+	printCounts('Stories by harm:', harms);
 	console.log(`${perSecond.toFixed(1)} stories a second`);
 	return results;
 }
