@@ -1182,8 +1182,8 @@
 
 - name: failed-power-off-counts
   breaks: "Power-offs that failed use up the hourly limit."
-  find: "(hasPowerOffFailed ? undefined : fencing?.off_at)"
-  replace: "fencing?.off_at"
+  find: "(hasPowerOffFailed ? undefined : offAt)"
+  replace: "offAt"
   test: "power-offs that have failed do not count"
 
 - name: returned-host-is-empty

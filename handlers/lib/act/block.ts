@@ -34,7 +34,7 @@ import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { deleteAnnotation, updateAnnotation, updateClosedIncident } from '../store.ts';
-import { makeLeaseRenewer, recordInRound, whileLeased } from './fencing-round.ts';
+import { recordInRound, renewLease, whileLeased } from './fencing-round.ts';
 
 const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
 
@@ -106,7 +106,7 @@ export async function runBlockRound(job: FencingJob, context: Context): Promise<
 async function blockAndRecord(job: FencingJob, observed: Promise<Observed>, context: Context) {
 	const { self: controller, log } = context;
 	const attempt = observed.then((found) => setBlock(job, found, context)).catch(messageOf);
-	const error = await whileLeased(context, makeLeaseRenewer(context, job, 'read'), attempt);
+	const error = await whileLeased(context, () => renewLease(context, job), attempt);
 	await recordInRound(context, job, false, (incident, progress) => {
 		if (error !== null) return withRoundResult(incident, { ok: false, error }, progress);
 		const start = { controller, now: progress.now };

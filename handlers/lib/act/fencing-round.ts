@@ -15,7 +15,6 @@ import {
 	type PowerReading,
 	type RoundProgress,
 	withBmcReading,
-	withPowerOffUnsent,
 	withRenewedLease,
 	withRoundResult,
 	withUnansweredBmc,
@@ -35,15 +34,15 @@ import { readStored, updateIncident } from '../store.ts';
 export const sleepUntilNextReading = ({ clock }: Context, readAt: number): Promise<void> =>
 	clock.sleep(Math.max(0, timersMs.powerReadingInterval - (clock.uptime() - readAt) * 1000));
 
-/** Stores a result of this round. Does nothing if the incident has been replaced by a newer one. */
-export async function recordInRound(
+/** Stores a result of this round, unless the incident has been replaced. Returns the stored one. */
+export function recordInRound(
 	{ uninterruptibleKv, clock }: Context,
 	{ host, openedAt, round }: Pick<FencingJob, 'host' | 'openedAt' | 'round'>,
 	continues: boolean,
 	update: (incident: Incident, progress: RoundProgress) => Incident,
-): Promise<void> {
+): Promise<Incident | null> {
 	const progress = { round, continues, now: clock.now(), random: clock.random() };
-	await updateIncident(uninterruptibleKv, host, (current) =>
+	return updateIncident(uninterruptibleKv, host, (current) =>
 		current.opened_at === openedAt ? update(current, progress) : current,
 	);
 }
@@ -64,11 +63,10 @@ export async function whileLeased<T>(
 	return result;
 }
 
-export const makeLeaseRenewer =
-	(context: Context, job: FencingJob, action: FencingJob['next']) => () =>
-		recordInRound(context, job, true, (incident, progress) =>
-			withRenewedLease(incident, action, progress),
-		);
+export const renewLease = (context: Context, job: FencingJob, isSwitching = false) =>
+	recordInRound(context, job, true, (incident, progress) =>
+		withRenewedLease(incident, isSwitching, progress),
+	);
 
 /**
  * Returns the check that runs right before an outlet is switched, or a host is forced down. If the
@@ -136,14 +134,22 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	const { host, vector } = job;
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
 	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
-	const call = sendPowerOff(context, host, isAllowed);
-	const renew = makeLeaseRenewer(context, job, 'off');
-	const { result, hasAnswered, isSent } = await whileLeased(context, renew, call);
+	let isSwitching = false;
+	const renew = () => renewLease(context, job, isSwitching);
+	// KV learns of the power-off first, because the round's result may be lost (I16, I19).
+	const call = sendPowerOff(context, host, async () => {
+		if (!(await isAllowed())) return false;
+		isSwitching ||= await renewLease(context, job, true).then(
+			(incident) => isCurrentRound(incident ?? undefined, job),
+			() => false,
+		);
+		return isSwitching && isAllowed();
+	});
+	const { result, hasAnswered } = await whileLeased(context, renew, call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {
-		const dated = isSent ? incident : withPowerOffUnsent(incident, job.earlierOffAt, progress);
-		const updated = withRoundResult(dated, result, progress);
+		const updated = withRoundResult(incident, result, progress);
 		if (result.ok || hasAnswered) return updated;
 		return withUnansweredBmc(updated, progress, context.settings.fencing);
 	});
@@ -171,7 +177,7 @@ export async function runFencingRound(job: FencingJob, context: Context): Promis
 	if (job.next === 'off' && !(await powerOff(context, job, incident.name))) return;
 	for (let readings = (incident.fencing?.readings ?? 0) + 1; ; readings++) {
 		const readAt = clock.uptime();
-		const renew = makeLeaseRenewer(context, job, 'read');
+		const renew = () => renewLease(context, job);
 		const reading = await whileLeased(context, renew, fence.readPower(job.host));
 		const hasTime = clock.uptime() + settings.timeoutMs / 1000 < fenceEndDeadline;
 		const continues = reading.kind === 'off' && readings < settings.readings && hasTime;

@@ -91,7 +91,7 @@ export interface Fencing {
 	readonly controller: string;
 	/** The power-offs that were committed, whether or not sent. */
 	readonly offs: number;
-	/** About when the last of them ended. One that is known not to have been sent does not count. */
+	/** About when the last one that was sent ended. It is first stored right before the sending. */
 	readonly off_at?: number;
 	/** The number of consecutive readings of `off`, each made before the previous one expired. */
 	readonly readings: number;

@@ -24,8 +24,6 @@ const jobShape = shape.object({
 	alongWith: shape.optional(
 		shape.listOf(shape.object({ host: shape.name, openedAt: shape.time, round: shape.count })),
 	),
-	/** The incident's `off_at` before this commit. It is restored if no power-off is sent. */
-	earlierOffAt: shape.optional(shape.time),
 	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
 	deadline: shape.time,
 });

@@ -235,7 +235,9 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
 	// reports off, or if it was contradicted (`doubt`): it may then have cut another host's power.
 	const hasPowerOffFailed =
 		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
-	const at = notified_at ?? (hasPowerOffFailed ? undefined : fencing?.off_at);
+	const isAboutToBeSent = fencing?.offs && fencing.last_result === undefined;
+	const offAt = fencing?.off_at ?? (isAboutToBeSent ? fencing.next_try : undefined);
+	const at = notified_at ?? (hasPowerOffFailed ? undefined : offAt);
 	// The absolute value drops a record from the far future, dated before the clock was set back.
 	return at !== undefined && Math.abs(now - at) < timersMs.rateLimitPeriod;
 }

@@ -149,7 +149,7 @@ export function withNewRound(
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, last_result: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const carriedOver = {
-		off: { ...withoutReading, offs: lastFencing.offs + 1, off_at: now },
+		off: { ...withoutReading, offs: lastFencing.offs + 1 },
 		read: lastFencing,
 		block: lastFencing,
 	};
@@ -247,16 +247,16 @@ export const isCurrentRound = (
 	incident.state !== 'notified';
 
 /**
- * Returns the incident while the round's agent is still running. A slow power-off also moves
+ * Returns the incident while the round's agent is still running. One that switches also moves
  * `off_at`: heartbeats and gossip contradict it only once the power may really have been cut.
  */
 export const withRenewedLease = (
 	incident: Incident,
-	action: 'off' | 'read',
+	isSwitching: boolean,
 	progress: RoundProgress,
 ): Incident =>
 	updateRound(incident, progress, (fencing) =>
-		action === 'off' ? { ...fencing, off_at: progress.now } : fencing,
+		isSwitching ? { ...fencing, off_at: progress.now } : fencing,
 	);
 
 /**
@@ -287,16 +287,6 @@ export function withRoundResult(
 		result.ok ? fencing : withFailure(fencing, result.error, progress),
 	);
 }
-
-/** Returns the incident without the time of this round's power-off, which was never sent. */
-export const withPowerOffUnsent = (
-	incident: Incident,
-	earlierOffAt: number | undefined,
-	progress: RoundProgress,
-): Incident =>
-	updateRound(incident, progress, ({ off_at: _, ...fencing }) =>
-		earlierOffAt === undefined ? fencing : { ...fencing, off_at: earlierOffAt },
-	);
 
 /**
  * Returns the incident after a round in which the BMC answered no reading. Only that allows a block

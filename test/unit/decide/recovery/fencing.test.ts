@@ -404,7 +404,6 @@ test('the first round opens the incident without an attempt, and blocks other co
 			round: 1,
 			controller: 'c2',
 			offs: 1,
-			off_at: now,
 			readings: 0,
 			failures: 0,
 			next_try: now + 21_000,
