@@ -24,7 +24,7 @@ const minUnreachableMs = 30_000;
 
 /**
  * Whether the host was flapping, and now stays down: on all networks for twice `confirm` and for
- * `grace_period`, after which another finding is critical, or on some for `timers.stormCooldown`.
+ * `grace_period`, or on some for `timers.stormCooldown`.
  */
 export function staysDownAfterFlapping(host: string, { hosts, view, world }: Plan): boolean {
 	const { uptime, settings } = world;
@@ -39,16 +39,16 @@ export function staysDownAfterFlapping(host: string, { hosts, view, world }: Pla
 	return isUnreachable && failedForMs >= Math.max(2 * confirmMs, gracePeriodMs, minUnreachableMs);
 }
 
-/** Returns the finding for a flapping host, or null. */
-export function flappingFinding(facts: HostFacts, plan: Plan): Finding | null {
+/** Returns the finding of a flapping host. Its `other` one counts if it stays down, and is as severe. */
+export function flappingFindingOr(other: Finding | null, facts: HostFacts, plan: Plan) {
 	const { view, world } = plan;
 	const { host, name, maintenance, incident } = facts;
 	const { settings } = world;
 	const [failures, state] = [failuresInSeries(host, view), view.hosts.get(host)];
-	if (failures < flappingFailures || !state || maintenance || incident) return null;
-	if (staysDownAfterFlapping(host, plan)) return null;
+	if (failures < flappingFailures || !state || maintenance || incident) return other;
 	const isPaused = pausesInForce(world).length > 0;
 	const networks = settings.networks.filter((network) => network in state.outages);
 	const level = isPaused || settings.mode === 'observe' ? 1 : 2;
+	if (other && other.level >= level && staysDownAfterFlapping(host, plan)) return other;
 	return finding('host-flapping', level, { name, failures, networks });
 }

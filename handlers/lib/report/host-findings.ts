@@ -37,7 +37,7 @@ import { timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, pausesInForce, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
-import { flappingFinding } from './flapping.ts';
+import { flappingFindingOr } from './flapping.ts';
 
 /**
  * A host that left Consul and has not returned is a warning, and then critical, after these times.
@@ -213,7 +213,7 @@ export function addressChangeFinding(
 export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Finding | null {
 	const current = hostFinding(facts, plan);
 	if (current && isUnhealthyAfterOwnShutdown(facts, plan.world)) return { ...current, level: 2 };
-	const found = current?.level === 2 ? current : (flappingFinding(facts, plan) ?? current);
+	const found = current?.level === 2 ? current : flappingFindingOr(current, facts, plan);
 	// No VM is at risk on a host that is out of service.
 	return found?.level === 2 && isOutOfService(facts.host, plan.world)
 		? { ...found, level: 1 }

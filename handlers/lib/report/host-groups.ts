@@ -19,7 +19,7 @@ import type { Hold } from '../model/hold.ts';
 import { rackNameOf, racksByName } from '../model/racks.ts';
 import { timers } from '../model/timers.ts';
 import { problemKey } from './findings.ts';
-import { flappingFinding } from './flapping.ts';
+import { flappingFindingOr } from './flapping.ts';
 import { isAboutUnrecoveredHost } from './pipeline-check.ts';
 import { affectedVms, cloudSituation } from './situation.ts';
 
@@ -130,7 +130,7 @@ export function partitionFindings(findings: readonly Finding[], plan: Plan): Mem
 export function unrecoveredGroups(findings: readonly Finding[], plan: Plan): Members[] {
 	const unrecovered = findings.filter(isAboutUnrecoveredHost).map((found) => {
 		const facts = plan.hosts.get(found.host ?? '');
-		return (facts && flappingFinding(facts, plan)) ?? found;
+		return (facts && flappingFindingOr(found, facts, plan)) ?? found;
 	});
 	return partitionFindings(unrecovered, plan);
 }
