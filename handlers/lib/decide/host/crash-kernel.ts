@@ -72,19 +72,20 @@ export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, Kdum
 /**
  * Returns the network on which the host's crash kernel has just sent a message, or null if none
  * counts. The outage must be the one that had begun before the message, and the host must send no
- * heartbeats. A crash kernel may refuse probes: on that network, and on the others if Nova confirms
- * the silence. Any other response to a probe comes from a kernel that can run VMs.
+ * heartbeats. A crash kernel may refuse probes: on that network, and on the others if Nova has
+ * to confirm the silence first. Any other response to a probe comes from a kernel that can run VMs.
  */
 export function crashKernelNetwork(host: string, world: World): string | null {
-	const { settings, stored, probes, heartbeats, now } = world;
+	const { settings, stored, probes, heartbeats, services, now } = world;
 	const message = stored.annotations['crash-kernel'][host]?.value;
 	if (!settings.fencing.kdump || message === undefined) return null;
 	if (Math.abs(now - message.at) > timersMs.crashKernelProofLifetime) return null;
 	const outage = outageOnAllNetworks(host, world);
 	if (outage === null || hasRecentHeartbeat(host, world)) return null;
+	const isNovaAway = services?.ok === false && services.reason === 'away';
 	const isConsistent = (network: string) => {
 		const probe = probes[network]?.get(host) ?? 'silent';
-		const mayRefuse = network === message.network || heartbeats.has(host);
+		const mayRefuse = network === message.network || heartbeats.has(host) || isNovaAway;
 		const isSameOutage =
 			(outage[network] ?? message.outage[network]) === (message.outage[network] ?? outage[network]);
 		return isSameOutage && (probe === 'silent' || (probe === 'refused' && mayRefuse));
