@@ -16,6 +16,7 @@ import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
 import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
 import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+import { incidentKey } from '../../../handlers/lib/store.ts';
 import type { Command } from '../cli/command.ts';
 import type { Cloud, Controller, Executable } from './cloud.ts';
 import { eventCausesOf } from './idle-cycles.ts';
@@ -167,9 +168,11 @@ export class Programs {
 	/** That check stores something only if its controller cannot notify, a host has returned, or Nova has news. */
 	#repeatMasakariCheck(controller: Controller): void {
 		const { kv, masakari, nova, hosts } = this.#cloud;
-		const runsOutOfService = (host: string) =>
-			nova.sendsHeartbeats(host) &&
-			(nova.serviceOf(host).flags.isForcedDown || nova.awaitsCleanUp(host));
+		const differsFromRecords = (host: string) => {
+			const { isEnabled, isForcedDown } = nova.serviceOf(host).flags;
+			if (nova.sendsHeartbeats(host) && (isForcedDown || nova.awaitsCleanUp(host))) return true;
+			return isEnabled && !isForcedDown && kv.read(incidentKey(host)) !== null;
+		};
 		let [lastChanges, lastBoot] = ['', controller.bootedAt];
 		const isIdle = () => {
 			const { name, reachesMasakari, clockOffsetMs } = controller;
@@ -182,7 +185,7 @@ export class Programs {
 			const hasBooted = lastBoot !== controller.bootedAt;
 			lastBoot = controller.bootedAt;
 			if (hasBooted || kv.read(annotationKey('clock', name)) === null) return false;
-			if (isTracking || hosts.some(runsOutOfService)) return false;
+			if (isTracking || hosts.some(differsFromRecords)) return false;
 			const canNotify =
 				reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000;
 			return canNotify === (kv.read(`notifiers/${name}`) === null);

@@ -58,6 +58,10 @@ export const hasWitnesses = (host: string, { heartbeats }: Tracked): boolean =>
 export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 	received > 0 && missed === 0;
 
+/** Whether Nova gives the host VMs: it is enabled, and has sent a heartbeat. */
+export const isInServiceInNova = (host: string, world: Tracked): boolean =>
+	hasRecentHeartbeat(host, world) && world.heartbeats.get(host)?.flags === 'not forced, enabled';
+
 /** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
 	service.isUp || (beats !== undefined && sendsHeartbeats(beats));
@@ -99,17 +103,20 @@ function nextWitnesses(last: Heartbeats['witnesses'], own: ServiceReading, oldes
 /**
  * `after` identifies our last action on the host: heartbeats from before it do not count.
  * `candidates` are the possible witnesses, or null while Nova receives no heartbeats at all.
+ * `mayBeOld`: after an observation gap, a heartbeat may be from a boot that has ended in a crash.
  */
 function withReading(
 	last: Heartbeats | undefined,
 	service: ComputeService,
 	candidates: Services | null,
 	after: number,
+	mayBeOld: boolean,
 ): Heartbeats {
 	const reading = readingOf(service);
 	const hasMoved = last !== undefined && isHeartbeat(last, reading);
 	const restarts = last === undefined || hasMoved;
-	const received = (last && last.after >= after ? last.received : 0) + Number(hasMoved);
+	const isReceived = hasMoved && !mayBeOld;
+	const received = (last && last.after >= after ? last.received : 0) + Number(isReceived);
 	if (candidates === null) return { ...reading, after, received, missed: 0, witnesses: {} };
 	const silent = { ...reading, after, received: 0, missed: maxMissed, witnesses: {} };
 	// A service that has never sent a heartbeat has none to wait for.
@@ -150,8 +157,10 @@ export const storedHeartbeats = ({ annotations }: Stored) =>
 export function trackHeartbeats(
 	unreachable: readonly string[],
 	services: ComputeServices | null,
-	{ stored, settings, snapshots }: Pick<World, 'stored' | 'settings'> & Partial<World>,
+	world: Pick<World, 'stored' | 'settings'> & Partial<World>,
 ): World['heartbeats'] {
+	const { stored, settings, snapshots, hubOutage, self = '', bootId } = world;
+	const followsGap = !!hubOutage || stored.views[self]?.value.bootId !== bootId;
 	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
 	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
 	const last = Object.entries(storedHeartbeats(stored) ?? {});
@@ -178,7 +187,8 @@ export function trackHeartbeats(
 			const before = ofThisOutage.get(host);
 			const is_lost = isDownOnHub(host);
 			if (!service) return before ? [[host, { ...before, is_lost }]] : [];
-			const next = withReading(before, service, candidates, lastActionAt(host, stored));
+			const after = lastActionAt(host, stored);
+			const next = withReading(before, service, candidates, after, followsGap && is_lost && !after);
 			return [[host, { ...next, is_lost, is_forced_down: service.isForcedDown }]];
 		}),
 	);

@@ -4,18 +4,22 @@
  */
 
 import { describeHold } from '../../messages/hold-causes.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import {
 	type ClosedIncident,
 	type HeldOutage,
+	hasMovedAllVms,
 	type Incident,
 	isPowerOffCommitted,
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import { type HostFacts, type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { isInServiceInNova } from '../host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
+import { stillSendsHeartbeats } from './compute-service.ts';
 import { keepsIncidentOpen } from './early-return.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
@@ -50,11 +54,14 @@ const sameReturnWindowMs = 120_000;
  */
 export function reasonToClose(
 	incident: Incident,
-	{ host, verdict }: HostFacts,
+	{ host, verdict, vector }: HostFacts,
 	state: HostState,
 	world: World,
 ): ClosedIncident['reason'] | null {
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
+	// A host that gets VMs again has to be monitored again, even if Consul has not seen it (I17).
+	const isEvacuated = hasMovedAllVms(incident) && !stillSendsHeartbeats(incident);
+	if (isEvacuated && isUpNowhere(vector) && isInServiceInNova(host, world)) return 'returned';
 	const backAt = returnedAt(state);
 	if (verdict !== 'none' || backAt === null) return null;
 	const hasPendingLookUp = isAttemptUnresolved(incident) && nextLookUpAt(incident) !== null;
