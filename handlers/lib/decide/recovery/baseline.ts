@@ -60,7 +60,7 @@ export function isBaselineReadDue(host: string, { stored, now }: World): boolean
 
 /**
  * Builds a baseline from Nova's answers. `previous` is the baseline that it replaces. The `watched`
- * VMs were running before an earlier outage, so they have to run again even if they are stopped.
+ * VMs were running before an earlier outage, so they have to run again, wherever they are now.
  */
 export function decideBaseline(
 	service: ComputeService,
@@ -73,9 +73,7 @@ export function decideBaseline(
 	const isDisabledByOperator =
 		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isNovasOwnReason(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
-	const running = vms
-		?.filter((vm) => wasRunning(vm) || watched.includes(vm.id))
-		.map(({ id }) => id);
+	const running = vms && [...new Set([...vms.filter(wasRunning).map(({ id }) => id), ...watched])];
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
 
