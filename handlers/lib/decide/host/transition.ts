@@ -101,6 +101,8 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 	const backAt = returnedAt(last);
 	if (!last || backAt === null || !isSeenAlive(last) || last.undecidedSince !== null)
 		return probesEndedAt;
+	// A cooldown goes on, so that a gap does not extend the holds of other hosts (I18).
+	if (world.hubOutage && last.status.kind === 'alive') return probesEndedAt;
 
 	// A later attempt to notify shows that another controller has seen the host failed meanwhile.
 	const backAtMs = now - (uptime - backAt) * 1000;
