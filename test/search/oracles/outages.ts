@@ -5,7 +5,14 @@
 
 import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
-import { hasWrongBmc, isOnHold, observedAt, outagesOf, unbrokenSince } from './questions.ts';
+import {
+	areAllClocksWrong,
+	hasWrongBmc,
+	isOnHold,
+	observedAt,
+	outagesOf,
+	unbrokenSince,
+} from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 const [maxSilenceSeconds, maxWaitSeconds] = [600, 660];
@@ -60,6 +67,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			(world.isEvacuating(host) || history('masakari-away').isTrue) &&
 			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
+		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		'clean-shutdown': () =>
 			history('shut-down', host).isTrue ||
 			// It was shut down again before Nova could have corrected the VM's status.
@@ -208,10 +216,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'history-lost-with-kv': () =>
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
-		'all-clocks-wrong': () =>
-			world
-				.workingControllers(['management', 'storage'])
-				.every((name) => history('clock-wrong', name).isTrue),
+		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		'forgotten-by-consul': () =>
 			2 * controllers.filter((name) => history('boot', name).was(now - lostAt)).length >=

@@ -12,6 +12,11 @@ export const wasNovaAway = ({ history, controllers }: World, seconds: number): b
 	history('nova-slow').was(seconds) ||
 	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
 
+export const areAllClocksWrong = (world: World): boolean =>
+	world
+		.workingControllers(['management', 'storage'])
+		.every((name) => world.history('clock-wrong', name).isTrue);
+
 /** Returns the outages of a host that Consul could see. */
 export const outagesOf = ({ history }: World, host: string): Period[] => [
 	...history('without-disks', host).periods,

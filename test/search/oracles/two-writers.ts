@@ -3,7 +3,7 @@
 import type { Action } from '../../../scripts/lib/simulator/journal.ts';
 import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
-import { hasWrongBmc, isOnHold, wasNovaAway } from './questions.ts';
+import { areAllClocksWrong, hasWrongBmc, isOnHold, wasNovaAway } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 /** How long a page may take, and another power-off of a host that has booted. */
@@ -64,6 +64,7 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			history('bmc-slow', host).isTrue ||
 			history('bmc-ignores', host).was(120) ||
 			controllers.includes(host),
+		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'host-boots-unseen': () =>
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
 			history('heard', host).age < (world.has('rare-heartbeats') ? 130 : 30),
