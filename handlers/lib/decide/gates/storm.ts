@@ -223,21 +223,27 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
-	const counted = [...Object.entries(stored.incidents), ...closed].filter(
-		([name, { value }]) => name !== host && isInRatePeriod(value, now) && !isExemptPowerLoss(value),
-	);
+	const counted = [...Object.entries(stored.incidents), ...closed].filter(([name, { value }]) => {
+		const { opened_at, confirmed_at } = stored.annotations.blocked[name]?.value ?? {};
+		const blockedAt = opened_at === value.opened_at ? confirmed_at : undefined;
+		return name !== host && isInRatePeriod(value, blockedAt, now) && !isExemptPowerLoss(value);
+	});
 	return [...new Set(counted.map(([name]) => name))];
 }
 
-/** Whether the notification or the power-off was within the period. `now` is wall time in ms. */
-function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
+/** Whether the notification, the block or the power-off was within the period. Times are wall ms. */
+function isInRatePeriod(incident: Incident, blockedAt: number | undefined, now: number): boolean {
+	const { notified_at, fencing } = incident;
 	// A power-off counts from its commit. After a failure of fencing it counts only once the BMC
 	// reports off, or if it was contradicted (`doubt`): it may then have cut another host's power.
 	const hasPowerOffFailed =
 		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
 	const isAboutToBeSent = fencing?.offs && fencing.last_result === undefined;
 	const offAt = fencing?.off_at ?? (isAboutToBeSent ? fencing.next_try : undefined);
-	const at = notified_at ?? (hasPowerOffFailed ? undefined : offAt);
+	const at =
+		notified_at ??
+		(fencing?.offs ? blockedAt : undefined) ??
+		(hasPowerOffFailed ? undefined : offAt);
 	// The absolute value drops a record from the far future, dated before the clock was set back.
 	return at !== undefined && Math.abs(now - at) < timersMs.rateLimitPeriod;
 }
