@@ -13,6 +13,7 @@ import { isPlannedOutage } from '../decide/host/probes.ts';
 import { isUnhealthyAfterOwnShutdown } from '../decide/host/shutdown.ts';
 import { isStuckInKernel } from '../decide/host/signs-of-life.ts';
 import {
+	failedAtMs,
 	graceStartOf,
 	isHeldBy,
 	isLastKnownFailed,
@@ -273,7 +274,10 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 			: null;
 	}
 	if (facts.onlyKernelOn.length > 0) {
-		const level = isStuckInKernel(facts, world) && !maintenance ? 2 : 1;
+		// A controller's reboot restarts its count of that time, but keeps the date of the failure.
+		const isOld = world.now - (failedAtMs(hostState) ?? Infinity) >= timersMs.upElsewhereThreshold;
+		const isLate = isStuckInKernel(facts, world) || (isOld && pausesInForce(world).length === 0);
+		const level = isLate && !maintenance ? 2 : 1;
 		return finding('only-kernel-runs', level, { name, networks: facts.onlyKernelOn });
 	}
 	const level = undecidedHostLevel(facts, hostState, world);
