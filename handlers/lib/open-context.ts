@@ -5,7 +5,13 @@ import { foreignBmcOwners } from './decide/host/vote.ts';
 import { hostsOfConsul } from './decide/network/host-match.ts';
 import { openDeviceLocks } from './device-lock.ts';
 import { openCeph } from './io/ceph/ceph.ts';
-import { allowManyListeners, readBootId, readObservationTime, systemClock } from './io/clock.ts';
+import {
+	allowManyListeners,
+	readBootId,
+	readObservationTime,
+	steadyClock,
+	systemClock,
+} from './io/clock.ts';
 import { type Consul, openConsul, readNodeName } from './io/consul/consul-client.ts';
 import { readNetworks, readReachChecks } from './io/consul/consul-networks.ts';
 import { openHubOutageRecord } from './io/consul/hub-outage.ts';
@@ -19,6 +25,7 @@ import { configPath, loadConfig } from './io/load-config.ts';
 import { openConfiguredAuthorize } from './io/openstack/keystone-client.ts';
 import { openMasakari } from './io/openstack/masakari-client.ts';
 import { openNova } from './io/openstack/nova-client.ts';
+import { openNovaRecord } from './io/openstack/nova-record.ts';
 import { hostIdOf, hostNameOfNode } from './model/names.ts';
 import { timersMs } from './model/timers.ts';
 import { parseOptions, type Run } from './run.ts';
@@ -102,7 +109,8 @@ export async function openContext(
 		bootId,
 		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId),
 		previousObservationAt: readObservationTime(config.cacheDir),
-		clock: systemClock,
+		novaRecord: openNovaRecord(config.cacheDir),
+		clock: steadyClock(systemClock),
 		kv,
 		uninterruptibleKv,
 		masakari: openMasakari(config.masakari, {

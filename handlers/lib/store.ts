@@ -305,15 +305,19 @@ const maxHostsWithHeartbeats = 100;
  * another process has stored its own meanwhile, because that reading may be the later one.
  */
 export async function putHeartbeats(
-	context: Pick<Context, 'kv' | 'self'>,
+	context: Pick<Context, 'kv' | 'self' | 'settings' | 'novaRecord'>,
 	{ stored, services, heartbeats }: Pick<World, 'stored' | 'services' | 'heartbeats'>,
 ): Promise<void> {
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value;
 	const kept = [...heartbeats].slice(0, maxHostsWithHeartbeats);
 	const hosts = Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)));
-	const away_for = controllersWithoutNova({ self: context.self, stored, services });
+	const away_for = controllersWithoutNova({ ...context, stored, services });
 	const next = { version: 1, hosts, ...(away_for.length > 0 && { away_for }) } as const;
-	if ((last !== undefined || services?.ok) && !isSameJson(next, last))
+	if (services?.ok) context.novaRecord.create();
+	if (
+		(last !== undefined || services?.ok || context.novaRecord.exists()) &&
+		!isSameJson(next, last)
+	)
 		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, next);
 }
 

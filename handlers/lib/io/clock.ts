@@ -37,6 +37,16 @@ export const systemClock: Clock = {
 	sleep: (ms, signal) => sleep(ms, undefined, { signal }),
 };
 
+/** Returns a clock for one run. It ignores later jumps, so an offset that the run measures stays true. */
+export function steadyClock(clock: Clock): Clock {
+	const bootedAt = clock.now() - clock.uptime() * 1000;
+	const now = () => {
+		const [shown, expected] = [clock.now(), Math.round(bootedAt + clock.uptime() * 1000)];
+		return Math.abs(shown - expected) < 1000 ? shown : expected;
+	};
+	return { ...clock, now };
+}
+
 /** Returns the kernel's id of this boot. Uptimes are comparable only within one boot. */
 export function readBootId(): string {
 	return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();

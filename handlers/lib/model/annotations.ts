@@ -179,7 +179,7 @@ export const annotationShapes = {
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */
 	heartbeats: shape.kvValue({
 		hosts: shape.recordOf(heartbeatsShape),
-		/** The controllers that have found Nova away, and have had no answer since. */
+		/** The controllers that last found Nova away, or without any heartbeats. */
 		away_for: shape.optional(shape.listOf(shape.name)),
 	}),
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */

@@ -12,7 +12,7 @@ import {
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { openDeviceLocks } from '../../../handlers/lib/device-lock.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type { Clock } from '../../../handlers/lib/io/clock.ts';
+import { type Clock, steadyClock } from '../../../handlers/lib/io/clock.ts';
 import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/consul/kv.ts';
 import { powerControl } from '../../../handlers/lib/io/fence/power-control.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
@@ -45,6 +45,7 @@ export interface ControllerState {
 	reachesMasakari: boolean;
 	/** What the product records on its disk while it cannot read the hub. */
 	hubOutage: Period | null;
+	hasReadNova?: true;
 }
 
 /** The simulated systems that all processes share. */
@@ -320,7 +321,11 @@ export function openContext(
 			write: (hubOutage) => Object.assign(machine, { hubOutage }),
 			clear: () => Object.assign(machine, { hubOutage: null }),
 		},
-		clock,
+		novaRecord: {
+			exists: () => machine.hasReadNova === true,
+			create: () => void Object.assign(machine, { hasReadNova: true }),
+		},
+		clock: steadyClock(clock),
 		kv,
 		uninterruptibleKv: kv,
 		masakari: openMasakari(run),

@@ -194,14 +194,14 @@ export function trackHeartbeats(
 	);
 }
 
-/** Returns the controllers for which Nova is away, after this one's reading. */
-export function controllersWithoutNova({
-	self,
-	stored,
-	services,
-}: Pick<World, 'self' | 'stored' | 'services'>): readonly string[] {
+/** Returns the controllers for which Nova is away or receives no heartbeats, after this one's reading. */
+export function controllersWithoutNova(
+	world: Pick<World, 'self' | 'settings' | 'stored' | 'services'>,
+): readonly string[] {
+	const { self, stored, services } = world;
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value.away_for ?? [];
 	if (services === null || (!services.ok && services.reason === 'slow')) return last;
 	const others = last.filter((name) => name !== self);
-	return !services.ok && services.reason === 'away' ? [...others, self].sort() : others;
+	const isAway = services.ok ? receivesNoHeartbeats(services, world) : services.reason === 'away';
+	return isAway ? [...others, self].sort() : others;
 }
