@@ -70,6 +70,9 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		'clean-shutdown': () =>
 			history('shut-down', host).isTrue ||
+			// Its agents have left, and it has had no network since.
+			(history('left', host).was(age) &&
+				history('without-disks', host).age >= now - history('left', host).beganAt - 15) ||
 			// It was shut down again before Nova could have corrected the VM's status.
 			(isOnlyStopped && history('shut-down', host).longestBetween(stop.to, stop.to + 60) > 0) ||
 			[since, ...(isOnlyStopped ? [stop.from] : [])].some(
@@ -141,9 +144,14 @@ function hasFailedTogether(world: World, host: string): boolean {
 	const own = startsOf(host);
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
-		// A host is empty only if Nova says so.
+		// A host is empty only if Nova says so, and gives it no VMs.
 		const hadVmsAt = (at: number) =>
 			history('nova-unreadable').longestBetween(at, at + 25) > 0 ||
+			(['enable', 'enabled-by-hand'] as const).some(
+				(name) =>
+					history(name, other).beganAt > history('report', other).beganAt &&
+					history(name, other).beganAt < at,
+			) ||
 			history('has-vms', other).periods.some(({ from, to }) => from <= at && at <= to) ||
 			world.nova.evacuations.some(({ from, vm }) => from === other && world.downVms.has(vm));
 		const isSimultaneous = (at: number) =>
