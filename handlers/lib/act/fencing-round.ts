@@ -112,20 +112,23 @@ function isStillFailed(job: FencingJob, current: Plan): boolean {
 	return evaluateGates(facts, contextOf(current), { hasCommittedPowerOff: false }).length === 0;
 }
 
-/** Sends a power-off if `isAllowed`, which is asked only after a device has answered a reading. */
+/**
+ * Sends a power-off if `isAllowed`, which is asked only after a device has answered a reading.
+ * `store` records it first, because the round's result may be lost (I16, I19).
+ */
 export async function sendPowerOff(
 	{ fence }: Context,
 	host: string,
 	isAllowed: () => Promise<boolean>,
+	store: () => Promise<boolean>,
 ) {
-	let [hasAnswered, isSent] = [false, false];
+	let [hasAnswered, isStored] = [false, false];
 	const result = await fence.powerOff(host, async () => {
 		hasAnswered = true;
-		const maySend = await isAllowed();
-		isSent ||= maySend;
-		return maySend;
+		if (!isStored) isStored = (await isAllowed()) && (await store().catch(() => false));
+		return isStored && isAllowed();
 	});
-	return { result, hasAnswered, isSent };
+	return { result, hasAnswered };
 }
 
 /** Powers the host off. Returns whether this round goes on to read the BMC. */
@@ -136,14 +139,9 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
 	let isSwitching = false;
 	const renew = () => renewLease(context, job, isSwitching);
-	// KV learns of the power-off first, because the round's result may be lost (I16, I19).
-	const call = sendPowerOff(context, host, async () => {
-		if (!(await isAllowed())) return false;
-		isSwitching ||= await renewLease(context, job, true).then(
-			(incident) => isCurrentRound(incident ?? undefined, job),
-			() => false,
-		);
-		return isSwitching && isAllowed();
+	const call = sendPowerOff(context, host, isAllowed, async () => {
+		isSwitching = isCurrentRound((await renewLease(context, job, true)) ?? undefined, job);
+		return isSwitching;
 	});
 	const { result, hasAnswered } = await whileLeased(context, renew, call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.

@@ -62,19 +62,18 @@ export async function recordEarlyReturn(
 const isSameRound = (earlyReturn: EarlyReturn | null | undefined, job: FencingJob) =>
 	earlyReturn?.opened_at === job.openedAt && earlyReturn.round === job.round;
 
-/** Whether nothing forbids a power-off that was committed a while ago. */
+/** Whether nothing forbids a power-off that was committed a while ago. `offs` counts earlier ones. */
 async function isStillNeeded(
 	job: FencingJob,
 	{ hosts, world }: Plan,
-	service: ComputeService | null,
+	{ service, offs }: { readonly service: ComputeService | null; readonly offs: number },
 	context: Context,
 ) {
 	const facts = hosts.get(job.host);
 	const earlyReturn = world.stored.annotations['early-return'][job.host]?.value;
 	if (!facts?.incident || !earlyReturn || !isSameRound(earlyReturn, job)) return false;
-	// The commit has counted this power-off already.
-	const before = { ...earlyReturn, offs: earlyReturn.offs - 1 };
-	if (reasonNotToRefence(facts, facts.incident, before, world) !== null) return false;
+	if (reasonNotToRefence(facts, facts.incident, { ...earlyReturn, offs }, world) !== null)
+		return false;
 	return (
 		mayThisControllerRefence(job.host, world) &&
 		powerOffObjection(facts.incident, await readStatus(facts.incident, context), service) === null
@@ -86,7 +85,8 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const { clock, fence, log, uninterruptibleKv: kv } = context;
 	const { host } = job;
 	const { annotations, incidents } = await readStored(context);
-	if (!isSameRound(annotations['early-return'][host]?.value, job)) return;
+	const committed = annotations['early-return'][host]?.value;
+	if (!committed || !isSameRound(committed, job)) return;
 	const incident = incidents[host]?.value;
 	const name = incident?.name ?? host;
 	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
@@ -104,22 +104,22 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
 	const { nova } =
 		incident && needsServiceForPowerOff(incident) ? withPatientNova(context) : context;
+	const { offs } = committed;
 	let service: ComputeService | null = null;
 	const isAllowed = makeRequestGuard(
 		context,
 		job,
-		(current) => isStillNeeded(job, current, service, context),
+		(current) => isStillNeeded(job, current, { service, offs }, context),
 		async () => {
 			const found = await nova?.readService(name);
 			service = found?.ok ? found.value : null;
 		},
 	);
-	const call = sendPowerOff(context, host, isAllowed);
-	const { result, isSent } = await whileLeased(context, renew, call);
-	// A busy device or a slow Nova must not use up the three power-offs.
-	const counted = (current: EarlyReturn) =>
-		isSent ? current : { ...current, offs: current.offs - 1 };
-	await record((current) => withRefenceResult(counted(current), result, clock.now()));
+	const count = async () =>
+		isSameRound(await record((current) => ({ ...current, offs: offs + 1 })), job);
+	const call = sendPowerOff(context, host, isAllowed, count);
+	const { result } = await whileLeased(context, renew, call);
+	await record((current) => withRefenceResult(current, result, clock.now()));
 	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
 }
 

@@ -75,10 +75,7 @@ const earlyReturnShape = shape.kvValue({
 	at: shape.time,
 	/** Counts the runs of its fence agent, each of which is committed first. */
 	round: shape.count,
-	/**
-	 * The number of power-offs since then. Each counts from its commit, and is subtracted again if it
-	 * was never sent. `off_at` is the time of the last.
-	 */
+	/** The power-offs since then, each counted right before it is sent. `off_at` dates the last try. */
 	offs: shape.count,
 	off_at: shape.optional(shape.time),
 	/** When its BMC reported on; absent if another round has begun since. */

@@ -125,7 +125,7 @@ export function withRefenceBegun(
 	// A reading of `on` allows only one power-off.
 	const { on_at: _, ...rest } = earlyReturn;
 	const { objection: __, ...allowed } = rest;
-	const begun = next === 'off' ? { ...allowed, offs: rest.offs + 1, off_at: now } : rest;
+	const begun = next === 'off' ? { ...allowed, off_at: now } : rest;
 	return { ...begun, round: rest.round + 1, next_try: now + leaseMs };
 }
 
