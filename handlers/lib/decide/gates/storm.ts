@@ -139,7 +139,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 function otherHostOf(
 	host: string,
 	state: HostState,
-	{ maskedNeighboursCount }: Candidate,
+	{ maskedNeighboursCount, latest }: Candidate,
 	context: PlanContext,
 ): OtherHost | null {
 	const starts = recordedStarts(host, state, context);
@@ -147,6 +147,11 @@ function otherHostOf(
 	const mayBeStale = maskedAt !== null && context.uptime - maskedAt < timers.reachCheckLag;
 	if (maskedAt !== null && (mayBeStale || maskedNeighboursCount === 'always'))
 		return { first: starts?.first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
+	// A server that has just restarted may be unable to confirm that a running host has lost a network.
+	const unknownAt = (!starts && state.undecidedSince) || -Infinity;
+	const facts = isSimultaneous(unknownAt, latest) && evaluateHost(host, context);
+	if (facts && !isUpNowhere(facts.vector) && !isPlannedOutage(facts))
+		return { first: unknownAt, latest: unknownAt, isDown: true, backAt: null };
 	return starts && { ...starts, isDown: isLastKnownFailed(state), backAt: returnedAt(state) };
 }
 
