@@ -22,10 +22,9 @@ export async function listenForCrashKernels(
 	const { clock, log } = context;
 	const end = clock.uptime() + maxSeconds;
 	const storedAt = new Map<string, number>();
-	// A message is stored with a time that the others share, also if our clock is wrong or is stepped.
+	// A message is stored with a time that the others share, also if our clock is wrong.
 	const masakari = await readMasakari(context);
 	const bootedAtMs = correctedWallTime(clock.now(), masakari) - 1000 * clock.uptime();
-	const sharedTimeOf = (at: number) => bootedAtMs + 1000 * clock.uptime() - (clock.now() - at);
 	while (clock.uptime() < end) {
 		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});
@@ -40,7 +39,12 @@ export async function listenForCrashKernels(
 			const { host, network, outage } = sender;
 			if (!storedAt.has(host)) log('warn', journalTexts.crashKernelMessage(network), { host });
 			storedAt.set(host, clock.uptime());
-			const message = { version: 1, at: Math.round(sharedTimeOf(at)), network, outage } as const;
+			const message = {
+				version: 1,
+				at: Math.round(bootedAtMs + 1000 * at),
+				network,
+				outage,
+			} as const;
 			await putAnnotation(context, world.stored, 'crash-kernel', host, message);
 		}
 		if (due.length > 0) await runCyclesUntilIdle(context, timers.crashKernelRenewal);

@@ -55,9 +55,8 @@ function senderOf(machine: EventCheckMachine, observed?: ObservedContext): Sende
 		now: () => {
 			if (!observed) return Math.round(machine.now());
 			const { context, world } = observed;
-			return Math.round(
-				trustedWallTime(machine.now(), { ...world, uptime: context.clock.uptime() }),
-			);
+			const { now, uptime } = context.clock;
+			return Math.round(trustedWallTime(now(), { ...world, uptime: uptime() }));
 		},
 		hasTimeToSend: machine.hasTimeToSend,
 		send: async (event) => {

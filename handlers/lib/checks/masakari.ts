@@ -92,10 +92,7 @@ async function compareWithNova(current: Plan, context: Context) {
 async function recordClock({ masakari, stored, self, bootId }: World, context: Context) {
 	if (!masakari?.ok || masakari.offsetMs === null) return;
 	const uptime = context.clock.uptime();
-	const now = context.clock.now() - masakari.offsetMs;
-	// Our clock may have jumped since the offset was measured.
-	if (Math.abs(now - masakari.date) > timersMs.clockSkew) return;
-	const booted_at = Math.round(now - uptime * 1000);
+	const booted_at = Math.round(context.clock.now() - masakari.offsetMs - uptime * 1000);
 	const last = stored.annotations.clock[self]?.value;
 	if (last?.boot_id === bootId && Math.abs(last.booted_at - booted_at) < timersMs.maxClockBehind)
 		return;

@@ -1,6 +1,7 @@
 /** Receives the UDP messages of `fence_kdump_send`, and starts the process that waits for them. */
 
 import type { Socket } from 'node:dgram';
+import { systemClock } from './clock.ts';
 import { codeOf } from './http/connection.ts';
 import { ownProgram } from './own-program.ts';
 
@@ -14,7 +15,7 @@ export const isKdumpMessage = (data: Buffer): boolean =>
 	((data.readUInt32LE(0) === magic && data.readUInt32LE(4) === version) ||
 		(data.readUInt32BE(0) === magic && data.readUInt32BE(4) === version));
 
-/** The latest message of one sender. `at` is wall time in ms. */
+/** The latest message of one sender. `at` is in seconds since boot. */
 export interface Received<Sender> {
 	readonly sender: Sender;
 	readonly at: number;
@@ -62,7 +63,7 @@ export async function openKdumpReceiver<Sender>(port = kdumpPort) {
 		const address = remote.address.replace(/^::ffff:(?=\d+\.)/, '');
 		const sender = wanted.get(address);
 		if (sender === undefined || !isKdumpMessage(data)) return;
-		kept.set(address, { sender, at: Date.now() });
+		kept.set(address, { sender, at: systemClock.uptime() });
 		wake();
 	});
 	const receive: ReceiveMessages<Sender> = async (senders, waitMs) => {

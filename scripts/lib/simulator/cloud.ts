@@ -311,7 +311,7 @@ export class Cloud implements Environment {
 		const { crashKernels } = this;
 		if (crashKernels.listeners.get(name)?.isAlive) return;
 		const listener = this.spawn(this.controller(name), 'listenKdump', (context, process) =>
-			listenForCrashKernels(context, crashKernels.openPort(process, context.clock.now), 120),
+			listenForCrashKernels(context, crashKernels.openPort(process, context.clock.uptime), 120),
 		);
 		crashKernels.listeners.set(name, listener);
 	}

@@ -27,15 +27,15 @@ export class VirtualCrashKernels {
 			this.#time.at(at, () => this.deliver(address));
 	}
 
-	/** Opens the port for a process. `now` is the wall clock of its controller. */
-	openPort<Sender>(process: Process, now: () => number): ReceiveMessages<Sender> {
+	/** Opens the port for a process. `uptime` is that of its controller. */
+	openPort<Sender>(process: Process, uptime: () => number): ReceiveMessages<Sender> {
 		const kept = new Map<string, Received<Sender>>();
 		let wanted: ReadonlyMap<string, Sender> = new Map();
 		let wake = () => {};
 		this.#ports.set(process, (address) => {
 			const sender = wanted.get(address);
 			if (sender === undefined) return;
-			kept.set(address, { sender, at: now() });
+			kept.set(address, { sender, at: uptime() });
 			process.after(0, wake);
 		});
 		process.onEnd(() => this.#ports.delete(process));
