@@ -209,7 +209,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 	const isDown = (one: string) => outagesOf(world, one).some(({ to }) => to > now - 330);
 	const countsInHour = (other: string) =>
 		other !== host &&
-		(history('report', other).was(3700) || history('power-off-sent', other).was(3700));
+		(['report', 'power-off-sent', 'block'] as const).some((name) => history(name, other).was(3700));
 	const seconds = verdicts.countTick(`waits ${host} ${since}`, {
 		'pause-or-maintenance': () => isOnHold(world, host),
 		'down-when-its-maintenance-expired': () => history('maintenance-expires', host).was(),
