@@ -8,7 +8,6 @@ import { runCyclesUntilIdle } from './cycle.ts';
 import { type KdumpCandidate, kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import type { ReceiveMessages } from './io/kdump.ts';
 import { timers, timersMs } from './model/timers.ts';
-import { correctedWallTime } from './model/world.ts';
 import { observe, readMasakari } from './observe.ts';
 import { journalTexts } from './report/journal.ts';
 import { putAnnotation } from './store.ts';
@@ -24,7 +23,6 @@ export async function listenForCrashKernels(
 	const storedAt = new Map<string, number>();
 	// A message is stored with a time that the others share, also if our clock is wrong.
 	const masakari = await readMasakari(context);
-	const bootedAtMs = correctedWallTime(clock.now(), masakari) - 1000 * clock.uptime();
 	while (clock.uptime() < end) {
 		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});
@@ -41,7 +39,7 @@ export async function listenForCrashKernels(
 			storedAt.set(host, clock.uptime());
 			const message = {
 				version: 1,
-				at: Math.round(bootedAtMs + 1000 * at),
+				at: Math.round(world.now + 1000 * (at - world.uptime)),
 				network,
 				outage,
 			} as const;
