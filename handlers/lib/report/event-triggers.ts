@@ -16,6 +16,7 @@ import { eventMessages } from '../messages/events.ts';
 import { reworded } from '../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
+import { isUpNowhere } from '../model/health.ts';
 import {
 	type ClosedIncident,
 	finalStatuses,
@@ -267,9 +268,11 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	const { world, view } = plan;
 	const { stored, self, settings, uptime, now } = world;
 	const isFailed = (host: string) => {
-		const { verdict = 'none' } = plan.hosts.get(host) ?? {};
+		const { verdict = 'none', vector = {} } = plan.hosts.get(host) ?? {};
 		const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
-		return verdict === 'recovery' || (verdict === 'undecided' && isDownOnHub);
+		return (
+			verdict === 'recovery' || (verdict === 'undecided' && (isDownOnHub || isUpNowhere(vector)))
+		);
 	};
 	// The VMs that an earlier outage has stopped cannot be started while their host is down again.
 	const findings = decidePipelineFindings(plan, kvPrefix).filter(
