@@ -225,6 +225,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		return order(world, world.history('maintenance', name), ['maintenance', name], clear);
 	},
 	'maintenance-that-expires': (world, name, { until }) => {
+		world.history('maintenance-ordered', name).mark();
 		const maintenance = world.history('maintenance', name);
 		const end = order(world, maintenance, ['maintenance', name, '--for', `${until?.[1]}s`]);
 		const setAt = world.now;
