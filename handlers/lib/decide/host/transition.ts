@@ -152,7 +152,9 @@ function failedState(facts: HostFacts, world: World): HostState {
 		const since = hasBecomeUnreachable || isRejoining ? world.uptime : ongoing.since;
 		// It has run for as long as it sent heartbeats, so for the storm gates it fails only now.
 		const hasFallenSilent = isHeldBy(last, 'heartbeat') && !hasRecentHeartbeat(facts.host, world);
-		const starts = hasFallenSilent ? { first: world.uptime, latest: world.uptime } : ongoing.starts;
+		// That is no evidence against a storm in which it already takes part.
+		const first = isHeldBy(last, 'together') ? ongoing.starts.first : world.uptime;
+		const starts = hasFallenSilent ? { first, latest: world.uptime } : ongoing.starts;
 		return { ...state, status: { ...ongoing, since, starts } };
 	}
 
