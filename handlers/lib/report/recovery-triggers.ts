@@ -1,5 +1,6 @@
 /** The triggers of `recovery-failed` events: an evacuation has failed, or has left VMs in danger. */
 
+import { otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
 import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
@@ -80,6 +81,15 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
 }
 
+/** Whether this controller could not check its clock since its boot, while another has (I18). */
+function isTimeLeftToPeer(world: World): boolean {
+	const { masakari, stored, self, bootId } = world;
+	const isChecked = (name: string, id: string) =>
+		stored.annotations.clock[name]?.value.boot_id === id;
+	if (masakari?.ok || isChecked(self, bootId)) return false;
+	return otherViews(world).some(([name, view]) => isChecked(name, view.bootId));
+}
+
 export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
 	const { stored } = plan.world;
 	const triggersOf = (members: Members): EventTrigger[] => {
@@ -95,7 +105,8 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 	};
 	// The advice for a host that is back is the opposite of that for one that is down.
 	const isBack = ({ why: facts }: Finding) => 'back' in facts && facts.back === true;
-	const groups = evacuationCodes.flatMap((code) =>
+	const codes = isTimeLeftToPeer(plan.world) ? (['recovery-failed'] as const) : evacuationCodes;
+	const groups = codes.flatMap((code) =>
 		[false, true].flatMap((back) =>
 			groupsByTime(
 				findings.filter((found) => found.code === code && isBack(found) === back),
