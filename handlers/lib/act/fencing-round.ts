@@ -15,6 +15,7 @@ import {
 	type PowerReading,
 	type RoundProgress,
 	withBmcReading,
+	withPowerOffUnsent,
 	withRenewedLease,
 	withRoundResult,
 	withUnansweredBmc,
@@ -28,9 +29,7 @@ import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { readStored, updateIncident } from '../store.ts';
 
-/**
- * Sleeps until the next reading may begin. The last one began at `readAt`, in seconds since boot.
- */
+/** Sleeps until the next reading may begin. The last one began at `readAt`, in seconds since boot. */
 export const sleepUntilNextReading = ({ clock }: Context, readAt: number): Promise<void> =>
 	clock.sleep(Math.max(0, timersMs.powerReadingInterval - (clock.uptime() - readAt) * 1000));
 
@@ -122,18 +121,22 @@ export async function sendPowerOff(
 	isAllowed: () => Promise<boolean>,
 	store: () => Promise<boolean>,
 ) {
-	let [hasAnswered, isStored] = [false, false];
+	let [hasAnswered, isStored, isSent] = [false, false, false];
 	const result = await fence.powerOff(host, async () => {
 		hasAnswered = true;
 		if (!isStored) isStored = (await isAllowed()) && (await store().catch(() => false));
-		return isStored && isAllowed();
+		// The write may have been slow.
+		const maySend = isStored && (await isAllowed());
+		isSent ||= maySend;
+		return maySend;
 	});
-	return { result, hasAnswered };
+	return { result, hasAnswered, isSent };
 }
 
 /** Powers the host off. Returns whether this round goes on to read the BMC. */
-async function powerOff(context: Context, job: FencingJob, name: string): Promise<boolean> {
+async function powerOff(context: Context, job: FencingJob, committed: Incident): Promise<boolean> {
 	const { log } = context;
+	const { name, fencing } = committed;
 	const { host, vector } = job;
 	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
 	const isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current));
@@ -143,11 +146,12 @@ async function powerOff(context: Context, job: FencingJob, name: string): Promis
 		isSwitching = isCurrentRound((await renewLease(context, job, true)) ?? undefined, job);
 		return isSwitching;
 	});
-	const { result, hasAnswered } = await whileLeased(context, renew, call);
+	const { result, hasAnswered, isSent } = await whileLeased(context, renew, call);
 	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
 	const continues = result.ok && isUpNowhere(vector);
 	await recordInRound(context, job, continues, (incident, progress) => {
-		const updated = withRoundResult(incident, result, progress);
+		const dated = isSent ? incident : withPowerOffUnsent(incident, fencing?.off_at, progress);
+		const updated = withRoundResult(dated, result, progress);
 		if (result.ok || hasAnswered) return updated;
 		return withUnansweredBmc(updated, progress, context.settings.fencing);
 	});
@@ -172,7 +176,7 @@ export async function runFencingRound(job: FencingJob, context: Context): Promis
 	const { fencing: settings } = context.settings;
 	const incident = (await readStored(context)).incidents[job.host]?.value;
 	if (settings.mode === 'none' || !incident || !isCurrentRound(incident, job)) return;
-	if (job.next === 'off' && !(await powerOff(context, job, incident.name))) return;
+	if (job.next === 'off' && !(await powerOff(context, job, incident))) return;
 	for (let readings = (incident.fencing?.readings ?? 0) + 1; ; readings++) {
 		const readAt = clock.uptime();
 		const renew = () => renewLease(context, job);

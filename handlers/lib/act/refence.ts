@@ -118,8 +118,10 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	const count = async () =>
 		isSameRound(await record((current) => ({ ...current, offs: offs + 1 })), job);
 	const call = sendPowerOff(context, host, isAllowed, count);
-	const { result } = await whileLeased(context, renew, call);
-	await record((current) => withRefenceResult(current, result, clock.now()));
+	const { result, isSent } = await whileLeased(context, renew, call);
+	// A busy device or a slow Nova must not use up the three power-offs.
+	const sent = { offs: offs + Number(isSent) };
+	await record((current) => withRefenceResult({ ...current, ...sent }, result, clock.now()));
 	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
 }
 

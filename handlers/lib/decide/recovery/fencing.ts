@@ -41,9 +41,7 @@ export type PowerReading =
 			readonly isInEntry?: true;
 	  };
 
-/**
- * The result of a power-off command. Success is no proof that the host is off: only readings are.
- */
+/** The result of a power-off command. Success is no proof that the host is off: only readings are. */
 export type PowerOffResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
 
 /** The fencing settings when fencing is enabled. */
@@ -287,6 +285,16 @@ export function withRoundResult(
 		result.ok ? fencing : withFailure(fencing, result.error, progress),
 	);
 }
+
+/** Returns the incident without the time of this round's power-off, which was never sent. */
+export const withPowerOffUnsent = (
+	incident: Incident,
+	earlierOffAt: number | undefined,
+	progress: RoundProgress,
+): Incident =>
+	updateRound(incident, progress, ({ off_at: _, ...fencing }) =>
+		earlierOffAt === undefined ? fencing : { ...fencing, off_at: earlierOffAt },
+	);
 
 /**
  * Returns the incident after a round in which the BMC answered no reading. Only that allows a block
