@@ -583,8 +583,8 @@
 
 - name: grace-period-not-restarted
   breaks: "A host without storage is recovered at the moment when it becomes unreachable."
-  find: "hasBecomeUnreachable || isRejoining ?"
-  replace: "isRejoining ?"
+  find: "hasBecomeUnreachable || isRejoining ||"
+  replace: "isRejoining ||"
   test: "the grace period restarts when a host becomes unreachable, however long storage was down before (I1)"
 
 - name: stale-reach-check-hides-switch

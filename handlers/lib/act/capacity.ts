@@ -47,9 +47,7 @@ const cacheFiles = {
 
 /** The timeout of a whole reading: in the periodic check, and in an operator's command. */
 export const capacityTimeoutSeconds = { check: 1500, command: 15 };
-/**
- * The request timeout is long because Nova itself waits a minute for a cell that does not answer.
- */
+/** The request timeout is long because Nova itself waits a minute for a cell that does not answer. */
 const requestLimits = { timeoutMs: 90_000, connectTimeoutMs: 3000, now: Date.now };
 
 const readCached = <T>({ cacheDir }: CapacityConfig, name: string, parse: Parse<T>): T =>

@@ -6,14 +6,13 @@
 import type { Context } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
 import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts';
+import { withHostPower, withStormPowerReadings } from '../decide/recovery/power-loss.ts';
 import {
 	bmcsToReadEarly,
 	bmcsToReadInStorm,
 	decideReadingAfterWait,
 	skipsStormReading,
-	withHostPower,
-	withStormPowerReadings,
-} from '../decide/recovery/power-loss.ts';
+} from '../decide/recovery/power-polling.ts';
 import { openDeviceLocks } from '../device-lock.ts';
 import { maxParallelFenceAgents } from '../io/fence/device-queue.ts';
 import { escapeForKey } from '../model/names.ts';

@@ -71,9 +71,7 @@ export interface Sender {
 	readonly send: (event: QueuedEvent) => Promise<string | null>;
 }
 
-/**
- * Queues the new events, and sends those that are due one at a time. Returns the resulting queue.
- */
+/** Queues the new events, and sends those that are due one at a time. Returns the resulting queue. */
 export async function queueAndSendEvents(
 	updateQueue: UpdateQueue,
 	observation: EventObservation,

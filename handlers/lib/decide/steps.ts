@@ -78,9 +78,7 @@ export function stepsOf<K extends Step['kind']>(
 	return steps.filter((step): step is StepOf<K> => kinds.some((kind) => kind === step.kind));
 }
 
-/**
- * Returns the step that an open incident needs, other than a new attempt; null if there is none.
- */
+/** Returns the step that an open incident needs, other than a new attempt; null if there is none. */
 function openIncidentStep(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
@@ -115,9 +113,7 @@ export function followUpSteps(
 	return step ? [step] : [];
 }
 
-/**
- * Returns the STARTED notifications for hosts that are back, unless our clock would misdate them.
- */
+/** Returns the STARTED notifications for hosts that are back, unless our clock would misdate them. */
 export const startedNotificationSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
 		? pendingStartedNotifications(world).map((start) => ({ kind: 'notify-up', ...start }))

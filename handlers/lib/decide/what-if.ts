@@ -154,9 +154,7 @@ function viewsWithoutOverdueVotes({ stored }: World): Stored['views'] {
 	return Object.fromEntries(views);
 }
 
-/**
- * Returns the hosts that would be recovered without further delay in this world, in their order.
- */
+/** Returns the hosts that would be recovered without further delay in this world, in their order. */
 export function hostsRecoveredWithoutDelay(world: World): readonly HostFacts[] {
 	const { self, stored } = world;
 	const ownView = stored.views[self];

@@ -173,7 +173,7 @@ export const annotationShapes = {
 		answered_at: shape.optional(shape.recordOf(shape.time)),
 	}),
 	'early-return': earlyReturnShape,
-	/** KV `heartbeats/nova/`. It exists once Nova has listed its services. */
+	/** KV `heartbeats/nova/`. It exists once Nova has listed its services, also after a loss of KV. */
 	heartbeats: shape.kvValue({
 		hosts: shape.recordOf(heartbeatsShape),
 		/** The controllers that last found Nova away, or without any heartbeats. */

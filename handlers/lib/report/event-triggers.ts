@@ -25,8 +25,7 @@ import {
 	type Incident,
 } from '../model/incident.ts';
 import type { View } from '../model/view.ts';
-import type { World } from '../model/world.ts';
-import { pausesInForce } from '../model/world.ts';
+import { pausesInForce, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly, staysDownAfterFlapping } from './flapping.ts';
 import {
@@ -269,10 +268,8 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	const { stored, self, settings, uptime, now } = world;
 	const isFailed = (host: string) => {
 		const { verdict = 'none', vector = {} } = plan.hosts.get(host) ?? {};
-		const isDownOnHub = world.snapshots[settings.hub]?.down[host] !== undefined;
-		return (
-			verdict === 'recovery' || (verdict === 'undecided' && (isDownOnHub || isUpNowhere(vector)))
-		);
+		const isLost = world.snapshots[settings.hub]?.down[host] !== undefined || isUpNowhere(vector);
+		return verdict === 'recovery' || (verdict === 'undecided' && isLost);
 	};
 	// The VMs that an earlier outage has stopped cannot be started while their host is down again.
 	const findings = decidePipelineFindings(plan, kvPrefix).filter(

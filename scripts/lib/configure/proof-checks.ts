@@ -8,8 +8,7 @@ import { kdumpPort, kdumpPortError } from '../../../handlers/lib/io/kdump.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import type { CheckResult } from './preflight.ts';
-import { emptyResult, passedResult, resultWithFindings } from './preflight.ts';
+import { type CheckResult, emptyResult, passedResult, resultWithFindings } from './preflight.ts';
 
 type Observed = Pick<World, 'reads' | 'stored'>;
 

@@ -6,7 +6,7 @@
 import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
 import { returnedAt } from '../../../handlers/lib/decide/host/state.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
+import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-polling.ts';
 import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { viewText } from '../../../handlers/lib/schema/kv/codecs/view.ts';

@@ -3,12 +3,18 @@
 import assert from 'node:assert/strict';
 import { uptime } from 'node:os';
 import { test } from 'node:test';
-import { allowManyListeners, readBootId, systemClock } from '../../../handlers/lib/io/clock.ts';
+import { allowManyListeners, readBootId, steadyClock, systemClock } from '../../../handlers/lib/io/clock.ts';
 
 test('the uptime is that of the machine, not of the process', () => {
 	const [before, measured, after] = [uptime(), systemClock.uptime(), uptime()];
 	assert.ok(before - 1 <= measured && measured <= after + 1);
 	assert.ok(systemClock.uptime() > process.uptime());
+});
+test('the clock of a run follows a drift, and ignores a jump', () => {
+	const time = { now: 50_000, uptime: 10 };
+	const clock = steadyClock({ ...systemClock, now: () => time.now, uptime: () => time.uptime });
+	const shownAfter = (now: number) => Object.assign(time, { now, uptime: 12 }) && clock.now();
+	assert.deepEqual([52_007, 3_652_000, 0].map(shownAfter), [52_007, 52_000, 52_000]);
 });
 test('the boot id is a uuid, and does not change', () => {
 	assert.match(readBootId(), /^[0-9a-f-]{36}$/);

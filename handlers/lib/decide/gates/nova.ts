@@ -9,13 +9,13 @@ import {
 	hasMissedHeartbeats,
 	hasRecentHeartbeat,
 	receivesNoHeartbeats,
+	shouldBeSilent,
 	storedHeartbeats,
 } from '../host/heartbeats.ts';
 import { emptiedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, ownView, phaseOf } from '../host/state.ts';
-import { vectorWithUpFromPeers } from '../host/vote.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 
 /** Returns the hosts that Consul has up on no network, unless that is planned. */
@@ -41,11 +41,6 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 		return isFailed && (!isPlannedOutage(facts) || emptied?.has(host) === true);
 	});
 }
-
-/** Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere. */
-const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
-	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') &&
-	isUpNowhere(vectorWithUpFromPeers(facts, world));
 
 /**
  * The gate `heartbeat`. Gossip and probes both depend on Consul's agent and its ports, so a stalled

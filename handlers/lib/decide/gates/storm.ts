@@ -44,6 +44,7 @@ import {
 	phaseOf,
 	returnedAt,
 } from '../host/state.ts';
+import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGapsOn } from './observation-gaps.ts';
 
@@ -149,7 +150,8 @@ function otherHostOf(
 		return { first: starts?.first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
 	// A server that has just restarted may be unable to confirm that a running host has lost a network.
 	const unknownAt = (!starts && state.undecidedSince) || -Infinity;
-	const facts = isSimultaneous(unknownAt, latest) && evaluateHost(host, context);
+	const isReadable = Object.values(context.reads).every(({ ok }) => ok);
+	const facts = isReadable && isSimultaneous(unknownAt, latest) && evaluateHost(host, context);
 	if (facts && !isUpNowhere(facts.vector) && !isPlannedOutage(facts))
 		return { first: unknownAt, latest: unknownAt, isDown: true, backAt: null };
 	return starts && { ...starts, isDown: isLastKnownFailed(state), backAt: returnedAt(state) };
@@ -229,26 +231,21 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
 	const counted = [...Object.entries(stored.incidents), ...closed].filter(([name, { value }]) => {
-		const { opened_at, confirmed_at } = stored.annotations.blocked[name]?.value ?? {};
-		const blockedAt = opened_at === value.opened_at ? confirmed_at : undefined;
-		return name !== host && isInRatePeriod(value, blockedAt, now) && !isExemptPowerLoss(value);
+		const isBlocked = hasConfirmedBlock({ host: name, incident: value }, stored);
+		return name !== host && isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value);
 	});
 	return [...new Set(counted.map(([name]) => name))];
 }
 
 /** Whether the notification, the block or the power-off was within the period. Times are wall ms. */
-function isInRatePeriod(incident: Incident, blockedAt: number | undefined, now: number): boolean {
-	const { notified_at, fencing } = incident;
+function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, now: number) {
 	// A power-off counts from its commit. After a failure of fencing it counts only once the BMC
 	// reports off, or if it was contradicted (`doubt`): it may then have cut another host's power.
 	const hasPowerOffFailed =
-		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
-	const isAboutToBeSent = fencing?.offs && fencing.last_result === undefined;
-	const offAt = fencing?.off_at ?? (isAboutToBeSent ? fencing.next_try : undefined);
-	const at =
-		notified_at ??
-		(fencing?.offs ? blockedAt : undefined) ??
-		(hasPowerOffFailed ? undefined : offAt);
+		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt && !isBlocked;
+	const isUnderWay = fencing?.offs && (isBlocked || fencing.last_result === undefined);
+	const offAt = fencing?.off_at ?? (isUnderWay ? fencing.next_try : undefined);
+	const at = notified_at ?? (hasPowerOffFailed ? undefined : offAt);
 	// The absolute value drops a record from the far future, dated before the clock was set back.
 	return at !== undefined && Math.abs(now - at) < timersMs.rateLimitPeriod;
 }

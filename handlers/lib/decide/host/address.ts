@@ -50,9 +50,7 @@ export function networksListing(host: string, state: 'up' | 'down', world: World
 	});
 }
 
-/**
- * Whether no network lists the host as up or down. The command `forget` accepts only such a host.
- */
+/** Whether no network lists the host as up or down. The command `forget` accepts only such a host. */
 export const isForgettable = (host: string, world: World): boolean =>
 	networksListing(host, 'up', world).length + networksListing(host, 'down', world).length === 0;
 

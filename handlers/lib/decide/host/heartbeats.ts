@@ -10,8 +10,10 @@
  */
 
 import type { Heartbeats, ServiceReading } from '../../model/annotations.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { ComputeService, ComputeServices } from '../../model/openstack.ts';
-import type { Stored, World } from '../../model/world.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { vectorWithUpFromPeers } from './vote.ts';
 
 /** A witness may die, so there are several. */
 const witnessCount = 3;
@@ -32,6 +34,11 @@ export const isHeartbeat = (before: ServiceReading, after: ServiceReading): bool
 // Questions
 
 type Tracked = Pick<World, 'heartbeats'>;
+
+/** Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere. */
+export const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
+	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') &&
+	isUpNowhere(vectorWithUpFromPeers(facts, world));
 
 /** Whether the host has sent a heartbeat, and Nova has not given it up since. */
 export const hasRecentHeartbeat = (host: string, { heartbeats }: Tracked): boolean =>

@@ -57,9 +57,7 @@ export function hostsNeedingReachChecks(
 	});
 }
 
-/**
- * Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`.
- */
+/** Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`. */
 export function passingReachChecks(
 	checks: readonly CatalogCheck[],
 	nameRule?: string,

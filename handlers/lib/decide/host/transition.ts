@@ -10,7 +10,7 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
-import { isPowerOffCommitted } from '../../model/incident.ts';
+import { hostOfRecord, isPowerOffCommitted } from '../../model/incident.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
@@ -149,7 +149,13 @@ function failedState(facts: HostFacts, world: World): HostState {
 			!isPowerOffCommitted(incident);
 		// A host that was held for its heartbeats, and regains one network, gets time for the others.
 		const isRejoining = isHeldBy(last, 'heartbeat') && !isUpNowhere(vector);
-		const since = hasBecomeUnreachable || isRejoining ? world.uptime : ongoing.since;
+		// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
+		const hasReturned = Object.entries(world.stored.history).some(([key, { value }]) => {
+			const closedAt = world.uptime - (world.now - value.closed_at) / 1000;
+			const isSince = ongoing.since < closedAt && closedAt <= world.uptime;
+			return isSince && hostOfRecord(key, value) === facts.host;
+		});
+		const since = hasBecomeUnreachable || isRejoining || hasReturned ? world.uptime : ongoing.since;
 		// It has run for as long as it sent heartbeats, so for the storm gates it fails only now.
 		const hasFallenSilent = isHeldBy(last, 'heartbeat') && !hasRecentHeartbeat(facts.host, world);
 		// That is no evidence against a storm in which it already takes part.

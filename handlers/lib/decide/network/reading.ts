@@ -90,9 +90,7 @@ function decideHealth(serfHealth: string | undefined, status: number | undefined
 	return 'unknown';
 }
 
-/**
- * Indexes the catalog's checks by host. If two nodes of one host disagree, neither status counts.
- */
+/** Indexes the catalog's checks by host. If two nodes of one host disagree, neither status counts. */
 function indexCatalog(checks: readonly CatalogCheck[], nameOf: (node: string) => string) {
 	const serfHealth = new Map<string, string>();
 	const indexes = new Map<string, number>();

@@ -138,9 +138,7 @@ export function decideSnapshot(
 	};
 }
 
-/**
- * Returns each network's snapshot after these reads. An unreadable network keeps its stored one.
- */
+/** Returns each network's snapshot after these reads. An unreadable network keeps its stored one. */
 export function currentSnapshots(
 	{ networks }: Pick<Settings, 'networks'>,
 	reads: NetworkReadings,

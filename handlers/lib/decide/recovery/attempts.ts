@@ -141,9 +141,7 @@ export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): number | n
 	return from + timersMs.lookUpDelay + timersMs.clockSkew;
 }
 
-/**
- * Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt.
- */
+/** Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt. */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
 	const at = isAttemptUnresolved(incident) ? nextLookUpAt(incident) : null;
 	return at !== null && zeroIfFarAhead(at, now) <= now;

@@ -33,17 +33,16 @@ import { isDownWithBmcUnanswered } from './fencing.ts';
 export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
 	lifting_at !== undefined && Math.abs(now - lifting_at) < timersMs.blockLifting;
 
+type HostWithIncident = Pick<HostFacts, 'host' | 'incident'>;
+
 /** Returns the block that was begun for the host's open incident, if there is one. */
-function blockOfIncident(
-	{ host, incident }: HostFacts,
-	{ annotations }: Stored,
-): Block | undefined {
+function blockOfIncident({ host, incident }: HostWithIncident, { annotations }: Stored) {
 	const block = annotations.blocked[host]?.value;
 	return block?.opened_at === incident?.opened_at ? block : undefined;
 }
 
 /** Whether Ceph has confirmed a block for the host's open incident. */
-export const hasConfirmedBlock = (facts: HostFacts, stored: Stored): boolean =>
+export const hasConfirmedBlock = (facts: HostWithIncident, stored: Stored): boolean =>
 	blockOfIncident(facts, stored)?.confirmed_at !== undefined;
 
 /** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */

@@ -4,7 +4,6 @@
  */
 
 import { describeHold } from '../../messages/hold-causes.ts';
-import { isUpNowhere } from '../../model/health.ts';
 import {
 	type ClosedIncident,
 	type HeldOutage,
@@ -15,7 +14,7 @@ import {
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import { type HostFacts, type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { isInServiceInNova } from '../host/heartbeats.ts';
+import { isInServiceInNova, shouldBeSilent } from '../host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
@@ -54,14 +53,16 @@ const sameReturnWindowMs = 120_000;
  */
 export function reasonToClose(
 	incident: Incident,
-	{ host, verdict, vector }: HostFacts,
+	facts: HostFacts,
 	state: HostState,
 	world: World,
 ): ClosedIncident['reason'] | null {
+	const { host, verdict } = facts;
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
-	// A host that gets VMs again has to be monitored again, even if Consul has not seen it (I17).
+	// A host that gets VMs is monitored again, even if Consul has not seen it. Its heartbeats hold it (I17).
 	const isEvacuated = hasMovedAllVms(incident) && !stillSendsHeartbeats(incident);
-	if (isEvacuated && isUpNowhere(vector) && isInServiceInNova(host, world)) return 'returned';
+	if (isEvacuated && shouldBeSilent(facts, world) && isInServiceInNova(host, world))
+		return 'returned';
 	const backAt = returnedAt(state);
 	if (verdict !== 'none' || backAt === null) return null;
 	const hasPendingLookUp = isAttemptUnresolved(incident) && nextLookUpAt(incident) !== null;
@@ -97,9 +98,7 @@ export function heldOutageToRecord(
 	return { name, reason: 'held', holds, failed_at: failedAtMs(last) ?? now, closed_at: now };
 }
 
-/**
- * Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED.
- */
+/** Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED. */
 function withStartedPending(closed: ClosedIncident, generatedTime: string): ClosedIncident {
 	if (closed.reason !== 'returned' || closed.state !== 'notified') return closed;
 	return { ...closed, started: { state: 'pending', generated_time: generatedTime, tries: 0 } };

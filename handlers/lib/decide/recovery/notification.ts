@@ -80,9 +80,7 @@ export function buildNotification(
 	};
 }
 
-/**
- * Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds.
- */
+/** Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds. */
 export function generatedTimeAt(ms: number): string {
 	return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000Z', 'Z');
 }
@@ -187,9 +185,7 @@ export function classifyPostResult(result: PostResult): PostAnswer {
 	return { kind: 'refused', error, ...refusal };
 }
 
-/**
- * Summarises a response in one short line: the status, and the fault message or the status text.
- */
+/** Summarises a response in one short line: the status, and the fault message or the status text. */
 export function answerText({ status, statusText, json }: HttpAnswer): string {
 	return shorten(`${status} ${faultText(json) ?? statusText}`, 200);
 }

@@ -1,0 +1,158 @@
+/** Decides when the BMCs of failed hosts are read. `power-loss.ts` decides what the readings prove. */
+
+import { isUpNowhere } from '../../model/health.ts';
+import { timers } from '../../model/timers.ts';
+import type { HostState, PowerSeries, View } from '../../model/view.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { gracePeriodMs } from '../host/outage.ts';
+import { hasLongBeenOff } from '../host/power.ts';
+import { hasRecoverOverride } from '../host/recover-override.ts';
+import {
+	awaitsNotification,
+	emptyState,
+	graceStartOf,
+	isHeldByStormGates,
+	lastOutageStart,
+} from '../host/state.ts';
+import { otherViews } from '../host/vote.ts';
+import { hasVanished } from '../network/snapshot.ts';
+import { hasConfirmedBlock } from './block.ts';
+import { isFailedOrUnknown } from './power-loss.ts';
+
+/** Whether a vanished host is nowhere up or left, and has no incident and no maintenance. */
+const isVanishedAndUnhandled = (host: string, world: World): boolean =>
+	hasVanished(host, world) &&
+	!world.stored.incidents[host] &&
+	!world.stored.maintenance[host] &&
+	Object.values(world.snapshots).every(({ up, left }) => !(host in up || host in left));
+
+/**
+ * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or held
+ * until they were proven off, and those that have vanished from Consul. Hosts whose series of
+ * `off` readings needs its next one come first, because a gap restarts the wait for
+ * `timers.stormPowerOffProof`. The others follow, oldest reading first. Each controller starts at
+ * a different position in the list, so that all hosts on one PDU are read soon.
+ */
+export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
+	const { fencing, mode } = world.settings;
+	if (fencing.mode === 'none' || mode === 'observe') return [];
+	const polled = [...hosts].filter(([host, state]) => {
+		// Polling goes on after the storm gate has opened. Nothing records that it held the host, so that
+		// is inferred: a reading that is still stored this late cannot be from the grace period.
+		const hasStormReading =
+			state.power !== null &&
+			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
+		const needsReading = isHeldByStormGates(state) || hasStormReading;
+		// Skip a host with a `recover` override if it is declared off, or can be blocked in Ceph. Its
+		// dead BMC would delay every check while a rack is being recovered.
+		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
+		if (needsNoBmc && hasRecoverOverride(world, host)) return false;
+		const incident = world.stored.incidents[host]?.value;
+		if (!isFailedOrUnknown(state) || hasConfirmedBlock({ host, incident }, world.stored))
+			return false;
+		return isVanishedAndUnhandled(host, world) || (needsReading && awaitsNotification(world, host));
+	});
+	const lastReadAt = ({ power }: HostState) => power?.lastAt ?? 0;
+	const peers = otherViews(world);
+	const rank = peers.filter(([name]) => name < world.self).length;
+	const start = Math.floor((polled.length * rank) / (peers.length + 1));
+	const rotated = [...polled.slice(start), ...polled.slice(0, start)];
+	const offSeriesPriority = ({ power }: HostState) =>
+		Number(
+			power?.answer === 'off' && world.uptime - power.lastAt >= timers.sharedDeviceReadingInterval,
+		);
+	return rotated
+		.sort(
+			([, a], [, b]) =>
+				offSeriesPriority(b) - offSeriesPriority(a) || lastReadAt(a) - lastReadAt(b),
+		)
+		.map(([host]) => host);
+}
+
+/** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
+const secondsOff = (power: PowerSeries | null | undefined): number =>
+	power?.answer === 'off' ? Math.max(0, power.lastAt - power.firstAt) : -1;
+
+/**
+ * Whether this controller leaves out a reading of a host in a storm, to keep its device free. The
+ * device takes one login at a time, and a series breaks if its readings are too far apart.
+ *
+ * If `isDeviceShared` with other failed hosts, only the controller with the longest series goes on.
+ * The others read once, when that series is 60 to 120 s long, and continue only if they read `on`.
+ * If the BMC does not answer this controller and another has read it as off, this one stops
+ * reading, because each unanswered try occupies the BMC until the timeout.
+ */
+export function skipsStormReading(
+	host: string,
+	isDeviceShared: boolean,
+	{ hosts }: Pick<View, 'hosts'>,
+	world: World,
+): boolean {
+	const own = hosts.get(host)?.power ?? null;
+	// For a vanished host each controller needs a proof of its own.
+	if (own?.answer === 'on' || isVanishedAndUnhandled(host, world)) return false;
+	const longerSeries = otherViews(world).flatMap(([, view]) => {
+		const seconds = secondsOff(view.hosts.get(host)?.power);
+		return seconds > secondsOff(own) ? [seconds] : [];
+	});
+	if (!isDeviceShared) return longerSeries.length > 0 && own?.answer === 'nothing';
+	if (longerSeries.length > 0) {
+		// Confirm in the middle of the series. Earlier the device is busy with each host's first
+		// reading, and later with the readings that complete the proofs.
+		const longestSeconds = Math.max(...longerSeries);
+		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
+		return own !== null || !isTimeToConfirm;
+	}
+	if (own?.answer !== 'off') return false;
+	// Until the proof is due, readings only have to keep the series from breaking.
+	const completesProof =
+		!hasLongBeenOff(own) && world.uptime - own.firstAt >= timers.stormPowerOffProof;
+	return !completesProof && world.uptime - own.lastAt < timers.sharedDeviceReadingInterval;
+}
+
+/**
+ * Returns the hosts that have just become unreachable, and that no gate holds except the vote.
+ * Each of their BMCs gets one series of readings, during the grace period.
+ */
+export function bmcsToReadEarly(
+	hosts: ReadonlyMap<string, HostFacts>,
+	view: View,
+	world: World,
+): readonly string[] {
+	const { settings, uptime } = world;
+	if (settings.fencing.mode === 'none') return [];
+	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
+		const { power, holds } = view.hosts.get(host) ?? emptyState;
+		const failedSince = graceStartOf(view.hosts.get(host));
+		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
+			return [];
+		// A new series would replace the one that has just proven the host off.
+		if (hasLongBeenOff(power)) return [];
+		const isHeldAtMostByVote = holds.every(({ gate }) => gate === 'outvoted');
+		const isEarly =
+			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
+		return isHeldAtMostByVote && isEarly && (power === null || power.lastAt < failedSince)
+			? [host]
+			: [];
+	});
+}
+
+/**
+ * Decides whether a process reads a BMC after it has waited for another process to read it.
+ *
+ * - `is-off`: this controller has read the host as off since it failed.
+ * - `needless`: it has another result, the host is not failed, or Masakari is already notified.
+ * - `now`: this controller reads too, so that it can take over if the other one cannot notify.
+ */
+export function decideReadingAfterWait(
+	host: string,
+	stored: Stored,
+	self: string,
+): 'now' | 'is-off' | 'needless' {
+	const state = stored.views[self]?.value.hosts.get(host);
+	const failedSince = graceStartOf(state);
+	if (failedSince === null || stored.incidents[host]?.value.state === 'notified') return 'needless';
+	if (state?.power && state.power.lastAt >= failedSince)
+		return state.power.answer === 'off' ? 'is-off' : 'needless';
+	return 'now';
+}
