@@ -205,6 +205,9 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	const isPlanned = (other: string) =>
 		history('maintenance', other).was() ||
 		history('shut-down', other).was(now - cutAt + 30) ||
+		// It was evacuated, came back, and has failed again without VMs.
+		(cutAt < history('evacuation-finished', other).beganAt &&
+			history('evacuation-finished', other).beganAt < history('stopped', other).beganAt) ||
 		// The product has just tried to power it off again, and expects it to go down.
 		(history('bmc-ignores', other).isTrue && history('evacuation-finished', other).beganAt > cutAt);
 	const failedApart = (other: string) =>

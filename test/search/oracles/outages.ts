@@ -42,6 +42,13 @@ function isPaged({ events, history }: World, host: string): boolean {
 	return level === 'critical' || (level === 'warning' && history('pause').isTrue);
 }
 
+/** Whether the last that Consul has seen of the host is its shutdown. */
+function hasLeftAndNotRejoined(world: World, host: string): boolean {
+	const outages = outagesOf(world, host).sort((a, b) => a.from - b.from);
+	const isLost = outages.some(({ to }) => to === Infinity);
+	return isLost && unbrokenSince(outages, world.now) <= world.history('left', host).beganAt + 15;
+}
+
 function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
 	const { history, nova, controllers, now } = world;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
@@ -70,9 +77,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		'clean-shutdown': () =>
 			history('shut-down', host).isTrue ||
-			// Its agents have left, and it has had no network since.
-			(history('left', host).was(age) &&
-				history('without-disks', host).age >= now - history('left', host).beganAt - 15) ||
+			hasLeftAndNotRejoined(world, host) ||
 			// It was shut down again before Nova could have corrected the VM's status.
 			(isOnlyStopped && history('shut-down', host).longestBetween(stop.to, stop.to + 60) > 0) ||
 			[since, ...(isOnlyStopped ? [stop.from] : [])].some(
@@ -213,7 +218,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 	const seconds = verdicts.countTick(`waits ${host} ${since}`, {
 		'pause-or-maintenance': () => isOnHold(world, host),
 		'down-when-its-maintenance-expired': () => history('maintenance-expires', host).was(),
-		'clean-shutdown': () => history('shut-down', host).was(age + 60),
+		'clean-shutdown': () =>
+			history('shut-down', host).was(age + 60) || hasLeftAndNotRejoined(world, host),
 		'no-quorum': () => !world.hasQuorum('management') || !world.hasQuorum('storage'),
 		'openstack-is-away': () =>
 			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
