@@ -230,9 +230,13 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
-	const counted = [...Object.entries(stored.incidents), ...closed].filter(([name, { value }]) => {
+	const all = [...Object.entries(stored.incidents), ...closed];
+	const records = all.map(([, { value }]) => value);
+	const counted = all.filter(([name, { value }]) => {
 		const isBlocked = hasConfirmedBlock({ host: name, incident: value }, stored);
-		return name !== host && isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value);
+		return (
+			name !== host && isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value, records)
+		);
 	});
 	return [...new Set(counted.map(([name]) => name))];
 }
@@ -256,21 +260,26 @@ function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, 
  * - Hosts that lost their power together are exempt. Otherwise a power outage would use up the
  *   limit, and the next host to crash would not be recovered.
  * - A single host is not, because a VM may be switching off every host that it is moved to. A
- *   host counts as single if it was read as off within `stormWindow` of its failure. A proof in a
- *   storm takes longer (`stormPowerOffProof`).
+ *   host counts as single if no other has an incident from that time, or if it was read as off
+ *   within `stormWindow` of its failure. A proof in a storm takes longer (`stormPowerOffProof`).
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
  *   other. Neither is a blocked host, unless it was dark: only then is no power-off tried first.
  */
-function isExemptPowerLoss(incident: Incident): boolean {
+function isExemptPowerLoss(incident: Incident, records: readonly Incident[]): boolean {
 	const { fencing, failed_at = -Infinity } = incident;
 	const proof = nonPowerProofOf(incident);
 	if (proof !== null) return proof === 'block' && fencing?.offs === 0;
 	if (fencing?.proven_at === undefined) return false;
 	if (fencing.offs > 0) return false;
 	const readAfterMs = (lastReadingAt(fencing) ?? Infinity) - failed_at;
-	const wasAlone = fencing.mode === powerOffMode && readAfterMs < timersMs.stormWindow;
-	return !wasAlone;
+	const startOf = (one: Incident) => one.failed_at ?? one.opened_at;
+	const isCompanion = (other: Incident) =>
+		other !== incident && Math.abs(startOf(other) - startOf(incident)) <= timersMs.stormWindow;
+	return (
+		fencing.mode !== powerOffMode ||
+		(readAfterMs >= timersMs.stormWindow && records.some(isCompanion))
+	);
 }
 
 // Comparing times
