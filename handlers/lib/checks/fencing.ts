@@ -3,6 +3,7 @@
 import type { checkBmcsOf } from '../act/check-bmcs.ts';
 import { checkCeph } from '../act/check-ceph.ts';
 import type { Context } from '../context.ts';
+import { phaseOf } from '../decide/host/state.ts';
 import { hostsOfConsul, rekeyByHost } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
 import { textWithCode } from '../messages/findings.ts';
@@ -41,8 +42,15 @@ interface FenceDevices {
 
 export async function checkFencing(context: Context, devices: FenceDevices): Promise<CheckResult> {
 	const { settings, clock, ceph } = context;
-	const readVectors = async () =>
-		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
+	const readVectors = async () => {
+		const current = await readStored(context);
+		const vectors = new Map(vectorsOf(settings, currentSnapshots(settings, {}, current)));
+		// Restarted servers have a host up in their catalogs that died meanwhile.
+		for (const [host, state] of current.views[context.self]?.value.hosts ?? [])
+			if (phaseOf(state) === 'unknown' && vectors.has(host))
+				vectors.set(host, { [settings.hub]: 'unknown' });
+		return vectors;
+	};
 	const stored = await readStored(context);
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
 	const hostsWithBmc = new Set(rekeyByHost(devices.loadAgents(), consulHosts).keys());
