@@ -218,16 +218,16 @@ function outdatedTestOf({ triggers, hasAlarm, isFailed }: EventObservation) {
  * trouble again, its last event must not remain that milder one (I19).
  */
 function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
-	const mildAt = new Map<string, number>();
+	const lastAt = new Map<string, number>();
 	for (const { level, state, host, group, at } of queue)
-		for (const name of level === 'critical' || state === 'young'
-			? []
-			: (group?.hosts ?? [host ?? '']))
-			mildAt.set(name, Math.max(at, mildAt.get(name) ?? 0));
+		for (const name of state === 'young' ? [] : (group?.hosts ?? [host ?? '']))
+			lastAt.set(`${level} ${name}`, Math.max(at, lastAt.get(`${level} ${name}`) ?? 0));
 	return queue.flatMap((event): QueuedEvent[] => {
-		const { level, state, host, at, ongoing } = event;
-		const isSuperseded = (name: string | null) => (mildAt.get(name ?? '') ?? 0) > at;
-		if (level !== 'critical' || state !== 'sent') return [event];
+		const { kind, level, state, host, at, ongoing } = event;
+		const milder = level === 'critical' ? ['info', 'warning'] : ['info'];
+		const isSuperseded = (name: string) =>
+			milder.some((one) => (lastAt.get(`${one} ${name}`) ?? 0) > at);
+		if ((level !== 'critical' && kind !== 'host-waits') || state !== 'sent') return [event];
 		if (isOpenGroupEvent(event)) return [withEnded(event, isSuperseded, false)];
 		if (host === null || !isSuperseded(host)) return [event];
 		return ongoing === null ? [] : [{ ...event, ongoing: null }];
