@@ -33,12 +33,13 @@ export function emptiedHosts({ history, incidents }: Stored): ReadonlySet<string
 
 /**
  * An operator can return a host without our command, in Nova, in Masakari or in both. So a cycle
- * reads them while an emptied host is not healthy. While Nova is away, the host may have VMs (I17).
+ * reads them, and lists its VMs, if an emptied host fails. While Nova is away, it may have some (I17).
  */
 export function isOutOfService(host: string, { stored, masakari, services }: World): boolean {
 	if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;
 	if (services?.ok === false && services.reason !== 'refused') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
-	return emptiedHosts(stored).has(host);
+	const watch = stored.annotations['vm-watch'][host]?.value;
+	return !watch?.running.length && emptiedHosts(stored).has(host);
 }

@@ -92,7 +92,7 @@ function taskKindOf(
 	if (verdict === 'recovery' || (verdict === 'undecided' && isUpNowhere(vector))) {
 		if (!state || incident?.state === 'notified') return null;
 		if (watch && watch.checked_at === undefined) return null;
-		const isPlanned = state.isPlanned || (verdict === 'undecided' && isPlannedOutage(facts));
+		const isPlanned = (state.isPlanned || verdict === 'undecided') && isPlannedOutage(facts);
 		if (!isPlanned || hasCrashedInMaintenance(facts, world)) return 'begin';
 		return watch && watch.running.length > watchedVms(watch).length ? 'shutdown' : null;
 	}
