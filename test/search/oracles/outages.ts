@@ -9,6 +9,7 @@ import {
 	areAllClocksWrong,
 	hasWrongBmc,
 	isOnHold,
+	maxDetectionSeconds,
 	observedAt,
 	outagesOf,
 	unbrokenSince,
@@ -80,9 +81,9 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			hasLeftAndNotRejoined(world, host) ||
 			// It was shut down again before Nova could have corrected the VM's status.
 			(isOnlyStopped && history('shut-down', host).longestBetween(stop.to, stop.to + 60) > 0) ||
-			[since, ...(isOnlyStopped ? [stop.from] : [])].some(
-				(at) => history('shut-down', host).longestBetween(at - 1, at + 1) > 0,
-			),
+			history('shut-down', host).longestBetween(since - 1, since + maxDetectionSeconds) > 0 ||
+			(isOnlyStopped &&
+				history('shut-down', host).longestBetween(stop.from - 1, stop.from + 1) > 0),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => history('kv-lost').was(age),
 		'outage-not-observed': () =>

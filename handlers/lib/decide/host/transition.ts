@@ -147,8 +147,9 @@ function failedState(facts: HostFacts, world: World): HostState {
 			isUpNowhere(vector) &&
 			wasReachableSinceLastCycle(state.outages, last) &&
 			!isPowerOffCommitted(incident);
-		// A host that was held for its heartbeats, and regains one network, gets time for the others.
-		const isRejoining = isHeldBy(last, 'heartbeat') && !isUpNowhere(vector);
+		// A host that has rebooted, or was held for its heartbeats, gets time for its other networks.
+		const hasRebooted = isHeldBy(last, 'leaving') && facts.left.length === 0;
+		const isRejoining = (hasRebooted || isHeldBy(last, 'heartbeat')) && !isUpNowhere(vector);
 		// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
 		const hasReturned = Object.entries(world.stored.history).some(([key, { value }]) => {
 			const closedAt = world.uptime - (world.now - value.closed_at) / 1000;
@@ -201,7 +202,9 @@ function startSeenByPeers(
 ): WallTimes | null {
 	const undecidedSeconds = world.uptime - (facts.last?.undecidedSince ?? world.uptime);
 	if (undecidedSeconds <= timers.detectionSkew) return null;
-	const earliestMs = world.now - (undecidedSeconds + timers.detectionSkew) * 1000;
+	// If it has been undecided since this controller's boot, it may have failed at any time before.
+	const isSinceBoot = world.uptime - undecidedSeconds < timers.stormWindow;
+	const earliestMs = isSinceBoot ? 1 : world.now - (undecidedSeconds + timers.detectionSkew) * 1000;
 	const failures = otherViews(world).flatMap(([, { hosts }]) => {
 		const { status, outages } = hosts.get(facts.host) ?? emptyState;
 		return status.kind === 'failed' && !isNewOutage(facts, indexes, outages, world) ? [status] : [];

@@ -17,7 +17,10 @@ import {
 	withNewRound,
 	withRoundResult,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
-import { withHostPower, withStormPowerReadings } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
+import {
+	withHostPower,
+	withStormPowerReadings,
+} from '../../../../handlers/lib/decide/recovery/power-loss.ts';
 import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-polling.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
