@@ -1266,7 +1266,7 @@
   breaks: "A slow device powers off a host although a storm has begun since the commit."
   find: "{ hasCommittedPowerOff: false }"
   replace: "{}"
-  test: "a power-off that is delayed after its commit needs a new observation: the host is one of many"
+  test: "a power-off whose record was slow is withdrawn"
 
 - name: late-power-off-unobserved
   breaks: "A slow device powers off a host whose networks can no longer be read."

@@ -132,6 +132,19 @@ for (const [what, meanwhile, expected] of [
 	});
 }
 
+test('a power-off whose record was slow is withdrawn if a storm has begun meanwhile (I6, I19)', async () => {
+	const sandbox = await sandboxReadyToFence();
+	const onWrite = () => {
+		if (incidentIn(sandbox)?.fencing?.off_at === undefined) return sandbox.after('putCas', onWrite);
+		sandbox.advanceSeconds(2.1);
+		sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down', n3: 'down/down/down' };
+	};
+	sandbox.after('putCas', onWrite);
+	await sandbox.runCycles(1);
+	const { offs, off_at } = incidentIn(sandbox)?.fencing ?? {};
+	assert.deepEqual([powerOffs(sandbox), offs, off_at], [[], 1, undefined]);
+});
+
 for (const healths of ['down/down/down', 'up/up/down']) {
 	test(`a host that is ${healths} with an unreachable BMC is reported once the BMC is back`, async () => {
 		const sandbox = await sandboxReadyToFence(healths);
