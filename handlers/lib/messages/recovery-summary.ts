@@ -2,6 +2,7 @@
 
 import {
 	type ClosedIncident,
+	failureTimeMs,
 	type Incident,
 	nonPowerProofOf,
 	wasPowerOffSent,
@@ -9,8 +10,6 @@ import {
 import { proofTexts } from './evacuations.ts';
 import { ensureOffStep, onlyIf, run, type Wording } from './parts.ts';
 import { fixes, lostNetworksText, timeText, vmRecoveryText } from './text.ts';
-
-const failedAt = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
 /** `45 s`, `3 min 20 s` */
 function elapsedText(ms: number): string {
@@ -51,7 +50,7 @@ export function powerText(recovery: Recovery): string {
 
 /** Says when the host failed, on which networks, and whether it was powered off. */
 export const failureSummaryText = (incident: Recovery): string =>
-	`${incident.name} failed at ${timeText(failedAt(incident))}: it was ${lostNetworksText(incident.vector)}. ${powerText(incident)}`;
+	`${incident.name} failed at ${timeText(failureTimeMs(incident))}: it was ${lostNetworksText(incident.vector)}. ${powerText(incident)}`;
 
 function returnAdvice(incident: Incident | ClosedIncident): Omit<Wording, 'summary'> {
 	const isBack = 'closed_at' in incident;
@@ -68,7 +67,7 @@ function returnAdvice(incident: Incident | ClosedIncident): Omit<Wording, 'summa
 export function recoveredWording(incident: Recovery): Wording {
 	const { name, vms, status_at } = incident;
 	const endedAt = vms?.last_at ?? status_at;
-	const took = endedAt !== undefined && elapsedText(endedAt - failedAt(incident));
+	const took = endedAt !== undefined && elapsedText(endedAt - failureTimeMs(incident));
 	return {
 		summary: `${name} failed, and has been evacuated: ${vms ? vmRecoveryText(vms) : 'Nova gave no count of its VMs'}`,
 		evidence: `${failureSummaryText(incident)}${took ? ` It was evacuated ${took} after the failure.` : ''}`,

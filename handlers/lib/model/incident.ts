@@ -227,6 +227,8 @@ export function isPowerOffCommitted(incident: Incident | undefined): boolean {
 export const wasPowerOffSent = (incident: Pick<Incident, 'fencing'> | undefined): boolean =>
 	!!incident?.fencing?.offs && incident.fencing.off_at !== undefined;
 
+export const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
+
 /**
  * Returns the host that a history record belongs to. The name in its key `TIME-HOST` is Consul's,
  * and is preferred if Masakari's name differs from it only in the domain.

@@ -9,6 +9,7 @@ import { sentences } from '../messages/parts.ts';
 import { failureSummaryText, powerText, wasPoweredOff } from '../messages/recovery-summary.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import type { Incident } from '../model/incident.ts';
+import { failureTimeMs } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
 import type { Stored, World } from '../model/world.ts';
 import { groupFinding, groupsByTime, type Members } from './host-groups.ts';
@@ -48,8 +49,6 @@ export const withRefences = <T extends Incident>(host: string, incident: T, stor
 	...incident,
 	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
 });
-
-const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 
 /** Whether enough hosts that failed at that time have an incident to form a group. */
 const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>

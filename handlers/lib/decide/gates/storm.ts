@@ -21,6 +21,7 @@
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import {
+	failureTimeMs,
 	hostOfRecord,
 	type Incident,
 	lastReadingAt,
@@ -273,9 +274,9 @@ function isExemptPowerLoss(incident: Incident, records: readonly Incident[]): bo
 	if (fencing?.proven_at === undefined) return false;
 	if (fencing.offs > 0) return false;
 	const readAfterMs = (lastReadingAt(fencing) ?? Infinity) - failed_at;
-	const startOf = (one: Incident) => one.failed_at ?? one.opened_at;
 	const isCompanion = (other: Incident) =>
-		other !== incident && Math.abs(startOf(other) - startOf(incident)) <= timersMs.stormWindow;
+		other !== incident &&
+		Math.abs(failureTimeMs(other) - failureTimeMs(incident)) <= timersMs.stormWindow;
 	return (
 		fencing.mode !== powerOffMode ||
 		(readAfterMs >= timersMs.stormWindow && records.some(isCompanion))

@@ -22,9 +22,12 @@ const maxMissed = 3;
 /** A witness's date must be this far after the host's, which allows for jitter and for rounding. */
 const marginMs = 2000;
 
+const flagsOf = (service: Partial<ComputeService>) =>
+	`${service.isForcedDown ? 'forced down' : 'not forced'}, ${service.isEnabled ? 'enabled' : `disabled: ${service.disabledReason?.slice(0, 100)}`}`;
+
 export const readingOf = (service: ComputeService): ServiceReading => ({
 	updated_at: service.updatedAt ?? 0,
-	flags: `${service.isForcedDown ? 'forced down' : 'not forced'}, ${service.isEnabled ? 'enabled' : `disabled: ${service.disabledReason?.slice(0, 100)}`}`,
+	flags: flagsOf(service),
 });
 
 /** Whether a service has sent a heartbeat between two readings. */
@@ -67,7 +70,8 @@ export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 
 /** Whether Nova gives the host VMs: it is enabled, and has sent a heartbeat. */
 export const isInServiceInNova = (host: string, world: Tracked): boolean =>
-	hasRecentHeartbeat(host, world) && world.heartbeats.get(host)?.flags === 'not forced, enabled';
+	hasRecentHeartbeat(host, world) &&
+	world.heartbeats.get(host)?.flags === flagsOf({ isEnabled: true });
 
 /** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
