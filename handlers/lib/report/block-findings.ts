@@ -1,8 +1,13 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
 import { keepsSendingHeartbeats } from '../decide/host/heartbeats.ts';
+import { isUpInCatalog } from '../decide/host/signs-of-life.ts';
 import type { Plan } from '../decide/plan.ts';
-import { isLostFromBlocklist, wasMasakariNeverNotified } from '../decide/recovery/block.ts';
+import {
+	isAboutToBeLifted,
+	isLostFromBlocklist,
+	wasMasakariNeverNotified,
+} from '../decide/recovery/block.ts';
 import {
 	hostIpIn,
 	hostsThatCannotBlocklist,
@@ -11,7 +16,6 @@ import {
 import { type CephSession, sessionsWithRight } from '../decide/recovery/ceph-caps.ts';
 import type { Annotations } from '../model/annotations.ts';
 import type { Finding } from '../model/finding.ts';
-import { isUpNowhere } from '../model/health.ts';
 import type { Snapshot } from '../model/kv.ts';
 import { finding } from './findings.ts';
 
@@ -37,10 +41,12 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 			...(isUnconfirmed && { unconfirmed: true as const }),
 		};
 		const all = Object.values(snapshots);
-		const { vector, verdict, incident } = hosts.get(name) ?? {};
-		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);
+		const { upDespiteConsul, verdict, incident } = hosts.get(name) ?? {};
+		const isUp = upDespiteConsul
+			? upDespiteConsul.length > 0 || isUpInCatalog(name, world)
+			: all.some(({ up }) => up[name] !== undefined);
 		const isRunning = isUp || keepsSendingHeartbeats(name, world);
-		const isLiftedSoon = verdict === 'none' && incident && incident.state !== 'notified';
+		const isLiftedSoon = verdict === 'none' && isAboutToBeLifted(name, value, world);
 		const hostsAtAddress = all.flatMap((snapshot) =>
 			Object.keys(snapshot.up).filter(
 				(host) => host !== name && hostIpIn(snapshot, host) === address,

@@ -23,7 +23,7 @@ import {
 import { otherViews } from '../decide/host/vote.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
-import { hasConfirmedBlock } from '../decide/recovery/block.ts';
+import { mayBeBlocked } from '../decide/recovery/block.ts';
 import { isBlockable } from '../decide/recovery/block-address.ts';
 import {
 	blockAfterEnd,
@@ -65,12 +65,13 @@ export function failedHostLevel(
 	holds = hostState.holds,
 ): 0 | 1 | 2 {
 	const { host, left, vector, incident } = facts;
-	const outageStart = lastOutageStart(hostState);
+	// After this controller's reboot an undecided host stays undated, and counts from the boot.
+	const outageStart = lastOutageStart(hostState) ?? graceStartOf(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// The operator who wants a hold may not know that we have stopped the host's VMs (I16).
 	const mayBeFenced =
 		(isPowerOffCommitted(incident) && wasPowerOffSent(incident)) ||
-		hasConfirmedBlock(facts, world.stored);
+		mayBeBlocked(facts, world.stored);
 	const isIntentional = holds.some(({ gate }) => gates[gate].isIntentional);
 	if (isIntentional && (!mayBeFenced || incident?.acknowledged)) return 1;
 	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
@@ -121,6 +122,7 @@ function undecidedHostLevel(
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
 	const isPaused = pausesInForce(world).length > 0;
 	if (hostState && isLastKnownFailed(hostState)) {
+		if (isPaused && lastOutageStart(hostState) === null) return 1;
 		// Its holds are the last known, and the operator's may have ended since.
 		const holds = hostState.holds.filter(
 			({ gate }) => gate !== 'maintenance' && (gate !== 'paused' || isPaused),

@@ -75,13 +75,13 @@ export function passingReachChecks(
 
 /**
  * Whether the host's reach checks show that it reaches `network`; null if they cannot be read. A
- * catalog counts only if it has the host up, because it keeps the last results of a dead host.
+ * catalog keeps the last results of a dead host, so they prove nothing if only gossip has it up.
  */
 export function reachCheckPasses(
 	host: string,
 	network: string,
 	consulVector: Vector,
-	{ reachChecks, snapshots }: World,
+	{ reachChecks, snapshots, reads }: World,
 ): boolean | null {
 	const catalogs = Object.keys(reachChecks).filter((other) => consulVector[other] === 'up');
 	// A host that is also a controller passes the check of its own address even if the link is down.
@@ -89,8 +89,11 @@ export function reachCheckPasses(
 	const isCheckOfNetwork = (id: string) => id.replace(/\d+$/, '1') === reachCheckId(network, 1);
 	const countPassing = (catalog: string) =>
 		(reachChecks[catalog]?.get(host) ?? []).filter(isCheckOfNetwork).length;
-	if (catalogs.some((catalog) => countPassing(catalog) >= minPassing)) return true;
-	return catalogs.some((catalog) => reachChecks[catalog] === null) ? null : false;
+	const passing = catalogs.filter((catalog) => countPassing(catalog) >= minPassing);
+	if (passing.some((n) => reads[n]?.ok && reads[n].nodes.get(host)?.health === 'up')) return true;
+	return passing.length > 0 || catalogs.some((catalog) => reachChecks[catalog] === null)
+		? null
+		: false;
 }
 
 /** Whether the host has a live agent that could run reach checks, and no catalog shows any. */

@@ -10,7 +10,6 @@ import { reasons } from '../../messages/reasons.ts';
 import type { CephClients } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
-import type { Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { liveViews } from '../host/state.ts';
 import { parseAddress } from '../network/reading.ts';
@@ -27,9 +26,15 @@ export function hostIpIn(snapshot: Snapshot | undefined, host: string): string |
 	return agentAddress ? ipOf(agentAddress) : null;
 }
 
-/** A network that cannot be read does not matter, unless it is the hub or that of the block (I18). */
-export const isDownForBlock = ({ vector }: HostFacts, { hub, fencing }: Settings): boolean =>
-	isUpNowhere(vector) && vector[hub] === 'down' && vector[fencing.block ?? hub] === 'down';
+/** Only the network of the block must have the host down (I18). The hub may have forgotten it. */
+export function isDownForBlock(
+	{ host, vector }: HostFacts,
+	{ settings, snapshots }: World,
+): boolean {
+	const { hub, fencing } = settings;
+	const isLostOnHub = vector[hub] === 'down' || snapshots[hub]?.vanished[host] !== undefined;
+	return isUpNowhere(vector) && isLostOnHub && vector[fencing.block ?? hub] === 'down';
+}
 
 /** Returns the addresses of clients that belong to no monitored host. */
 export function unknownClients(

@@ -45,6 +45,12 @@ function blockOfIncident({ host, incident }: HostWithIncident, { annotations }: 
 export const hasConfirmedBlock = (facts: HostWithIncident, stored: Stored): boolean =>
 	blockOfIncident(facts, stored)?.confirmed_at !== undefined;
 
+/** Whether Ceph may have it: a controller can be killed before it stores Ceph's answer. */
+export function mayBeBlocked(facts: HostWithIncident, stored: Stored): boolean {
+	const block = blockOfIncident(facts, stored);
+	return block !== undefined && (block.confirmed_at !== undefined || block.listed !== false);
+}
+
 /** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
 export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const { incident } = facts;
@@ -56,11 +62,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 function isBlockCandidate(facts: HostFacts, world: World): boolean {
 	if (isDarkForLongEnough(facts, world)) return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
-	if (
-		world.settings.fencing.block === undefined ||
-		!isOpen ||
-		!isDownForBlock(facts, world.settings)
-	)
+	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
 		return false;
 	return isWaitingForBlock(facts, world) || blockOfIncident(facts, world.stored) !== undefined;
 }
@@ -105,10 +107,11 @@ export function isBlockNext(facts: HostFacts, world: World): boolean {
 }
 
 /** Whether the host's block is a proof: Ceph has just listed it, and the host is still down. */
-export function hasBlockProof(facts: HostFacts, { settings, stored, now }: World): boolean {
-	const confirmedAt = blockOfIncident(facts, stored)?.confirmed_at ?? -Infinity;
+export function hasBlockProof(facts: HostFacts, world: World): boolean {
+	const confirmedAt = blockOfIncident(facts, world.stored)?.confirmed_at ?? -Infinity;
 	return (
-		isDownForBlock(facts, settings) && Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime
+		isDownForBlock(facts, world) &&
+		Math.abs(world.now - confirmedAt) <= timersMs.fencingProofLifetime
 	);
 }
 
@@ -160,6 +163,16 @@ export function wasMasakariNeverNotified(host: string, block: Block, stored: Sto
 	const records = open ? [...closed, open] : closed;
 	const hasFirst = records.some(({ opened_at }) => opened_at === block.since);
 	return hasFirst && records.every(({ state }) => state !== 'notified');
+}
+
+/** Whether the block of a host that is back ends with its incident, or with one that has just closed. */
+export function isAboutToBeLifted(host: string, block: Block, { stored, now }: World): boolean {
+	const open = stored.incidents[host]?.value;
+	if (open) return open.state !== 'notified';
+	const hasJustClosed = incidentsUnderBlock(host, block, stored).some(
+		([, { closed_at }]) => Math.abs(now - closed_at) < timersMs.blockLifting,
+	);
+	return hasJustClosed && wasMasakariNeverNotified(host, block, stored);
 }
 
 /**

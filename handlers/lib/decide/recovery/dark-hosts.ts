@@ -50,7 +50,7 @@ export function blockAfterEnd(facts: HostFacts, world: World): number | null {
 		return null;
 	// A host that we have tried to power off was not held, and is recovered as a single one.
 	if (last.isPlanned || incident?.fencing?.offs || incident?.state === 'notified') return null;
-	if (!isDownForBlock(facts, world.settings) || hasAnsweringBmc(host, world)) return null;
+	if (!isDownForBlock(facts, world) || hasAnsweringBmc(host, world)) return null;
 	const own = silentSince(host, last, world);
 	const starts = [...(ownView(world)?.hosts ?? [])]
 		.filter(([, state]) => isLastKnownFailed(state))
