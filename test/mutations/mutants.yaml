@@ -601,8 +601,8 @@
 
 - name: reach-check-ignored
   breaks: "A host is recovered although its reach check for storage passes."
-  find: "minPassing)) return true;"
-  replace: "minPassing)) return false;"
+  find: "health === 'up')) return true;"
+  replace: "health === 'up')) return false;"
   test: "storage is up for a host that reaches a controller"
   attack: "a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes"
 
@@ -934,8 +934,8 @@
 
 - name: second-failure-not-correlated
   breaks: "A host that fails again is no longer correlated with those of its first failure."
-  find: "latest - timers.stormCooldown)"
-  replace: "latest)"
+  find: "Math.max(earlier?.first ?? latest, limit)"
+  replace: "Math.max(latest, limit)"
   test: "a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)"
 
 - name: stale-return-believed
@@ -1462,7 +1462,7 @@
 
 - name: block-of-running-host
   breaks: "A host is blocked although a network does not have it down."
-  find: "|| !isOpen || !isDownForBlock(facts, world.settings) )"
+  find: "|| !isOpen || !isDownForBlock(facts, world) )"
   replace: "|| !isOpen)"
   test: "a host that is not down on the hub and on the storage network is not blocked"
 
@@ -1522,7 +1522,7 @@
 
 - name: block-proves-running-host
   breaks: "A blocked host that is up again is forced down."
-  find: "isDownForBlock(facts, settings) && Math.abs"
+  find: "isDownForBlock(facts, world) && Math.abs"
   replace: "Math.abs"
   test: "a blocked host that is partly up again is critical, and is not reported"
 

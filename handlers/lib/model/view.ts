@@ -81,8 +81,8 @@ export interface Failed {
 
 /**
  * When the first and the latest outage of a host began, which the storm gate compares between
- * hosts. They differ if the host flaps, by at most `timers.stormCooldown`. Both can be earlier than
- * the grace period, and are negative if the outage began before the controller's boot.
+ * hosts. They differ if the host flaps (`dateOutage`). Both can be earlier than the grace period,
+ * and are negative if the outage began before the controller's boot.
  */
 export interface OutageStarts {
 	readonly first: number;

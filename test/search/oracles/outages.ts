@@ -50,6 +50,11 @@ function hasLeftAndNotRejoined(world: World, host: string): boolean {
 	return isLost && unbrokenSince(outages, world.now) <= world.history('left', host).beganAt + 15;
 }
 
+/** Whether an old copy of KV may have revived an earlier outage, with no time to close it again. */
+const followsOldCopy = (world: World, host: string, since: number) =>
+	world.history('kv-lost').was(world.now - since + 30) &&
+	outagesOf(world, host).some(({ to }) => to < since);
+
 function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Outage): void {
 	const { history, nova, controllers, now } = world;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
@@ -85,7 +90,7 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			(isOnlyStopped &&
 				history('shut-down', host).longestBetween(stop.from - 1, stop.from + 1) > 0),
 		acknowledged: () => history('acknowledged', host).was(age),
-		'history-lost-with-kv': () => history('kv-lost').was(age),
+		'history-lost-with-kv': () => history('kv-lost').was(age) || followsOldCopy(world, host, since),
 		'outage-not-observed': () =>
 			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
@@ -230,6 +235,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			history('masakari-refuses').was(300),
 		'history-lost-with-kv': () =>
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
+			followsOldCopy(world, host, since) ||
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
 		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'wrong-bmc': () => hasWrongBmc(world, host),

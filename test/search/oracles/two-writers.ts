@@ -49,6 +49,7 @@ export function watchWriters(world: World, verdicts: Verdicts): void {
 /** Counts for how long a reported host has run while the manual promises another power-off. */
 function countExposure(world: World, verdicts: Verdicts, host: string): void {
 	const { history, setup, controllers, now } = world;
+	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
 	verdicts.countTick(exposureKey(world, host), {
 		'verify-switches-nothing': () => setup.fencing !== 'power-off',
 		'wrong-bmc': () => hasWrongBmc(world, host),
@@ -69,10 +70,10 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
 			history('heard', host).age < (world.has('rare-heartbeats') ? 130 : 30),
 		'refences-are-limited': () =>
-			history('power-off-sent', host).periods.length > 3 ||
+			history('power-off-sent', host).periods.filter(({ from }) => from > reportedAt).length >= 3 ||
 			// Those that its BMC has ignored count, too.
 			history('bmc-ignores', host).longestBetween(history('running', host).beganAt, now) > 45 ||
-			now - (world.lastReportOf(host)?.createdAt ?? now) > 7200,
+			now - reportedAt > 7200,
 		'history-lost-with-kv': () => history('kv-lost').was(),
 	});
 }

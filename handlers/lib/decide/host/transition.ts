@@ -10,11 +10,12 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
-import { hostOfRecord, isPowerOffCommitted } from '../../model/incident.ts';
+import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { observationGapsOn } from '../gates/observation-gaps.ts';
 import { hasRecentHeartbeat } from './heartbeats.ts';
 import { emptiedHosts, isOutOfService } from './out-of-service.ts';
 import {
@@ -31,6 +32,7 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
+	graceStartOf,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isHeldBy,
@@ -122,7 +124,7 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 type WallTimes = Pick<Failed, 'failedAtMs' | 'lastSeenAtMs'>;
 
 function failedState(facts: HostFacts, world: World): HostState {
-	const { last, incident } = facts;
+	const { last } = facts;
 	const vector = vectorWithUpFromPeers(facts, world);
 	const indexes = outageIndexes(facts, world, last?.outages);
 	const isSameOutage = last && !isNewOutage(facts, indexes, last.outages, world);
@@ -141,22 +143,9 @@ function failedState(facts: HostFacts, world: World): HostState {
 	};
 
 	if (last && ongoing?.starts) {
-		// The grace period restarts when the host loses its last network, unless we powered it off.
-		// Otherwise the last of several switches to fail would look like a confirmed crash.
-		const hasBecomeUnreachable =
-			isUpNowhere(vector) &&
-			wasReachableSinceLastCycle(state.outages, last) &&
-			!isPowerOffCommitted(incident);
-		// A host that has rebooted, or was held for its heartbeats, gets time for its other networks.
-		const hasRebooted = isHeldBy(last, 'leaving') && facts.left.length === 0;
-		const isRejoining = (hasRebooted || isHeldBy(last, 'heartbeat')) && !isUpNowhere(vector);
-		// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
-		const hasReturned = Object.entries(world.stored.history).some(([key, { value }]) => {
-			const closedAt = world.uptime - (world.now - value.closed_at) / 1000;
-			const isSince = ongoing.since < closedAt && closedAt <= world.uptime;
-			return isSince && hostOfRecord(key, value) === facts.host;
-		});
-		const since = hasBecomeUnreachable || isRejoining || hasReturned ? world.uptime : ongoing.since;
+		const since = restartsGracePeriod({ ...facts, vector, last }, state.outages, world)
+			? world.uptime
+			: ongoing.since;
 		// It has run for as long as it sent heartbeats, so for the storm gates it fails only now.
 		const hasFallenSilent = isHeldBy(last, 'heartbeat') && !hasRecentHeartbeat(facts.host, world);
 		// That is no evidence against a storm in which it already takes part.
@@ -173,6 +162,25 @@ function failedState(facts: HostFacts, world: World): HostState {
 	const dates = dateOutage(facts, recorded, world);
 	const previousReturn = returnedAt(last);
 	return { ...state, status: { kind: 'failed', since: world.uptime, ...dates, previousReturn } };
+}
+
+/** Whether a host that stays failed gets another grace period. */
+function restartsGracePeriod(
+	{ host, vector, left, last, incident }: HostFacts & { readonly last: HostState },
+	outages: HostState['outages'],
+	{ stored, uptime, now }: World,
+): boolean {
+	// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
+	const hasReturned = closedIncidentsOf(host, stored.history).some(([, { closed_at }]) => {
+		const closedAt = uptime - (now - closed_at) / 1000;
+		return (graceStartOf(last) ?? uptime) < closedAt && closedAt <= uptime;
+	});
+	if (hasReturned) return true;
+	// Otherwise the last of several switches to fail would look like a confirmed crash.
+	if (isUpNowhere(vector))
+		return wasReachableSinceLastCycle(outages, last) && !isPowerOffCommitted(incident);
+	// A host that has rebooted, or was held for its heartbeats, gets time for its other networks.
+	return (isHeldBy(last, 'leaving') && left.length === 0) || isHeldBy(last, 'heartbeat');
 }
 
 /**
@@ -200,7 +208,12 @@ function startSeenByPeers(
 	indexes: HostState['outages'],
 	world: World,
 ): WallTimes | null {
-	const undecidedSeconds = world.uptime - (facts.last?.undecidedSince ?? world.uptime);
+	const undecidedSince = facts.last?.undecidedSince ?? world.uptime;
+	// No cycle runs while the hub cannot be read.
+	const gap = observationGapsOn(world.settings.hub, world).find(
+		({ ended }) => (ended ?? Infinity) + timers.checkInterval >= undecidedSince,
+	);
+	const undecidedSeconds = world.uptime - Math.min(undecidedSince, gap?.began ?? Infinity);
 	if (undecidedSeconds <= timers.detectionSkew) return null;
 	// If it has been undecided since this controller's boot, it may have failed at any time before.
 	const isSinceBoot = world.uptime - undecidedSeconds < timers.stormWindow;
@@ -229,12 +242,14 @@ function dateOutage(
 	// Reach checks pass for some seconds after their link has failed. The outage then began when
 	// Consul detected it, which is also how the outages of the host's neighbours are dated.
 	const maskedAt = (last && maskedSince(host, last, world)) ?? uptime;
-	const detectedAt = uptime - maskedAt < timers.reachCheckTrustedAfter ? maskedAt : uptime;
+	const maskedSeconds = (last?.undecidedSince ?? uptime) - maskedAt;
+	const detectedAt = maskedSeconds < timers.reachCheckTrustedAfter ? maskedAt : uptime;
 	const latest = Math.min(detectedAt, recordedStart);
 
-	// The limit keeps a host that flaps for ever from holding other hosts for ever.
+	// A host that flaps for ever must not hold others for ever. Its previous outage always counts.
 	const earlier = last && isFailedOrCoolingDown(last, uptime) ? outageStartsOf(last) : null;
-	const first = Math.max(earlier?.first ?? latest, latest - timers.stormCooldown);
+	const limit = Math.min(earlier?.latest ?? latest, latest - timers.stormCooldown);
+	const first = Math.max(earlier?.first ?? latest, limit);
 	return { starts: { first, latest }, failedAtMs, lastSeenAtMs };
 }
 
@@ -263,10 +278,12 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
  */
 function lostNetworksSince(facts: HostFacts, world: World) {
 	const { host, vector, upDespiteConsul, onlyKernelOn, last } = facts;
-	const { settings, snapshots, probes, uptime } = world;
+	const { settings, snapshots, probes, reads, uptime } = world;
 	const networks = Object.keys(vector);
 	const left = networks.filter((n) => snapshots[n]?.left[host] !== undefined);
-	const down = networks.filter((n) => vector[n] === 'down');
+	// A network that cannot be read stays lost.
+	const staysLost = (n: string) => vector[n] === 'unknown' && !reads[n]?.ok && last?.runsWithout[n];
+	const down = networks.filter((n) => vector[n] === 'down' || staysLost(n));
 	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
 	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
