@@ -86,26 +86,27 @@ const notificationHistoryMs = 7 * 86_400_000;
 const networkUnreadableFinding = (network: string, error: string) =>
 	finding('network-unreadable', 2, { network, error });
 
-/**
- * What was read from one network's agent. `cleansDeadServers` is autopilot's setting, or the error
- * message if it could not be read.
- */
-interface NetworkInspection {
+/** What was read from one network's agent, and the result of its checks. */
+interface NetworkInspection extends CheckResult {
 	readonly network: string;
 	readonly self: string;
 	readonly reading: Reading;
-	readonly cleansDeadServers: boolean | string;
-	/** Problems with the addresses of this network's agents, and with their reach checks. */
-	readonly addressFindings: readonly Finding[];
 }
 
-async function readCleansDeadServers(consul: Consul): Promise<boolean> {
+/**
+ * Warns if autopilot removes dead servers, which then seem to have left, or if its setting cannot
+ * be read.
+ */
+async function checkAutopilot(consul: Consul, network: string): Promise<Finding[]> {
 	const path = '/v1/operator/autopilot/configuration';
-	const answer = await readJson(consul, path);
-	const value = valueAt(answer, '/CleanupDeadServers');
-	if (typeof value !== 'boolean')
-		throw new ConsulError(`consul: ${path}: the response has no CleanupDeadServers`);
-	return value;
+	try {
+		const cleansDeadServers = valueAt(await readJson(consul, path), '/CleanupDeadServers');
+		if (typeof cleansDeadServers !== 'boolean')
+			throw new ConsulError(`consul: ${path}: the response has no CleanupDeadServers`);
+		return cleansDeadServers ? [finding('autopilot-cleans', 1, { network })] : [];
+	} catch (error) {
+		return [finding('autopilot-unknown', 1, { network, error: messageOf(error) })];
+	}
 }
 
 async function inspectNetwork(
@@ -119,9 +120,11 @@ async function inspectNetwork(
 	const node = await readNodeName(consul);
 	const self = hostNameOfNode(node, settings.nodeNames[network]);
 	const reading = await readNetwork(consul, hostIdOf(self), network, settings, emptySnapshot);
-	const cleansDeadServers =
-		settings.hosts.servers && (await readCleansDeadServers(consul).catch(messageOf));
-	if (!reading.ok) return { network, self, reading, cleansDeadServers, addressFindings: [] };
+	const autopilotFindings = settings.hosts.servers ? await checkAutopilot(consul, network) : [];
+	if (!reading.ok) {
+		const unreadable = networkUnreadableFinding(network, reading.error);
+		return { network, self, reading, ...resultWithFindings(unreadable) };
+	}
 	const path = '/v1/agent/self';
 	const { Member } = parseAdvertisedAddress(await readJson(consul, path), path);
 	const ownAgent = {
@@ -129,7 +132,8 @@ async function inspectNetwork(
 		address: Member.Addr,
 		interface: agents?.networks[network]?.interface,
 	};
-	const addressFindings = [
+	const findings = [
+		...autopilotFindings,
 		...findAddressesOnWrongNetwork(network, reading, ownAgent, networkInterfaces()),
 		...(settings.agentProbe
 			? await findUnansweredAddresses(network, reading, (probeTarget) => probe(probeTarget, signal))
@@ -137,36 +141,15 @@ async function inspectNetwork(
 		...(await findMissingReachChecks(network, reading, { settings, agents }, (hosts) =>
 			readReachChecks(consul, hosts, settings.nodeNames[network]),
 		)),
+		...(reading.isRaftRefused ? [finding('raft-refused', 1, { network })] : []),
 	];
-	return { network, self, reading, cleansDeadServers, addressFindings };
-}
-
-function checkNetwork({
-	network,
-	self,
-	reading,
-	cleansDeadServers,
-	addressFindings,
-}: NetworkInspection): CheckResult {
-	if (!reading.ok) return resultWithFindings(networkUnreadableFinding(network, reading.error));
 	const nodesWith = (health: string) =>
 		[...reading.nodes.values()].filter((item) => item.health === health);
 	const counts = (['up', 'down', 'left', 'unknown'] as const)
 		.map((health) => `${nodesWith(health).length} ${health}`)
 		.join(', ');
-	const findings = [...autopilotFindings(network, cleansDeadServers), ...addressFindings];
-	if (reading.isRaftRefused) findings.push(finding('raft-refused', 1, { network }));
-	return { passed: [`${network}: agent ${self}, hosts ${counts}`], findings };
-}
-
-/**
- * Warns if autopilot removes dead servers, which then seem to have left, or if its setting cannot
- * be read.
- */
-function autopilotFindings(network: string, cleansDeadServers: boolean | string): Finding[] {
-	if (cleansDeadServers === false) return [];
-	if (cleansDeadServers === true) return [finding('autopilot-cleans', 1, { network })];
-	return [finding('autopilot-unknown', 1, { network, error: cleansDeadServers })];
+	const passed = [`${network}: agent ${self}, hosts ${counts}`];
+	return { network, self, reading, passed, findings };
 }
 
 /**
@@ -290,7 +273,7 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 			),
 		),
 	);
-	const inspections = outcomes.filter((outcome) => 'reading' in outcome);
+	const inspections = outcomes.filter((one): one is NetworkInspection => 'reading' in one);
 	const reads = Object.fromEntries(inspections.map(({ network, reading }) => [network, reading]));
 	const agent = openConsul(hub, signal);
 	const diagnostics = openDiagnostics(config, agent, run);
@@ -300,15 +283,15 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 	const self = inspections.find(({ network }) => network === config.settings.hub)?.self;
 	const stored = kvRead.then(({ entries, index }) => parseStored(entries, index));
 	// If KV is unreadable, the other checks use only what the networks show now.
-	const storedOrEmpty = stored.catch(() => parseStored([], 0));
+	const observed = stored.catch(() => parseStored([], 0)).then((stored) => ({ reads, stored }));
 	const otherResults = await Promise.all([
 		stored.then((kvState) => checkKv(config, kvState)).catch(criticalOnError('hub-unreadable')),
 		kvRead.then(
 			({ entries }) => checkUnknownKeys(entries),
 			() => emptyResult,
 		),
-		storedOrEmpty
-			.then((kvState) => checkMasakari(config, { reads, stored: kvState }, nova, run))
+		observed
+			.then((world) => checkMasakari(config, world, nova, run))
 			.catch(criticalOnError('masakari-unreadable')),
 		kvRead.then(
 			() =>
@@ -319,26 +302,17 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 			(missing) => resultWithFindings(...missing),
 			() => emptyResult,
 		),
-		storedOrEmpty.then((kvState) =>
-			checkBmcs(config, { reads, stored: kvState }, { kv, self: self ?? 'validate', signal }),
-		),
-		storedOrEmpty.then((kvState) => checkKdumpPort(config, { reads, stored: kvState })),
+		observed.then((world) => checkBmcs(config, world, { kv, self: self ?? 'validate', signal })),
+		observed.then((world) => checkKdumpPort(config, world)),
 		checkCephBlocklist(config, kv, signal).catch(() => emptyResult),
 		checkNova(config, nova.services, run).catch(criticalOnError('nova-unreadable')),
 	]);
-	const agentResult = checkAgentNetworks(reads, config.settings.networks);
-	const entries = resultWithFindings(
-		...findBadHostEntries(
-			config.settings.hosts,
-			hostsOfConsul({ reads, stored: await storedOrEmpty }),
-			nova.services,
-		),
-	);
+	const known = hostsOfConsul(await observed);
 	const results: ServicesResult[] = [
-		...outcomes.map((outcome) => ('reading' in outcome ? checkNetwork(outcome) : outcome)),
+		...outcomes,
 		checkControllerName(inspections),
-		agentResult,
-		entries,
+		checkAgentNetworks(reads, config.settings.networks),
+		resultWithFindings(...findBadHostEntries(config.settings.hosts, known, nova.services)),
 		...otherResults,
 	];
 	return {

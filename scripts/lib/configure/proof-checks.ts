@@ -10,12 +10,10 @@ import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type CheckResult, emptyResult, passedResult, resultWithFindings } from './preflight.ts';
 
-type Observed = Pick<World, 'reads' | 'stored'>;
-
 /** Tests that the listener's port is free. While a host is down, our own listener may have it. */
 export async function checkKdumpPort(
 	{ settings }: Config,
-	{ reads, stored }: Observed,
+	{ reads, stored }: Pick<World, 'reads' | 'stored'>,
 ): Promise<CheckResult> {
 	const { down = {} } = currentSnapshots(settings, reads, stored)[settings.hub] ?? {};
 	if (!settings.fencing.kdump || Object.keys(down).length > 0) return emptyResult;

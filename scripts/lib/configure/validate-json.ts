@@ -2,17 +2,15 @@
 
 import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import type { ConfigError } from '../../../handlers/lib/errors.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Note } from '../../../handlers/lib/report/notes.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
 import type { Checklist } from './checklist.ts';
+import type { CheckResult } from './preflight.ts';
 
 /** The result of `--online`: the tests that passed, the findings of the others, and the verdict. */
-interface OnlineResult {
-	readonly passed: readonly string[];
-	readonly findings: readonly Finding[];
+interface OnlineResult extends CheckResult {
 	/** Absent with `--bmcs`. */
 	readonly checklist?: Checklist;
 }
