@@ -37,7 +37,7 @@ import type { CloudConfig } from '../../../handlers/lib/schema/files/clouds-file
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Call, type Command, rejectArguments, requireHosts } from '../cli/command.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
-import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
+import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
 const changeLine = (text: string) => `${text} [changed]`;
@@ -68,12 +68,10 @@ const apiCalls = {
 /** A dedicated role, which only the policies of Masakari and Nova mention. */
 const dedicatedRole = 'hostmonitor';
 
-interface DryRunOption {
-	readonly isDryRun: boolean;
-}
-
 /** An OpenStack client with an administrator's token. A refused request throws. */
 interface AdminClient {
+	/** Whether its users must only read, and report what they would change. */
+	readonly isDryRun: boolean;
 	readonly cloud: CloudConfig;
 	readonly urls: { readonly [service in keyof typeof apiCalls]: string | null };
 	readonly read: ReturnType<typeof openGet>;
@@ -81,7 +79,7 @@ interface AdminClient {
 }
 
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
-async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
+async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<AdminClient> {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
 		throw new UsageError(
 			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file',
@@ -96,6 +94,7 @@ async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 	// From microversion 2.11 on, Nova returns all the fields of a service that hostmonitor reads.
 	const versions = [apiVersionHeader['OpenStack-API-Version'], 'compute 2.11'];
 	return {
+		isDryRun,
 		cloud,
 		urls: { ...urls, identity },
 		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), requestOptions),
@@ -169,17 +168,11 @@ function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: st
  * of that name can be reused, and another secret or release never replaces the credential of a
  * running cloud.
  */
-async function ensureCredential(
-	{ send, urls }: AdminClient,
-	secret: string,
-	{ isDryRun }: DryRunOption,
-) {
+async function ensureCredential({ send, urls, isDryRun }: AdminClient, secret: string) {
 	const access_rules = accessRules(urls);
 	const tokenDetails = await send('GET', `${urls.identity}/auth/tokens`);
-	const [user, roles] = [
-		valueAt(tokenDetails, '/token/user/id'),
-		valueAt(tokenDetails, '/token/roles'),
-	];
+	const user = valueAt(tokenDetails, '/token/user/id');
+	const roles = valueAt(tokenDetails, '/token/roles');
 	// Keystone before 23.0.2 does not enforce access rules on its own API. There, only a
 	// role that its policy does not mention restricts a credential.
 	const hasDedicatedRole =
@@ -200,14 +193,11 @@ async function ensureCredential(
  * Ensures that the credential exists, and writes its clouds.yaml into the keys directory. Returns a
  * line for each change.
  */
-async function ensureCloudsFile(
-	admin: AdminClient,
-	name: string,
-	{ keysDirectory, secrets }: { readonly keysDirectory: string; readonly secrets: Secrets },
-	{ isDryRun }: DryRunOption,
-): Promise<string[]> {
+async function ensureCloudsFile(admin: AdminClient, name: string, keysDirectory: string) {
+	const { isDryRun } = admin;
+	const secrets = await loadOrCreateSecrets(keysDirectory, { isDryRun });
 	const secret = secrets.token(tokenPurposes.keystone);
-	const credential = await ensureCredential(admin, secret, { isDryRun });
+	const credential = await ensureCredential(admin, secret);
 	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsYamlText(name, admin.cloud, credential.id, secret);
@@ -222,12 +212,12 @@ async function ensureCloudsFile(
 }
 
 /** Deletes the credential in the keys directory's clouds.yaml, and returns what happened. */
-async function revokeCredential(call: Call, keysDirectory: string, { isDryRun }: DryRunOption) {
+async function revokeCredential(call: Call, keysDirectory: string, isDryRun: boolean) {
 	const path = join(keysDirectory, 'clouds.yaml');
 	const text = existsSync(path) ? await readFile(path, 'utf8') : '';
 	const id = /^# Made by `hostmonitor protect`.*?_credential_id: "([\w-]+)"/s.exec(text)?.[1];
 	if (id === undefined) return `Nothing to do: ${path} has no credential that this command made.`;
-	const { send, urls } = await openAdmin(call);
+	const { send, urls } = await openAdmin(call, isDryRun);
 	const user = valueAt(await send('GET', `${urls.identity}/auth/tokens`), '/token/user/id');
 	const url = `${urls.identity}/users/${user}/application_credentials`;
 	const all = valueAt(await send('GET', url), '/application_credentials');
@@ -239,10 +229,9 @@ async function revokeCredential(call: Call, keysDirectory: string, { isDryRun }:
 
 /** Adds the hosts that are in no failover segment to this one. Returns a line for each change. */
 async function addHostsToSegment(
-	{ send, read, urls }: AdminClient,
+	{ send, read, urls, isDryRun }: AdminClient,
 	args: readonly string[],
 	segment: string,
-	{ isDryRun }: DryRunOption,
 ): Promise<string[]> {
 	const segmentsUrl = `${urls['instance-ha']}/segments`;
 	const { items: segments } = await readAllPages(read, '/segments', {}, parseSegments);
@@ -256,12 +245,10 @@ async function addHostsToSegment(
 	const missing = hosts.filter((host) => !hostsInSegments.has(hostIdOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
-	const segmentLines =
-		uuid === undefined ? [changeLine(`made in Masakari: segment ${segment}`)] : [];
 	const lines = [
-		...segmentLines,
-		...missing.map((host) => changeLine(`made in Masakari: host ${host} in segment ${segment}`)),
-	];
+		...(uuid === undefined ? [`segment ${segment}`] : []),
+		...missing.map((host) => `host ${host} in segment ${segment}`),
+	].map((what) => changeLine(`made in Masakari: ${what}`));
 	if (isDryRun) return lines;
 	if (uuid === undefined) {
 		const body = { name: segment, recovery_method: 'auto', service_type: 'COMPUTE' };
@@ -316,7 +303,7 @@ async function run(call: Call): Promise<CommandResult> {
 	if (values.revoke) {
 		rejectArguments(positionals);
 		if (keysDirectory === undefined) throw new UsageError('--keys DIR is missing');
-		return { text: await revokeCredential(call, keysDirectory, { isDryRun }) };
+		return { text: await revokeCredential(call, keysDirectory, isDryRun) };
 	}
 	const hosts = requireHosts(positionals);
 	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
@@ -325,15 +312,10 @@ async function run(call: Call): Promise<CommandResult> {
 			`${file}: masakari.auth is none, but protect needs Keystone. Set masakari.cloud, or add the hosts to a failover segment yourself`,
 		);
 	}
-	const admin = await openAdmin(call);
-	const changes = await addHostsToSegment(admin, hosts, segment, { isDryRun });
-	if (keysDirectory !== undefined) {
-		const secrets = await loadOrCreateSecrets(keysDirectory, { isDryRun });
-		const name = masakari.cloud ?? 'monitor';
-		changes.push(
-			...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, { isDryRun })),
-		);
-	}
+	const admin = await openAdmin(call, isDryRun);
+	const changes = await addHostsToSegment(admin, hosts, segment);
+	if (keysDirectory !== undefined)
+		changes.push(...(await ensureCloudsFile(admin, masakari.cloud ?? 'monitor', keysDirectory)));
 	return {
 		text: changes.join('\n') || 'Nothing to do: all hosts are already in a failover segment.',
 	};
