@@ -32,7 +32,8 @@ const installedConfigPath = '/etc/hostmonitor/hostmonitor.yaml';
  * Returns the files that a controller needs besides those of its agents: the configuration, and its
  * Consul token.
  */
-function controllerFiles(config: Config, text: string, token: string): FileToInstall[] {
+function controllerFiles(config: Config, token: string): FileToInstall[] {
+	const text = readOperatorText(config.file);
 	const paths = config.settings.networks.map((network) => {
 		const path = config.networks[network]?.tokenFile;
 		if (path) return path;
@@ -69,16 +70,11 @@ async function filesForHost(
 	secrets: Secrets,
 ): Promise<FileToInstall[]> {
 	const hasTls = config.agents?.tls ?? true;
+	const asInstalled = { ...config, file: installedConfigPath };
 	const agentFilesByNetwork = config.settings.networks.map(async (network) => {
 		const files = [
 			...(hasTls ? await readCertificateFiles(keysDirectory, network, role) : []),
-			...(await renderAgentFiles(
-				{ ...config, file: installedConfigPath },
-				network,
-				role,
-				{},
-				{ host, secrets },
-			)),
+			...(await renderAgentFiles(asInstalled, network, role, { host, secrets })),
 		];
 		return files.map(({ name, content }) => {
 			return { path: join(agentDirectory(config, network), name), content, network };
@@ -92,11 +88,7 @@ async function filesForHost(
 	const hostFiles =
 		role === 'controller'
 			? [
-					...controllerFiles(
-						config,
-						readOperatorText(config.file),
-						secrets.token(tokenPurposes.controller(host)),
-					),
+					...controllerFiles(config, secrets.token(tokenPurposes.controller(host))),
 					...readCloudsFile(keysDirectory),
 					...(readNpmLocation() ? [unit] : []),
 				]

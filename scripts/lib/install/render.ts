@@ -110,8 +110,8 @@ export async function renderAgentFiles(
 	config: Config,
 	network: string,
 	role: Role,
-	executables: ExecutablePaths,
-	hostSecrets?: HostSecrets,
+	hostSecrets: HostSecrets | undefined,
+	executables: ExecutablePaths = {},
 ): Promise<RenderedFile[]> {
 	const agents = config.agents ?? defaultAgents;
 	const { version, controllers: controllerCount, tls, directory } = agents;
@@ -257,7 +257,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const files: RenderedFile[] = role && !network ? [unit] : [];
 	for (const name of networks) {
 		const own = role
-			? await renderAgentFiles(config, name, role, values, hostSecrets)
+			? await renderAgentFiles(config, name, role, hostSecrets, values)
 			: [await watchesAndChecksFile(config, name, values)];
 		if (role && certificates && tls)
 			own.push(...(await readCertificateFiles(certificates, name, role)));

@@ -64,7 +64,7 @@ function hubOf(clusters: readonly Cluster[], { settings }: Config): Consul {
 	return hub.consul;
 }
 
-function requireCaKeys({ config, keysDirectory }: Rotation): void {
+function requireCaKeys(config: Config, keysDirectory: string): void {
 	for (const network of config.settings.networks) {
 		const path = join(keysDirectory, network, 'ca-key.pem');
 		if (!existsSync(path))
@@ -74,11 +74,9 @@ function requireCaKeys({ config, keysDirectory }: Rotation): void {
 	}
 }
 
-async function rotateCertificates(rotation: Rotation): Promise<string> {
-	requireCaKeys(rotation);
-	await ensureCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
-		renewAll: true,
-	});
+async function rotateCertificates({ config, keysDirectory, call }: Rotation): Promise<string> {
+	requireCaKeys(config, keysDirectory);
+	await ensureCertificates(config, keysDirectory, call, { renewAll: true });
 	return `Step 1 of 1: new certificates were created.${runInstallerText}`;
 }
 
@@ -88,9 +86,8 @@ const caStepTexts = {
 	3: `the old CA was removed. The hosts will trust only the new one.${runInstallerText}`,
 };
 
-async function rotateCa(rotation: Rotation): Promise<string> {
-	const { config, keysDirectory, isForced, call } = rotation;
-	requireCaKeys(rotation);
+async function rotateCa({ config, keysDirectory, isForced, call }: Rotation): Promise<string> {
+	requireCaKeys(config, keysDirectory);
 	const networkSteps = Object.entries(config.networks).map(([network, address]) => {
 		const folder = join(keysDirectory, network);
 		const consul = openConsul(address, call.signal);
@@ -115,12 +112,10 @@ async function rotateCa(rotation: Rotation): Promise<string> {
 	return `Step ${step} of 3: ${caStepTexts[step]}`;
 }
 
-const readKeyring = async (consul: Consul) =>
-	new Set(
-		parseKeyrings(await get(consul, keyringPath), keyringPath).flatMap(({ Keys }) =>
-			Object.keys(Keys),
-		),
-	);
+async function readKeyring(consul: Consul): Promise<Set<string>> {
+	const keyrings = parseKeyrings(await get(consul, keyringPath), keyringPath);
+	return new Set(keyrings.flatMap(({ Keys }) => Object.keys(Keys)));
+}
 
 /** POST installs a gossip key on all live agents, PUT makes them use it, and DELETE removes it. */
 const changeKeyring = (consul: Consul, method: 'POST' | 'PUT' | 'DELETE', Key = '') =>
@@ -235,16 +230,10 @@ async function run(call: Call): Promise<CommandResult> {
 	const subject = requireOneArgument(positionals, 'WHAT');
 	const takeStep = rotations.get(subject.toLowerCase());
 	if (!takeStep) throw new UsageError(`${subject}: expected keys, certificates or ca`);
-	if (!values.keys) throw new UsageError('--keys DIR is missing');
+	const { keys: keysDirectory, yes: isForced = false } = values;
+	if (!keysDirectory) throw new UsageError('--keys DIR is missing');
 	const config = await loadConfig(configPath(values.config, call.env));
-	return {
-		text: await takeStep({
-			config,
-			keysDirectory: values.keys,
-			isForced: values.yes ?? false,
-			call,
-		}),
-	};
+	return { text: await takeStep({ config, keysDirectory, isForced, call }) };
 }
 
 /** Replaces the credentials that agents use among themselves, without stopping the cloud. */

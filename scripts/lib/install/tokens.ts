@@ -59,6 +59,9 @@ async function listAcl(consul: Consul, path: string) {
 	return parseAclRows(await readJson(consul, path), path);
 }
 
+const put = (consul: Consul, path: string, body: object) =>
+	consul.call({ method: 'PUT', path, body: JSON.stringify(body) });
+
 const accessorIdOf = (secrets: Secrets, purpose: string) => secrets.token(`accessor of ${purpose}`);
 
 /**
@@ -70,12 +73,8 @@ async function ensurePoliciesAndTokens(
 	specs: readonly TokenSpec[],
 	secrets: Secrets,
 ) {
-	const [policies, existingTokens] = [
-		await listAcl(consul, '/v1/acl/policies'),
-		await listAcl(consul, '/v1/acl/tokens'),
-	];
-	const put = (path: string, body: object) =>
-		consul.call({ method: 'PUT', path, body: JSON.stringify(body) });
+	const policies = await listAcl(consul, '/v1/acl/policies');
+	const existingTokens = await listAcl(consul, '/v1/acl/tokens');
 	const changed: string[] = [];
 	for (const { purpose, rules } of specs) {
 		const name = `hostmonitor-${purpose.replaceAll(/[^\w-]/g, '-')}`;
@@ -84,12 +83,12 @@ async function ensurePoliciesAndTokens(
 		const policy = policies.find(({ Name }) => Name === name);
 		if (policy?.Description !== description) {
 			const body = { Name: name, Description: description, Rules: rules };
-			await put(policy ? `/v1/acl/policy/${policy.ID}` : '/v1/acl/policy', body);
+			await put(consul, policy ? `/v1/acl/policy/${policy.ID}` : '/v1/acl/policy', body);
 			changed.push(purpose);
 		}
 		const accessor = accessorIdOf(secrets, purpose);
 		if (existingTokens.some(({ AccessorID }) => AccessorID === accessor)) continue;
-		await put('/v1/acl/token', {
+		await put(consul, '/v1/acl/token', {
 			AccessorID: accessor,
 			SecretID: secrets.token(purpose),
 			Description: purpose,
@@ -117,13 +116,8 @@ export async function createSuccessorTokens(
 	for (const { Description, Policies } of [management, ...ownTokens]) {
 		const AccessorID = accessorIdOf(next, Description);
 		if (existingTokens.some((token) => token.AccessorID === AccessorID)) continue;
-		const body = JSON.stringify({
-			AccessorID,
-			SecretID: next.token(Description),
-			Description,
-			Policies,
-		});
-		await consul.call({ method: 'PUT', path: '/v1/acl/token', body });
+		const SecretID = next.token(Description);
+		await put(consul, '/v1/acl/token', { AccessorID, SecretID, Description, Policies });
 	}
 }
 

@@ -38,14 +38,9 @@ function maskedDiffLines(before: string, after: string): string[] {
 	const [oldLines, newLines] = [before.split('\n'), after.split('\n')];
 	const maskSecrets = (line: string) =>
 		line.replace(/("(?:encrypt|token|agent|default|master)": )".*"/, '$1"…"');
-	return [
-		...oldLines
-			.filter((line) => !newLines.includes(line))
-			.map((line) => `  - ${maskSecrets(line)}`),
-		...newLines
-			.filter((line) => !oldLines.includes(line))
-			.map((line) => `  + ${maskSecrets(line)}`),
-	];
+	const onlyIn = (lines: readonly string[], others: readonly string[], sign: string) =>
+		lines.filter((line) => !others.includes(line)).map((line) => `  ${sign} ${maskSecrets(line)}`);
+	return [...onlyIn(oldLines, newLines, '-'), ...onlyIn(newLines, oldLines, '+')];
 }
 
 async function readIfExists(path: string): Promise<string | null> {
