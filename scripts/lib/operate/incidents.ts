@@ -51,6 +51,14 @@ import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 import { readDownVmsText } from './affected.ts';
 
+/** Changes a KV value, but never creates one. Returns the new value, or null if there is none. */
+const updateIfPresent = <T>(
+	operator: OperatorContext,
+	key: string,
+	parse: KvValueParser<T>,
+	next: (current: T) => T,
+) => updateKvValue(operator, key, parse, (current) => current && next(current));
+
 /** Returns why a host must not be forgotten, or null if it may be. */
 function reasonNotToForget(host: string, world: World): string | null {
 	const up = networksListing(host, 'up', world);
@@ -69,12 +77,7 @@ function reasonNotToForget(host: string, world: World): string | null {
  * null if there is none.
  */
 const markIncidentForgotten = (host: string, forgotten: CommandRecord, operator: OperatorContext) =>
-	updateKvValue(
-		operator,
-		incidentKey(host),
-		parseIncident,
-		(openIncident) => openIncident && { ...openIncident, forgotten },
-	);
+	updateIfPresent(operator, incidentKey(host), parseIncident, (open) => ({ ...open, forgotten }));
 
 /**
  * Removes a host from all snapshots and deletes its overrides. Its incident is only marked for the
@@ -89,9 +92,9 @@ async function forgetEverywhere(
 	const key = escapeForKey(host);
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
-		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-			const next = snapshot && withoutHost(snapshot, host);
-			return snapshot && next && isSameJson(snapshot, next) ? snapshot : next;
+		await updateIfPresent(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+			const next = withoutHost(snapshot, host);
+			return isSameJson(snapshot, next) ? snapshot : next;
 		});
 	}
 	for (const folder of ['maintenance', 'recover']) {
@@ -122,8 +125,8 @@ async function forgetOnNetwork(
 			`Consul still lists ${host} as ${vector[network]} on the ${network} network, so it cannot be forgotten there.`,
 		);
 	}
-	await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-		return snapshot && { ...withoutHost(snapshot, host), maintenance: snapshot.maintenance };
+	await updateIfPresent(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		return { ...withoutHost(snapshot, host), maintenance: snapshot.maintenance };
 	});
 	const others = networks.filter((other) => other !== network);
 	const verdictIf = (health: 'up' | 'down') =>
@@ -139,14 +142,13 @@ async function forgetOnNetwork(
 	}
 	// If the matrix reaches a verdict without this network, the incident closes in the normal way.
 	if (!stored.incidents[host] || verdictIf('up') === 'none') return lines.join(' ');
-	if (others.some((other) => vector[other] !== 'up')) {
-		return [
-			...lines,
-			'Its incident stays open. Repeat this command once it is up on the other networks.',
-		].join(' ');
+	if (others.every((other) => vector[other] === 'up')) {
+		await markIncidentForgotten(host, forgotten, operator);
+		lines.push('Its incident will be closed within 10 s.');
+	} else {
+		lines.push('Its incident stays open. Repeat this command once it is up on the other networks.');
 	}
-	await markIncidentForgotten(host, forgotten, operator);
-	return [...lines, 'Its incident will be closed within 10 s.'].join(' ');
+	return lines.join(' ');
 }
 
 /** Makes probes use a host's new address, although another machine still answers at the old one. */
@@ -159,8 +161,8 @@ async function forgetOldAddress(
 	const lines: string[] = [];
 	for (const { network, address, moved_to } of addressChanges(host, world)) {
 		if (moved_to === null || network !== (onlyNetwork ?? network)) continue;
-		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-			return snapshot && withNewAddress(snapshot, host, moved_to);
+		await updateIfPresent(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+			return withNewAddress(snapshot, host, moved_to);
 		});
 		lines.push(
 			`On the ${network} network, ${host} is now probed at ${moved_to} instead of ${address}.`,
@@ -258,21 +260,21 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const question = 'This starts no VM. End the alert all the same? [y/N] ';
 	if (downVms && !values.yes && (await call.screen?.confirm?.(question)) === false)
 		throw new InputError('Nothing was changed.');
+	const isAbout = (other: { readonly host: string }) => other.host === host;
 	const poweredOffAndBack = powerOffsWithoutNotification({ stored, now }).filter(
 		({ needsOperator }) => needsOperator,
 	);
 	const closedWithProblem = [
 		...problemsOfReturnedHosts({ stored, now }),
 		...poweredOffAndBack,
-	].filter((other) => other.host === host);
+	].filter(isAbout);
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	const isAbout = (other: { readonly host: string }) => other.host === host;
 	const hasStoppedVms = hostsWithStoppedVms({ stored }).some(isAbout);
 	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(isAbout);
 	const markAcknowledged = <T extends object>(key: string, parse: KvValueParser<T>) =>
-		updateKvValue(operator, key, parse, (value) => value && { ...value, acknowledged });
+		updateIfPresent(operator, key, parse, (value) => ({ ...value, acknowledged }));
 	if (hasStoppedVms)
 		await markAcknowledged(annotationKey('vm-watch', host), annotationParsers['vm-watch']);
 	if (hasReturnedEarly)
@@ -280,28 +282,23 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
 	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const hasNetworkAlert = await hasAlertFromNetworks(host, operator);
-	const openIncident = await updateKvValue(
-		operator,
-		incidentKey(host),
-		parseIncident,
-		(incident) => {
-			if (
-				!incident ||
-				hasNetworkAlert ||
-				hasReturnedEarly ||
-				recoveryProblem(incident, now) ||
-				isFinishedByHand(incident) ||
-				stillSendsHeartbeats(incident)
-			) {
-				return incident && { ...incident, acknowledged };
-			}
-			if (hasEndedAlert) return incident;
-			const { state, masakari_status = state } = incident;
-			throw new InputError(
-				`The recovery of ${host} has the status "${masakari_status}" and needs no operator, so there is nothing to acknowledge.`,
-			);
-		},
-	);
+	const key = incidentKey(host);
+	const openIncident = await updateIfPresent(operator, key, parseIncident, (incident) => {
+		if (
+			hasNetworkAlert ||
+			hasReturnedEarly ||
+			recoveryProblem(incident, now) ||
+			isFinishedByHand(incident) ||
+			stillSendsHeartbeats(incident)
+		) {
+			return { ...incident, acknowledged };
+		}
+		if (hasEndedAlert) return incident;
+		const { state, masakari_status = state } = incident;
+		throw new InputError(
+			`The recovery of ${host} has the status "${masakari_status}" and needs no operator, so there is nothing to acknowledge.`,
+		);
+	});
 	if (!openIncident)
 		throw new InputError(`${host} has no open incident, so there is nothing to acknowledge.`);
 	return { text: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
