@@ -92,13 +92,8 @@ async function runSimulate(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
 	const renameNotice = 'simulate is now called: hostmonitor explain HOST --if NETWORK=HEALTH';
 	if (!positionals.every(isHealthArgument)) {
-		const explainArguments = positionals.map((arg) =>
-			isHealthArgument(arg) ? `--if=${arg}` : arg,
-		);
-		const argv =
-			values.config === undefined
-				? explainArguments
-				: [...explainArguments, `--config=${values.config}`];
+		const argv = positionals.map((arg) => (isHealthArgument(arg) ? `--if=${arg}` : arg));
+		if (values.config !== undefined) argv.push(`--config=${values.config}`);
 		const { text } = await explain.run({ ...call, argv });
 		return { text: `${text}\n${renameNotice}` };
 	}

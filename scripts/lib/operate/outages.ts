@@ -112,6 +112,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 		];
 	}
 	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
+	const closed = 'closed_at' in record ? record : undefined;
 	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
 	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
 	return [
@@ -143,10 +144,8 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 		[record.status_at, `evacuation status: ${masakari_status}`],
 		operatorCommandEvent('acknowledged', record.acknowledged),
 		operatorCommandEvent('forgotten', record.forgotten),
-		'closed_at' in record
-			? [record.closed_at, record.reason === 'returned' ? 'up again' : 'incident closed']
-			: [undefined, ''],
-		['closed_at' in record ? record.served_at : undefined, 'returned to service'],
+		[closed?.closed_at, closed?.reason === 'returned' ? 'up again' : 'incident closed'],
+		[closed?.served_at, 'returned to service'],
 	];
 }
 

@@ -59,11 +59,7 @@ function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[
 /**
  * Returns why a host must not be recovered despite the operator's request, or null if it may be.
  */
-function reasonToRefuse(
-	facts: HostFacts,
-	world: PlanContext,
-	{ hasIsOffOption = false } = {},
-): string | null {
+function reasonToRefuse(facts: HostFacts, world: PlanContext, hasIsOff: boolean): string | null {
 	const { name, vector, verdict, upDespiteConsul, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
@@ -76,7 +72,7 @@ function reasonToRefuse(
 	// The gate is evaluated here, because a view also stores the holds of `heartbeat` as `alive`.
 	const answering = gates.alive.check(facts, world);
 	if (answering) return `${name} cannot be recovered: ${causeText(answering)}. ${advice}`;
-	const addressChange = hasIsOffOption ? undefined : answeringOldAddress(facts, world);
+	const addressChange = hasIsOff ? undefined : answeringOldAddress(facts, world);
 	if (addressChange) {
 		const { text, details } = addressChangeFinding(facts, addressChange, world);
 		return `${text}\n${details && `${details}\n`}Only if you have seen that ${name} has no power, add --is-off.`;
@@ -143,14 +139,10 @@ function diskLossWarning({ host, name }: HostFacts, world: World): string | null
  * Describes the next steps. Only the first has a deadline: the grace period, plus 15 s for the next
  * check to finish. How long a BMC and Nova's heartbeat timeout take after that is not known here.
  */
-function nextStepsText(
-	facts: HostFacts,
-	world: World,
-	{ skipsFencing }: { readonly skipsFencing: boolean },
-): string {
+function nextStepsText(facts: HostFacts, world: World): string {
 	const { fencing } = world.settings;
 	const within = `within ${Math.ceil(hostGracePeriodMs(facts, world) / 1000) + 15} s`;
-	const needsBmc = fencing.mode !== 'none' && !skipsFencing;
+	const needsBmc = fencing.mode !== 'none' && !isDeclaredOff(facts, world);
 	const conditions = [
 		...(needsBmc
 			? [
@@ -179,7 +171,7 @@ function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	if (majorityDigest(world) !== world.digest) {
 		return `${name} may not be evacuated: most controllers have a different configuration from this one, and decide by theirs. To compare their digests, on each controller run: hostmonitor validate`;
 	}
-	return `${name}: ${nextStepsText(facts, world, { skipsFencing: isDeclaredOff(facts, world) })}`;
+	return `${name}: ${nextStepsText(facts, world)}`;
 }
 
 /**
@@ -196,20 +188,17 @@ export async function requestRecovery(
 		readonly 'dry-run'?: boolean;
 	},
 ): Promise<string> {
+	const { 'is-off': isOff = false } = values;
 	const operator = await call.open(call, values);
 	const observed = await observeWithMasakari(operator);
 	const hosts = resolveHosts(hostArguments, knownHosts(observed));
 	const override = createOverride(operator, call.env, why, timersMs.recoverLifetime);
 	const storeOverrides = async (target: OperatorContext) => {
 		for (const host of hosts) {
-			if (values['is-off']) {
+			if (isOff) {
 				const annotation = { version: 1, who: override.who, why, at: override.at } as const;
-				await updateKvValue(
-					target,
-					annotationKey('said-off', host),
-					annotationParsers['said-off'],
-					() => annotation,
-				);
+				const key = annotationKey('said-off', host);
+				await updateKvValue(target, key, annotationParsers['said-off'], () => annotation);
 			}
 			await updateKvValue(target, `recover/${escapeForKey(host)}`, parseHostOverride, () => ({
 				version: 1,
@@ -223,11 +212,8 @@ export async function requestRecovery(
 	const currentPlan = plan(await observe(dryRun, observed));
 	const facts = hosts.flatMap((host) => currentPlan.hosts.get(host) ?? []);
 	const context = contextOf(currentPlan);
-	const refusals = facts.flatMap(
-		(hostFacts) =>
-			reasonToRefuse(hostFacts, context, { hasIsOffOption: values['is-off'] ?? false }) ?? [],
-	);
-	if (values['is-off'] && refusals.length === 0) {
+	const refusals = facts.flatMap((hostFacts) => reasonToRefuse(hostFacts, context, isOff) ?? []);
+	if (isOff && refusals.length === 0) {
 		const signs = await Promise.all(
 			facts.map((hostFacts) => readSignsOfPower(hostFacts, operator)),
 		);

@@ -37,19 +37,9 @@ export const isOperatorsMaintenance = (
 ): maintenance is HostOverride =>
 	!!maintenance && maintenance.why !== reason && isInForce(maintenance, now);
 
-export interface FenceTestHolds {
-	/** Throws an InputError if another test has its pause. */
-	pause(): Promise<void>;
-	resume(): Promise<void>;
-	/** Puts a host into maintenance, unless an operator has done that. */
-	startMaintenance(host: string): Promise<void>;
-	/** Ends the test's maintenance of a host. Returns false if an operator's remains. */
-	endMaintenance(host: string): Promise<boolean>;
-	/** Renews the pause and the host's maintenance until `step` has ended, unless they were ended. */
-	renewDuring<T>(host: string, step: Promise<T>): Promise<T>;
-}
+export type FenceTestHolds = ReturnType<typeof openFenceTestHolds>;
 
-export function openFenceTestHolds(operator: OperatorContext, { env }: Call): FenceTestHolds {
+export function openFenceTestHolds(operator: OperatorContext, { env }: Call) {
 	const { clock } = operator;
 	const updatePause = (next: (current: Override | undefined) => Override | null) =>
 		updateKvValue<Pauses>(operator, 'paused', parsePauses, (stored) => {
@@ -75,6 +65,7 @@ export function openFenceTestHolds(operator: OperatorContext, { env }: Call): Fe
 			),
 		]);
 	return {
+		/** Throws an InputError if another test has its pause. */
 		pause: async () => {
 			const own = createOverride(operator, env, reason, pauseMs);
 			pausedAt = own.at;
@@ -84,12 +75,15 @@ export function openFenceTestHolds(operator: OperatorContext, { env }: Call): Fe
 			});
 		},
 		resume: async () => void (await updatePause(() => null)),
-		startMaintenance: async (host) => {
+		/** Puts a host into maintenance, unless an operator has done that. */
+		startMaintenance: async (host: string) => {
 			const own = createOverride(operator, env, reason, maintenanceMs);
 			await updateMaintenance(host, { version: 1, ...own });
 		},
-		endMaintenance: async (host) => (await updateMaintenance(host, null)) === null,
-		renewDuring: async (host, step) => {
+		/** Ends the test's maintenance of a host. Returns false if an operator's remains. */
+		endMaintenance: async (host: string) => (await updateMaintenance(host, null)) === null,
+		/** Renews the pause and the host's maintenance until `step` has ended, unless they were ended. */
+		renewDuring: async <T>(host: string, step: Promise<T>) => {
 			let renewal: Promise<unknown> = Promise.resolve();
 			const stop = clock.every(renewalMs, () => {
 				renewal = renewal.then(() => renew(host));
