@@ -368,13 +368,9 @@ function alarmOf({ recorder, testbed }: FinishedRun): FailureReport['alarm'] {
 		if (level < 2 || checks[i - 1]?.level === 2) return [];
 		const end = checks.find((check) => check.at > at && check.level < 2);
 		const seconds = end ? end.at - at : null;
-		return [
-			{
-				at,
-				seconds,
-				text: `after ${roughDurationText(at)}, ${seconds === null ? 'until an operator acts' : `for ${roughDurationText(seconds)}`}`,
-			},
-		];
+		const length =
+			seconds === null ? 'until an operator acts' : `for ${roughDurationText(seconds)}`;
+		return [{ at, seconds, text: `after ${roughDurationText(at)}, ${length}` }];
 	});
 	return alarms.sort((a, b) => (b.seconds ?? Infinity) - (a.seconds ?? Infinity))[0] ?? null;
 }

@@ -13,6 +13,7 @@ import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { isSameJson, type Stored } from '../../../handlers/lib/model/world.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { isObject } from '../../../handlers/lib/schema/parse.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { resolveOneHost } from '../cli/host-arguments.ts';
@@ -61,11 +62,9 @@ function withValue(
 	[key, ...rest]: readonly string[],
 	replacement: unknown,
 ): unknown {
-	const isSection = (candidate: unknown): candidate is object =>
-		typeof candidate === 'object' && candidate !== null && !Array.isArray(candidate);
-	const old = isSection(value) ? value : {};
-	if (key === undefined) return isSection(replacement) ? { ...old, ...replacement } : replacement;
-	return { ...old, [key]: withValue(Reflect.get(old, key), rest, replacement) };
+	const old = isObject(value) ? value : {};
+	if (key === undefined) return isObject(replacement) ? { ...old, ...replacement } : replacement;
+	return { ...old, [key]: withValue(old[key], rest, replacement) };
 }
 
 function withSetting(value: unknown, setting: string): unknown {

@@ -99,22 +99,16 @@ function canThrottle({ testbed, recorder: { lostNetworks, states, checks } }: Ac
 		states.changes.at(-1),
 		checks.at(-1),
 	];
-	if (
-		latestEvents.some(
-			(event) =>
-				event &&
-				event.at <= testbed.elapsedSeconds &&
-				testbed.elapsedSeconds - event.at < throttleAfterSeconds,
-		)
-	)
-		return false;
+	const now = testbed.elapsedSeconds;
+	const isRecent = (at: number) => at <= now && now - at < throttleAfterSeconds;
+	if (latestEvents.some((event) => event && isRecent(event.at))) return false;
 	const { holds, view } = testbed.firstWorkingController?.lastPlan ?? {};
 	const isAboutToBeReported = (host: string) =>
 		['suspect', 'fencing'].includes(states.currentOf(host)) ||
 		view?.hosts.get(host)?.power?.answer === 'off';
 	return (
-		testbed.elapsedSeconds > 0 &&
-		testbed.elapsedSeconds < testbed.operatorArrivesAt - 10 &&
+		now > 0 &&
+		now < testbed.operatorArrivesAt - 10 &&
 		![...(holds?.keys() ?? [])].some(isAboutToBeReported)
 	);
 }
@@ -278,11 +272,8 @@ async function simulateOperator(
 			);
 			// A command that has helped is repeated: its override may expire before a whole rack is
 			// reported.
-			if (
-				!kind ||
-				operatorActions.findLast((candidate) => candidate.kind === kind)?.reported.length === 0
-			)
-				break;
+			const previous = operatorActions.findLast((action) => action.kind === kind);
+			if (!kind || previous?.reported.length === 0) break;
 			operatorActions.push(await runOperatorAction(kind, waitingHosts(), run));
 		}
 	};

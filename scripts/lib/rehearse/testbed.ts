@@ -19,12 +19,9 @@ export interface InjectedEvent {
 	readonly text: string;
 }
 
-interface FailureTimes {
+interface StopOptions {
 	readonly at?: number;
 	readonly until?: number;
-}
-
-interface StopOptions extends FailureTimes {
 	readonly state?: Exclude<MachineState, 'running' | 'booting'>;
 	/** Its BMC answers no more. */
 	readonly withBmc?: true;
@@ -128,10 +125,6 @@ export class Testbed {
 
 	// Failures
 
-	#addEvent(at: number, hosts: readonly string[], text: string): void {
-		this.injectedEvents.push({ at, hosts, text });
-	}
-
 	/** Applies a fault to each host at that time. */
 	#inject(hosts: readonly string[], text: string, at: number, fault: (host: string) => void): void {
 		const { time } = this.cloud;
@@ -146,14 +139,14 @@ export class Testbed {
 		time.at(warmUpSeconds + at, () =>
 			hosts.length > 1 ? applyToAll() : time.withFixedRandom(typicalRandom, applyToAll),
 		);
-		this.#addEvent(at, hosts, text);
+		this.injectedEvents.push({ at, hosts, text });
 	}
 
 	/** Disconnects running hosts from all networks, or from one. */
 	cut(
 		hosts: readonly string[],
 		text: string,
-		{ until = Infinity, on }: Pick<FailureTimes, 'until'> & { readonly on?: string },
+		{ until = Infinity, on }: { readonly until?: number; readonly on?: string },
 	): void {
 		const { networks, engine } = this.cloud;
 		if (this.input.settings.fencing.mode === 'none') engine.waitSeconds = masakariWaitSeconds;
@@ -181,8 +174,8 @@ export class Testbed {
 
 	makeMasakariUnreachable(until: number): void {
 		this.cloud.masakari.makeUnreachable(warmUpSeconds, warmUpSeconds + until);
-		this.#addEvent(0, [], "Masakari's API becomes unavailable");
-		this.#addEvent(until, [], "Masakari's API is available again");
+		this.injectedEvents.push({ at: 0, hosts: [], text: "Masakari's API becomes unavailable" });
+		this.injectedEvents.push({ at: until, hosts: [], text: "Masakari's API is available again" });
 	}
 
 	whenReported(host: string, action: (at: number) => void): void {

@@ -41,9 +41,8 @@ function operatorStepsText(
 			? `  An operator responds after ${roughDurationText(operatorArrivesAt)}. The health check shows:`
 			: '  The health check now shows:',
 		...check.map((line) => `    ${line}`),
-		...(command
-			? [`  ${action}:`, `    ${command}`, `  Result: ${result}.`]
-			: [`  ${action}.`, `  Result: ${result}.`]),
+		...(command ? [`  ${action}:`, `    ${command}`] : [`  ${action}.`]),
+		`  Result: ${result}.`,
 	]);
 	const alarmSentences = alarm ? [`The health check is critical ${alarm.text}.`] : [];
 	return [wrap([...why, ...alarmSentences].join(' ')), ...steps].join('\n');
