@@ -583,8 +583,8 @@
 
 - name: grace-period-not-restarted
   breaks: "A host without storage is recovered at the moment when it becomes unreachable."
-  find: "hasBecomeUnreachable || isRejoining ||"
-  replace: "isRejoining ||"
+  find: "return wasReachableSinceLastCycle(outages, last) && !isPowerOffCommitted(incident);"
+  replace: "return false;"
   test: "the grace period restarts when a host becomes unreachable, however long storage was down before (I1)"
 
 - name: stale-reach-check-hides-switch
@@ -1462,7 +1462,7 @@
 
 - name: block-of-running-host
   breaks: "A host is blocked although a network does not have it down."
-  find: "|| !isOpen || !isDownForBlock(facts, world) )"
+  find: "|| !isOpen || !isDownForBlock(facts, world))"
   replace: "|| !isOpen)"
   test: "a host that is not down on the hub and on the storage network is not blocked"
 
@@ -1516,7 +1516,7 @@
 
 - name: block-never-expires
   breaks: "A block is a proof although it may have been removed since."
-  find: "Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime"
+  find: "Math.abs(world.now - confirmedAt) <= timersMs.fencingProofLifetime"
   replace: "confirmedAt > 0"
   test: "a block that was confirmed over a minute ago is set again before the notification"
 

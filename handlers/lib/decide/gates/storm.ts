@@ -32,6 +32,7 @@ import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState, OutageStarts } from '../../model/view.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
+import { observationGapsOn } from '../host/observation-gaps.ts';
 import { emptiedHosts } from '../host/out-of-service.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
 import { isPlannedOutage } from '../host/probes.ts';
@@ -47,7 +48,6 @@ import {
 } from '../host/state.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
-import { observationGapsOn } from './observation-gaps.ts';
 
 /** The host whose recovery is in question. */
 interface Candidate extends OutageStarts {

@@ -15,8 +15,8 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { observationGapsOn } from '../gates/observation-gaps.ts';
 import { hasRecentHeartbeat } from './heartbeats.ts';
+import { observationGapsOn } from './observation-gaps.ts';
 import { emptiedHosts, isOutOfService } from './out-of-service.ts';
 import {
 	isNewOutage,

@@ -10,9 +10,9 @@
 import { timers } from '../../model/timers.ts';
 import type { ObservationGap, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
-import { evaluateHost } from '../host/evaluate.ts';
-import { isPlannedOutage, probeAddress } from '../host/probes.ts';
-import { ownView } from '../host/state.ts';
+import { evaluateHost } from './evaluate.ts';
+import { isPlannedOutage, probeAddress } from './probes.ts';
+import { ownView } from './state.ts';
 
 /** Returns the gap in which no cycle ran, if this is the first cycle after it. */
 function gapWithoutCycles(world: World): ObservationGap | null {
