@@ -41,7 +41,7 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 			...(isUnconfirmed && { unconfirmed: true as const }),
 		};
 		const all = Object.values(snapshots);
-		const { upDespiteConsul, verdict, incident } = hosts.get(name) ?? {};
+		const { upDespiteConsul, verdict = 'none', incident } = hosts.get(name) ?? {};
 		const isUp = upDespiteConsul
 			? upDespiteConsul.length > 0 || isUpInCatalog(name, world)
 			: all.some(({ up }) => up[name] !== undefined);

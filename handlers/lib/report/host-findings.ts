@@ -72,7 +72,13 @@ export function failedHostLevel(
 	const mayBeFenced =
 		(isPowerOffCommitted(incident) && wasPowerOffSent(incident)) ||
 		mayBeBlocked(facts, world.stored);
-	const isIntentional = holds.some(({ gate }) => gates[gate].isIntentional);
+	// Such a host has no holds either.
+	const isIntentional =
+		lastOutageStart(hostState) === null
+			? Object.values(gates).some(
+					(gate) => gate.isIntentional && gate.check(facts, { ...world, states: new Map() }),
+				)
+			: holds.some(({ gate }) => gates[gate].isIntentional);
 	if (isIntentional && (!mayBeFenced || incident?.acknowledged)) return 1;
 	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
 	if (isDownOnPurpose && mayBeInRepair(host, hostState, world)) return 2;
@@ -122,7 +128,6 @@ function undecidedHostLevel(
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
 	const isPaused = pausesInForce(world).length > 0;
 	if (hostState && isLastKnownFailed(hostState)) {
-		if (isPaused && lastOutageStart(hostState) === null) return 1;
 		// Its holds are the last known, and the operator's may have ended since.
 		const holds = hostState.holds.filter(
 			({ gate }) => gate !== 'maintenance' && (gate !== 'paused' || isPaused),

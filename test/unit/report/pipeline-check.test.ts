@@ -156,6 +156,18 @@ test('a host whose verdict is undecided for 30 s is critical (I9)', () => {
 	);
 	assert.deepEqual(late, [[1], [2]]);
 });
+test('a failed host that is undecided since a reboot is critical, unless its hold is intended', () => {
+	const view = { ...planAfter(10, dead).view, bootId: 'the previous boot' };
+	const levelWith = (spec: WorldSpec) => {
+		const result = planFromView({ ...dead, unreadable: ['storage'], ...spec }, 0, view);
+		return decidePipelineFindings(result).find(({ host }) => host === 'n1')?.level;
+	};
+	const paused = { kv: { pauses: { ann: overrideOf() } } };
+	assert.deepEqual(
+		[{}, paused, { settings: { mode: 'observe' } } as const].map(levelWith),
+		[2, 1, 1],
+	);
+});
 test('a failed host is critical if the storage network cannot be read', () => {
 	const found = summaries(planAfter(60, { ...dead, unreadable: ['storage'] }));
 	assert.deepEqual(found, [

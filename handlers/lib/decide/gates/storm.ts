@@ -205,11 +205,12 @@ export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	if (incident || isInStorm(host, context)) return null;
 	const { networks } = context.settings;
 	const own = failureStartsOf(host, context);
-	// A gap that began after the failure was observed has hidden nothing about it (I18).
+	// A later gap has hidden nothing (I18). The neighbours of a reachable host are masked at first.
+	const skew = isUpNowhere(vector) ? timers.detectionSkew : timers.reachCheckTrustedAfter;
 	const isLostInGap = (network: string) =>
 		observationGapsOn(network, context).some(
 			({ began, ended }) =>
-				(began === 0 || began <= own.latest + timers.detectionSkew) &&
+				(began === 0 || began <= own.latest + skew) &&
 				own.first - (ended ?? context.uptime) <= timers.stormWindow,
 		);
 	if (isUpNowhere(vector))

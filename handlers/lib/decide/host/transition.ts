@@ -242,9 +242,10 @@ function dateOutage(
 	// Reach checks pass for some seconds after their link has failed. The outage then began when
 	// Consul detected it, which is also how the outages of the host's neighbours are dated.
 	const maskedAt = (last && maskedSince(host, last, world)) ?? uptime;
-	const maskedSeconds = (last?.undecidedSince ?? uptime) - maskedAt;
-	const detectedAt = maskedSeconds < timers.reachCheckTrustedAfter ? maskedAt : uptime;
-	const latest = Math.min(detectedAt, recordedStart);
+	// A gap may have hidden the end of those seconds.
+	const gapAt = last?.undecidedSince ?? 0;
+	const wasStale = (gapAt > maskedAt ? gapAt : uptime) - maskedAt < timers.reachCheckTrustedAfter;
+	const latest = Math.min(wasStale ? maskedAt : uptime, recordedStart);
 
 	// A host that flaps for ever must not hold others for ever. Its previous outage always counts.
 	const earlier = last && isFailedOrCoolingDown(last, uptime) ? outageStartsOf(last) : null;

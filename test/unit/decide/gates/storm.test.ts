@@ -408,6 +408,18 @@ test('a partly reachable host that fails just after an observation gap waits unt
 	assert.deepEqual(plannedNotifications(planFromView(storageDown, 700, view)), ['n1']);
 });
 
+test('a gap holds a partly reachable host if it began while its neighbours may have been masked (I18)', () => {
+	const gatesAfterGapFrom = (began: number) =>
+		closedGatesOf(
+			planAfterTimeline([
+				[0, storageDown],
+				[began, withUnreadable('storage')],
+				[400, storageDown],
+			]),
+		);
+	assert.deepEqual([30, 40].map(gatesAfterGapFrom), [['gap'], []]);
+});
+
 for (const [what, cycles] of [
 	['an unreachable host if it was on one network only', [...gapCycles(400), [410, dead]]],
 	['a host that fails more than two minutes later', [...gapCycles(400), [521, storageDown]]],
