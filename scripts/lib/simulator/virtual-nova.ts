@@ -37,6 +37,8 @@ type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isFor
 interface Service {
 	/** Whether nova-compute runs. */
 	isStarted: boolean;
+	/** Each start begins a new series of heartbeats. */
+	starts: number;
 	flags: ServiceFlags;
 	/** By Nova's clock. An edit moves it, too. */
 	updatedAt: number;
@@ -85,7 +87,13 @@ export class VirtualNova {
 		this.#network = network;
 		this.#cloud = cloud;
 		for (const host of cloud.hosts) {
-			const service = { isStarted: true, flags: inService, updatedAt: 0, lastHeartbeatAt: 0 };
+			const service = {
+				isStarted: true,
+				starts: 0,
+				flags: inService,
+				updatedAt: 0,
+				lastHeartbeatAt: 0,
+			};
 			this.#services.set(host, service);
 			this.addVm(host);
 			const phase = cloud.randomOf(`nova ${host}`).random();
@@ -215,8 +223,10 @@ export class VirtualNova {
 
 	#reportEvery(host: string, firstSeconds: number): void {
 		const { time } = this.#cloud;
+		const service = this.serviceOf(host);
+		const { starts } = service;
 		time.after(firstSeconds, () => {
-			const service = this.serviceOf(host);
+			if (service.starts !== starts) return;
 			if (this.sendsHeartbeats(host)) {
 				service.lastHeartbeatAt = time.seconds;
 				service.updatedAt = time.seconds + this.clockErrorSeconds;
@@ -255,7 +265,10 @@ export class VirtualNova {
 			for (const vm of stoppedVms()) vm.status = 'SHUTOFF';
 			journal.emit('change', host);
 		};
-		this.serviceOf(host).isStarted = true;
+		const service = this.serviceOf(host);
+		[service.isStarted, service.starts] = [true, service.starts + 1];
+		// Nova's `INITIAL_REPORTING_DELAY`.
+		this.#reportEvery(host, 5);
 		for (const evacuation of this.evacuations) {
 			if (evacuation.from !== host || evacuation.status !== 'done') continue;
 			evacuation.status = 'completed';

@@ -45,6 +45,7 @@ export function judgeAction(
 	if (action === 'power-off' && history('announces-dump', host).age > delay + 15) {
 		verdicts.judge('needless/dump-lost', `${what} while its crash kernel announces a dump`, {
 			...always,
+			'history-lost-with-kv': () => history('kv-lost').was(delay + 15),
 			'kdump-needs-nova': () => wasNovaAway(world, 60),
 			'no-quorum': () => history('quorum').age < 30,
 			'forgotten-by-consul': () =>

@@ -231,6 +231,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
+			// No nova-compute is left to take a VM.
+			!hosts.some((one) => history('heard', one).isTrue) ||
 			// The pause after a refusal grows to 5 min.
 			history('masakari-refuses').was(300),
 		'history-lost-with-kv': () =>
