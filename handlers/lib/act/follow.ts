@@ -68,7 +68,7 @@ async function readVmCount(
 	watched: readonly string[],
 	{ nova }: Context,
 	now: () => number,
-): Promise<{ vms: VmCount; evacuations: readonly Evacuation[] } | null> {
+): Promise<{ vms: VmCount | null; evacuations: readonly Evacuation[] } | null> {
 	const { name, vms: previousCount } = incident;
 	// What happens to VMs after all have run again is not part of this recovery.
 	if (previousCount?.total && hasMovedAllVms(incident)) return null;
@@ -98,7 +98,8 @@ async function readVmCount(
 		runningBefore,
 		watched,
 	);
-	return { vms, evacuations: evacuations.value };
+	// The previous count is returned if there can be no new one.
+	return { vms: vms === previousCount ? null : vms, evacuations: evacuations.value };
 }
 
 /**

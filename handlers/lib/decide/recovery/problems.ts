@@ -1,5 +1,6 @@
 import {
 	type CommandRecord,
+	failureTimeMs,
 	hostOfRecord,
 	type Incident,
 	nonPowerProofOf,
@@ -55,17 +56,12 @@ const maxMoveMs = 90_000;
  * Returns the wait between notification and evacuation that would be enough for Masakari. Returns
  * null unless its current wait took most of the time between the failure and the first running VM.
  */
-export function suggestedMasakariWaitSeconds({
-	failed_at,
-	opened_at,
-	notified_at,
-	vms,
-	nova,
-}: Incident): number | null {
+export function suggestedMasakariWaitSeconds(incident: Incident): number | null {
+	const { notified_at, vms, nova } = incident;
 	const firstAt = vms?.first_at;
 	if (firstAt === undefined || notified_at === undefined) return null;
 	const waitedMs = firstAt - notified_at;
-	if (waitedMs < maxMoveMs || waitedMs < notified_at - (failed_at ?? opened_at)) return null;
+	if (waitedMs < maxMoveMs || waitedMs < notified_at - failureTimeMs(incident)) return null;
 	// Without `forced_down`, Masakari has to wait for Nova's own `service_down_time`.
 	return nova?.down_at === undefined ? 60 : 0;
 }
