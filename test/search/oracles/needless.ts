@@ -75,6 +75,11 @@ export function judgeAction(
 		const wasShownAlive = history('shown-alive', host).longestBetween(lostAt + 25, now) >= 20;
 		verdicts.judge('needless/healthy-host', `${what}, whose VMs were serving`, {
 			...always,
+			// The cycles do not wait for a slow Nova, so they cannot find the heartbeats again.
+			'history-lost-with-kv': () =>
+				history('kv-lost').beganAt > lostAt &&
+				history('nova-slow').isTrue &&
+				history('nova-slow').age > now - history('kv-lost').beganAt - 20,
 			'heartbeats-not-readable': () =>
 				history('link-down', host, 'management').was(delay + 90) ||
 				(isAgentFault && !wasShownAlive),

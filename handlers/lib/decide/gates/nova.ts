@@ -37,6 +37,8 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 				phaseOf(facts.last) !== 'failed'
 			);
 		if (incident || hasRecoverOverride(world, host)) return true;
+		// Otherwise that hold would outlast the heartbeats during a maintenance.
+		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
 		return isFailed && (!isPlannedOutage(facts) || emptied?.has(host) === true);
 	});
