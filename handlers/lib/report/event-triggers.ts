@@ -10,6 +10,7 @@ import { liveViews, phaseOf, returnedAt } from '../decide/host/state.ts';
 import { controllersWithoutView } from '../decide/host/vote.ts';
 import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
+import { isAboutToBeLifted } from '../decide/recovery/block.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
@@ -286,6 +287,11 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
+	// Its VMs may have I/O errors, which is recorded when the block is lifted.
+	const awaitsLifting = (host: string) => {
+		const block = stored.annotations.blocked[host]?.value;
+		return !!block && !stored.incidents[host] && isAboutToBeLifted(host, block, world);
+	};
 	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
 	return {
 		triggers: [
@@ -316,7 +322,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			);
 		},
 		isFailed,
-		hasAlarm: (host) => hasVmAlert(host, vmAlerts),
+		hasAlarm: (host) => hasVmAlert(host, vmAlerts) || awaitsLifting(host),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
 	};
