@@ -226,12 +226,19 @@ test(`${source.version} can read every value that was stored, and all controller
 	assert.equal(new Set(views.map(({ value }) => value.digest)).size, 1);
 });
 
+/** The words of 0.4.0 and earlier, whose checks are critical between a POST and its record. */
+const earlierPageDuringPost =
+	/Not evacuated yet: .*is still recording that|its answer is being read/;
+
 test('no check was critical, or mentioned anything but the dead hosts and the pause', (t) => {
 	for (const line of checkLines) t.diagnostic(line);
 	assert.ok(checkLines.size > 0);
 	assert.doesNotMatch([...checkLines].join('\n'), findingLinePattern('held-by-outvoted'));
 	assert.deepEqual(
-		[...checkLines].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
+		[...checkLines].filter(
+			(line) =>
+				!/^warning: .*(compute-[123]|the way back)/.test(line) && !earlierPageDuringPost.test(line),
+		),
 		[],
 	);
 });
