@@ -98,8 +98,7 @@ async function readVmCount(
 		runningBefore,
 		watched,
 	);
-	// The previous count is returned if there can be no new one.
-	return { vms: vms === previousCount ? null : vms, evacuations: evacuations.value };
+	return { vms, evacuations: evacuations.value };
 }
 
 /**

@@ -10,7 +10,7 @@ import { liveViews, phaseOf, returnedAt } from '../decide/host/state.ts';
 import { controllersWithoutView } from '../decide/host/vote.ts';
 import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
-import { isAboutToBeLifted, mayBeBlocked } from '../decide/recovery/block.ts';
+import { isAboutToBeLifted, mayBeFenced } from '../decide/recovery/block.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
@@ -24,7 +24,6 @@ import {
 	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
-	wasPowerOffSent,
 } from '../model/incident.ts';
 import type { View } from '../model/view.ts';
 import { pausesInForce, type World } from '../model/world.ts';
@@ -243,11 +242,8 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 	}
 	if (incident || verdict !== 'none') {
 		const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
-		// A maintenance does not end the alarm about VMs that we have stopped (I16).
-		const isFenced = wasPowerOffSent(incident) || mayBeBlocked({ host, incident }, world.stored);
-		return (maintenance && (!isFenced || incident?.acknowledged)) || !isListed
-			? 'excluded'
-			: 'failed';
+		const needsOperator = mayBeFenced({ host, incident }, world.stored) && !incident?.acknowledged;
+		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
 	}
 	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
 	return hasVmAlert(host, findings) ? 'unsettled' : 'back';

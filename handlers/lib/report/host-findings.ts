@@ -23,7 +23,7 @@ import {
 import { otherViews } from '../decide/host/vote.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
-import { mayBeBlocked } from '../decide/recovery/block.ts';
+import { mayBeFenced } from '../decide/recovery/block.ts';
 import { isBlockable } from '../decide/recovery/block-address.ts';
 import {
 	blockAfterEnd,
@@ -32,7 +32,6 @@ import {
 } from '../decide/recovery/dark-hosts.ts';
 import type { Finding, HeldHostFacts } from '../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../model/health.ts';
-import { isPowerOffCommitted, wasPowerOffSent } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
@@ -68,18 +67,15 @@ export function failedHostLevel(
 	// After this controller's reboot an undecided host stays undated, and counts from the boot.
 	const outageStart = lastOutageStart(hostState) ?? graceStartOf(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
-	// The operator who wants a hold may not know that we have stopped the host's VMs (I16).
-	const mayBeFenced =
-		(isPowerOffCommitted(incident) && wasPowerOffSent(incident)) ||
-		mayBeBlocked(facts, world.stored);
-	// Such a host has no holds either.
+	const isFenced = mayBeFenced(facts, world.stored);
+	// An undated host has no holds, so its gates are evaluated here.
 	const isIntentional =
 		lastOutageStart(hostState) === null
 			? Object.values(gates).some(
 					(gate) => gate.isIntentional && gate.check(facts, { ...world, states: new Map() }),
 				)
 			: holds.some(({ gate }) => gates[gate].isIntentional);
-	if (isIntentional && (!mayBeFenced || incident?.acknowledged)) return 1;
+	if (isIntentional && (!isFenced || incident?.acknowledged)) return 1;
 	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
 	if (isDownOnPurpose && mayBeInRepair(host, hostState, world)) return 2;
 	if (isDownOnPurpose) {
@@ -96,7 +92,7 @@ export function failedHostLevel(
 	const isUnheld = holds.every((hold) => isLeftToPeer(hold, world));
 	const waitMs = Math.max(
 		settings.confirmMs,
-		isUnheld ? gracePeriodMs(mayBeFenced && incident ? incident.vector : vector, settings) : 0,
+		isUnheld ? gracePeriodMs(isFenced && incident ? incident.vector : vector, settings) : 0,
 	);
 	return ageSeconds * 1000 < 2 * waitMs ? 1 : 2;
 }

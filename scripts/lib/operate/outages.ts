@@ -15,6 +15,7 @@ import { healthText, timeText, vmRecoveryText } from '../../../handlers/lib/mess
 import {
 	type ClosedIncident,
 	type CommandRecord,
+	failureTimeMs,
 	type HeldOutage,
 	hostOfRecord,
 	type Incident,
@@ -162,7 +163,7 @@ function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
 const secondsBetween = (from: number, to: number) => Math.max(0, Math.round((to - from) / 1000));
 
 const startOf = (record: OutageRecord): number =>
-	'attempt' in record ? (record.failed_at ?? record.opened_at) : record.failed_at;
+	'attempt' in record ? failureTimeMs(record) : record.failed_at;
 
 function outageOf(host: string, record: OutageRecord, now: number): Outage {
 	const incident = 'attempt' in record ? record : undefined;

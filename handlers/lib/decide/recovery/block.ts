@@ -14,6 +14,7 @@ import {
 	finalStatuses,
 	type Incident,
 	nonPowerProofOf,
+	wasPowerOffSent,
 } from '../../model/incident.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
@@ -50,6 +51,10 @@ export function mayBeBlocked(facts: HostWithIncident, stored: Stored): boolean {
 	const block = blockOfIncident(facts, stored);
 	return block !== undefined && (block.confirmed_at !== undefined || block.listed !== false);
 }
+
+/** Whether we may have stopped the host's VMs, which no hold by an operator may hide (I16). */
+export const mayBeFenced = (facts: HostWithIncident, stored: Stored): boolean =>
+	wasPowerOffSent(facts.incident) || mayBeBlocked(facts, stored);
 
 /** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
 export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: World): boolean {

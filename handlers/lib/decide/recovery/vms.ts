@@ -154,7 +154,7 @@ export function countVms(
 	now: number,
 	runningBefore?: readonly string[],
 	watched: readonly string[] = [],
-): VmCount {
+): VmCount | null {
 	const mustRun = (vm: Vm) =>
 		runningBefore
 			? runningBefore.includes(vm.id)
@@ -168,9 +168,9 @@ export function countVms(
 		return hasEvacuation && !moved.has(id) && !located.some((vm) => vm.id === id);
 	});
 	// Once the host is back, its nova-compute marks the evacuations as `completed`, and the moved VMs
-	// can no longer be identified. Keep the previous count.
+	// can no longer be identified, or counted.
 	if (!runningBefore && previous && located.length < previous.total && moved.size === 0)
-		return previous;
+		return null;
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');
 	const hasProgress = running > (previous?.running ?? 0);

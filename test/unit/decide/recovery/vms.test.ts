@@ -54,13 +54,8 @@ for (const [name, evacuations, onSource, onTargets, expected] of [
 	['there were none', [], [], [], { running: 0, total: 0 }],
 ] as const) {
 	test(`VMs are counted if ${name}`, () => {
-		const { running, total, failed, why } = countVms(
-			undefined,
-			evacuations,
-			onSource,
-			onTargets,
-			now,
-		);
+		const { running, total, failed, why } =
+			countVms(undefined, evacuations, onSource, onTargets, now) ?? assert.fail();
 		assert.deepEqual({ running, total, failed, why }, { failed: 0, why: [], ...expected });
 	});
 }
@@ -76,11 +71,12 @@ test('of many failed VMs, the first five are named', () => {
 	});
 });
 
-test('the times of the first and the last running VM are kept, also after the host is back', () => {
-	const first = countVms(undefined, [moved('a')], [vm('b')], [vm('a')], now);
-	const both = countVms(first, [moved('a'), moved('b')], [], [vm('a'), vm('b')], now + 5000);
+test('the times of the first and the last running VM are kept, and no count replaces them once the host is back', () => {
+	const first = countVms(undefined, [moved('a')], [vm('b')], [vm('a')], now) ?? assert.fail();
+	const both =
+		countVms(first, [moved('a'), moved('b')], [], [vm('a'), vm('b')], now + 5000) ?? assert.fail();
 	assert.deepEqual([both.first_at, both.last_at], [now, now + 5000]);
-	assert.equal(countVms(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), both);
+	assert.equal(countVms(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), null);
 });
 
 const incomplete: VmCount = { total: 3, running: 1, failed: 1, why: ['x'] };
@@ -122,14 +118,9 @@ for (const [name, seconds, nova, expected] of [
 
 test('with a baseline, VMs are counted while they move, if they were stopped, and after the host is back', () => {
 	const evacuations = [moved('a', 'accepted'), moved('b'), moved('c', 'completed')];
-	const { running, total } = countVms(
-		undefined,
-		evacuations,
-		[],
-		[vm('b', 'SHUTOFF'), vm('c')],
-		now,
-		['a', 'b', 'c'],
-	);
+	const { running, total } =
+		countVms(undefined, evacuations, [], [vm('b', 'SHUTOFF'), vm('c')], now, ['a', 'b', 'c']) ??
+		assert.fail();
 	assert.deepEqual([running, total], [1, 3]);
 });
 
