@@ -294,18 +294,21 @@ const service = {
 	id: 's',
 	host: 'n1',
 	isUp: true,
+	isEnabled: true,
 	isForcedDown: false,
 	disabledReason: null,
 	updatedAt: now,
 };
-for (const [name, status, isEnabled, expected] of [
-	['Masakari has disabled it', 'running', false, null],
-	['Nova may schedule VMs to it', 'new', true, reasons.inServiceAgain],
+for (const [name, status, flags, expected] of [
+	['Masakari has disabled it', 'running', { isEnabled: false }, null],
+	['Nova may schedule VMs to it', 'new', {}, reasons.inServiceAgain],
+	['Nova has it down, and Masakari has not begun', 'new', { isUp: false }, null],
+	['somebody has enabled it since', 'running', { isUp: false }, reasons.inServiceAgain],
 	['Nova does not answer, and Masakari has begun', 'error', null, null],
 	['Nova does not answer, and Masakari has not begun', 'new', null, reasons.serviceUnknown],
 ] as const) {
 	test(`a host that was not forced down ${expected ? 'keeps its power' : 'may be powered off again'} if ${name}`, () => {
-		const found = isEnabled === null ? null : { ...service, isEnabled };
+		const found = flags && { ...service, ...flags };
 		assert.equal(powerOffObjection(notifiedIncidentOf('n1', 0), status, found), expected);
 	});
 }

@@ -91,8 +91,8 @@ export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored'>) =>
 
 /**
  * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
- * Either is null if it could not be read. The evacuation must be unfinished, and the host must be
- * disabled or forced down in Nova. Otherwise it may have new VMs, which the power-off would kill.
+ * Either is null if it could not be read. The evacuation must be unfinished, and Nova must give
+ * the host no VMs, which the power-off would kill.
  * Without Nova's answer that is assumed only if Masakari has begun, and we did not force it down.
  */
 export function powerOffObjection(
@@ -108,7 +108,9 @@ export function powerOffObjection(
 	}
 	// Masakari disables the host as soon as it takes up the notification.
 	if (service === null) return status === 'new' ? reasons.serviceUnknown : null;
-	return service.isEnabled && !service.isForcedDown ? reasons.inServiceAgain : null;
+	// Until then, a host that is down in Nova gets no VMs either, and Nova would evacuate it.
+	const mayGetVms = service.isEnabled && (service.isUp || status !== 'new');
+	return mayGetVms && !service.isForcedDown ? reasons.inServiceAgain : null;
 }
 
 /** Whether `powerOffObjection` is expected to allow nothing without Nova's answer. */
