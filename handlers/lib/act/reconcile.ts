@@ -12,7 +12,7 @@ import { countOldCopies, unreturnedIncident } from '../decide/recovery/return-to
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses } from '../model/incident.ts';
 import type { ComputeService } from '../model/openstack.ts';
-import type { World } from '../model/world.ts';
+import type { Stored, World } from '../model/world.ts';
 import { finding } from '../report/findings.ts';
 import { journalTexts } from '../report/journal.ts';
 import { deleteAnnotation, putAnnotation } from '../store.ts';
@@ -24,6 +24,12 @@ const maxQueriedHosts = 16;
 
 const servicesOf = ({ services }: Observed) => (services?.ok ? [...services.byHost] : []);
 
+/** Any other incident knows of no evacuation, although one may have been started all the same. */
+function notifiedIncident(host: string, stored: Stored) {
+	const incident = unreturnedIncident(host, stored);
+	return incident?.state === 'notified' ? incident : undefined;
+}
+
 /** Whether nova-compute runs on a host whose VMs may have been evacuated, and no alert says so. */
 function mayRunOldCopies(host: string, service: ComputeService, observed: Observed): boolean {
 	const { stored } = observed;
@@ -31,10 +37,10 @@ function mayRunOldCopies(host: string, service: ComputeService, observed: Observ
 	const beats = observed.heartbeats.get(host);
 	if (!(beats ? sendsHeartbeats(beats) : service.isUp)) return false;
 	if (stored.annotations.blocked[host]) return false;
-	const incident = unreturnedIncident(host, stored);
+	const incident = notifiedIncident(host, stored);
 	const isDisabledByMasakari = !service.isEnabled && !disabledByOperator(service, undefined);
 	if (incident === undefined) return service.isForcedDown || isDisabledByMasakari;
-	return incident.state === 'notified' && !earlyReturnOf(host, incident, stored);
+	return !earlyReturnOf(host, incident, stored);
 }
 
 /** Stores or ends the alarm for a host that has no incident to hold it. */
@@ -61,7 +67,7 @@ async function checkSuspect(
 	const { stored, masakari, now } = observed;
 	const evacuations = await context.nova?.readEvacuations(name);
 	if (!evacuations?.ok) return;
-	const incident = unreturnedIncident(host, stored);
+	const incident = notifiedIncident(host, stored);
 	if (incident === undefined) {
 		const status = stoppedNotifications(observed, host)[0]?.status ?? 'finished';
 		const isInDanger =
@@ -82,7 +88,7 @@ export async function findOldCopies(observed: Observed, context: Context): Promi
 		mayRunOldCopies(host, service, observed),
 	);
 	const cleared = Object.keys(stored.annotations['old-copies']).filter(
-		(host) => unreturnedIncident(host, stored) || !suspects.some(([other]) => other === host),
+		(host) => notifiedIncident(host, stored) || !suspects.some(([other]) => other === host),
 	);
 	await Promise.all([
 		...suspects
