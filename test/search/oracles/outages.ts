@@ -174,15 +174,16 @@ function hasFailedTogether(world: World, host: string): boolean {
 	});
 }
 
-/** Whether the host was back only briefly, and another has been down since before that. */
-function hasFailedAgainAfterAnother(world: World, host: string, since: number): boolean {
-	const earlier = outagesOf(world, host).filter(({ to }) => since - 330 < to && to < since);
-	const isDownSince = (other: string, at: number) =>
-		outagesOf(world, other).some(
-			({ from, to }) => from > at && from < since && to > world.now - 330,
-		);
-	return earlier.some(({ from }) =>
-		world.hosts.some((one) => one !== host && isDownSince(one, from)),
+/** Whether one host was back only briefly, and the other has failed between its two failures. */
+function hasFailedAround(world: World, host: string, other: string): boolean {
+	const lasting = (one: string) => outagesOf(world, one).filter(({ to }) => to > world.now - 330);
+	return lasting(host).some(({ from: again }) =>
+		outagesOf(world, host).some(
+			({ from: first, to }) =>
+				again - 330 < to &&
+				to < again &&
+				lasting(other).some(({ from }) => first < from && from < again),
+		),
 	);
 }
 
@@ -257,7 +258,11 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
 			(world.has('local-disks') && history('nova-slow').isTrue),
 		'failed-together': () => hasFailedTogether(world, host),
-		'fails-again-after-another-host': () => hasFailedAgainAfterAnother(world, host, since),
+		'fails-again-after-another-host': () =>
+			hosts.some(
+				(one) =>
+					one !== host && (hasFailedAround(world, host, one) || hasFailedAround(world, one, host)),
+			),
 		'hourly-limit': () => hosts.filter(countsInHour).length >= 2,
 		'masakari-has-it-on-maintenance': () => cloud.masakari.isOnMaintenance(host),
 		'server-needed-for-quorum': () =>

@@ -129,7 +129,11 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'core-switch-down': (world, late, { seconds = 0 }) => {
 		const endings = world.machines.map(({ name }) => {
 			const end = cutLinks(world, name, networks, true);
-			return name === late ? () => world.cloud.time.after(seconds, end) : end;
+			const endLate = () => {
+				end();
+				world.note(`the port of ${name} is back`);
+			};
+			return name === late ? () => world.cloud.time.after(seconds, endLate) : end;
 		});
 		return () => {
 			for (const end of endings) end();

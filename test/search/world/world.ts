@@ -264,6 +264,11 @@ export class World {
 		return (Object.keys(traits) as HostTrait[]).filter((trait) => traits[trait]);
 	}
 
+	/** Logs a change that no step begins or ends, so that no cycle after it is skipped. */
+	note(text: string): void {
+		this.#listener.onNote(text);
+	}
+
 	// The operator
 
 	/** The controller that an operator would log in to. */
@@ -278,9 +283,7 @@ export class World {
 			? await this.programs.runCommand(controller, commands[name], argv)
 			: { ok: false, text: 'no controller runs' };
 		const line = [name, ...argv].join(' ');
-		this.#listener.onNote(
-			`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`,
-		);
+		this.note(`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`);
 		return ok;
 	}
 
