@@ -129,12 +129,13 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
  * Asks Masakari and Nova before a power-off is committed. `awaitsNova`: only Nova's answer is
  * missing, and it may still come.
  */
-async function readObjection(incident: Incident, context: Context) {
+async function readObjection({ incident, earlyReturn }: StepOf<'refence'>, context: Context) {
 	const [status, service] = await Promise.all([
 		readStatus(incident, context),
 		context.nova?.readService(incident.name),
 	]);
-	const objection = powerOffObjection(incident, status, service?.ok ? service.value : null);
+	const [found, wasLeftOn] = [service?.ok ? service.value : null, !!earlyReturn.objection];
+	const objection = powerOffObjection(incident, status, found, wasLeftOn);
 	const isSlow = service?.ok === false && service.isSlow === true;
 	const awaitsNova = isSlow && objection === reasons.serviceUnknown;
 	return { objection: awaitsNova ? null : objection, awaitsNova };
@@ -156,9 +157,7 @@ export async function startRefenceRound(
 	const { host, next } = planned;
 	const [observed, { objection, awaitsNova }] = await Promise.all([
 		observe(context, previous),
-		next === 'off'
-			? readObjection(planned.incident, context)
-			: { objection: null, awaitsNova: false },
+		next === 'off' ? readObjection(planned, context) : { objection: null, awaitsNova: false },
 	]);
 	const { world, steps } = plan(observed);
 	const step = stepsOf(steps, 'refence').find((other) => other.host === host);

@@ -312,3 +312,9 @@ for (const [name, status, flags, expected] of [
 		assert.equal(powerOffObjection(notifiedIncidentOf('n1', 0), status, found), expected);
 	});
 }
+
+test('a host that was left on keeps its power if Nova has it down later', () => {
+	const down = { ...service, isUp: false };
+	const objection = powerOffObjection(notifiedIncidentOf('n1', 0), 'new', down, true);
+	assert.equal(objection, reasons.inServiceAgain);
+});

@@ -99,6 +99,7 @@ export function powerOffObjection(
 	{ nova }: Incident,
 	status: NotificationStatus | null,
 	service: ComputeService | null,
+	wasLeftOn = false,
 ): string | null {
 	if (status === null) return reasons.evacuationUnknown;
 	if (finalStatuses.includes(status)) return reasons.evacuationOver;
@@ -108,9 +109,9 @@ export function powerOffObjection(
 	}
 	// Masakari disables the host as soon as it takes up the notification.
 	if (service === null) return status === 'new' ? reasons.serviceUnknown : null;
-	// Until then, a host that is down in Nova gets no VMs either, and Nova would evacuate it.
-	const mayGetVms = service.isEnabled && (service.isUp || status !== 'new');
-	return mayGetVms && !service.isForcedDown ? reasons.inServiceAgain : null;
+	// Until then, a host that has just booted and is still down in Nova has got no VMs either.
+	const mayHaveVms = service.isEnabled && (service.isUp || status !== 'new' || wasLeftOn);
+	return mayHaveVms && !service.isForcedDown ? reasons.inServiceAgain : null;
 }
 
 /** Whether `powerOffObjection` is expected to allow nothing without Nova's answer. */
