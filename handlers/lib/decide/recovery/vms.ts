@@ -168,9 +168,11 @@ export function countVms(
 		return hasEvacuation && !moved.has(id) && !located.some((vm) => vm.id === id);
 	});
 	// Once the host is back, its nova-compute marks the evacuations as `completed`, and the moved VMs
-	// can no longer be identified, or counted.
-	if (!runningBefore && previous && located.length < previous.total && moved.size === 0)
-		return null;
+	// can no longer be identified, or counted. The previous count stands, unless all have moved.
+	if (!runningBefore && previous && located.length < previous.total && moved.size === 0) {
+		const completed = evacuations.filter(({ status }) => status === 'completed');
+		return located.length === 0 && completed.length >= previous.total ? null : previous;
+	}
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');
 	const hasProgress = running > (previous?.running ?? 0);

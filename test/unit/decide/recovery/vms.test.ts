@@ -71,12 +71,19 @@ test('of many failed VMs, the first five are named', () => {
 	});
 });
 
-test('the times of the first and the last running VM are kept, and no count replaces them once the host is back', () => {
+test('the times of the first and the last running VM are kept, also after the host is back', () => {
 	const first = countVms(undefined, [moved('a')], [vm('b')], [vm('a')], now) ?? assert.fail();
 	const both =
 		countVms(first, [moved('a'), moved('b')], [], [vm('a'), vm('b')], now + 5000) ?? assert.fail();
 	assert.deepEqual([both.first_at, both.last_at], [now, now + 5000]);
-	assert.equal(countVms(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), null);
+	assert.equal(countVms(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), both);
+});
+
+test('once the host is back, an earlier count stands unless all of its VMs have moved', () => {
+	const early = countVms(undefined, [], [vm('a'), vm('b')], [], now) ?? assert.fail();
+	const [a, b] = [moved('a', 'completed'), moved('b', 'completed')];
+	assert.equal(countVms(early, [a], [vm('b', 'SHUTOFF')], [], now), early);
+	assert.equal(countVms(early, [a, b], [], [], now), null);
 });
 
 const incomplete: VmCount = { total: 3, running: 1, failed: 1, why: ['x'] };
