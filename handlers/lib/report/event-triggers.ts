@@ -175,6 +175,12 @@ const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean 
 			(code === 'vms-stopped' || recoveryFailureCodes.includes(code)),
 	);
 
+/** The VMs of a host that is back may have I/O errors, which is recorded when its block is lifted. */
+function hasAlarm(host: string, findings: readonly Finding[], world: World): boolean {
+	const block = !world.stored.incidents[host] && world.stored.annotations.blocked[host]?.value;
+	return hasVmAlert(host, findings) || (!!block && isAboutToBeLifted(host, block, world));
+}
+
 /**
  * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
  * a missing view, an unreadable network or KV key, a stuck lock, or a failure to reach Masakari.
@@ -246,7 +252,7 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
 	}
 	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
-	return hasVmAlert(host, findings) ? 'unsettled' : 'back';
+	return hasAlarm(host, findings, world) ? 'unsettled' : 'back';
 }
 
 /** What one cycle contributes to the event queue. */
@@ -288,11 +294,6 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
-	// Its VMs may have I/O errors, which is recorded when the block is lifted.
-	const awaitsLifting = (host: string) => {
-		const block = stored.annotations.blocked[host]?.value;
-		return !!block && !stored.incidents[host] && isAboutToBeLifted(host, block, world);
-	};
 	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
 	return {
 		triggers: [
@@ -323,7 +324,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			);
 		},
 		isFailed,
-		hasAlarm: (host) => hasVmAlert(host, vmAlerts) || awaitsLifting(host),
+		hasAlarm: (host) => hasAlarm(host, vmAlerts, world),
 		progressFor: (observer) =>
 			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
 	};
