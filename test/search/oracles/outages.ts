@@ -67,9 +67,11 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 	const age = now - since;
 	const isRunning = history('running', host).isTrue;
 	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
-	// Its host has been back since, and has not started it.
-	const isOnlyStopped =
-		stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && nova.canWrite(host)));
+	// Its host has been back since, and has not started it. A loss of storage that is too short to be
+	// recovered changes nothing about that.
+	const cut = history('without-disks', host);
+	const hasDisks = nova.canWrite(host) || (cut.beganAt > stop.to && cut.age < 60);
+	const isOnlyStopped = stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && hasDisks));
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
 	const report = world.lastReportOf(host);
 	const seconds = verdicts.countTick(key, {
