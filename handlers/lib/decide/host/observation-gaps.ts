@@ -9,7 +9,7 @@
 
 import { timers } from '../../model/timers.ts';
 import type { ObservationGap, View } from '../../model/view.ts';
-import type { World } from '../../model/world.ts';
+import type { HostFacts, World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { isPlannedOutage, probeAddress } from './probes.ts';
 import { ownView } from './state.ts';
@@ -65,6 +65,14 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 		const isLong = began === 0 || ended - began >= timers.minObservationGap;
 		return isLong && uptime - ended < timers.stormCooldown;
 	});
+}
+
+/** Whether the host is up only on networks that have had no time to detect a power-off since a gap. */
+export function isUpOnlySinceGap({ vector }: HostFacts, world: World): boolean {
+	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
+	const isRecent = ({ ended }: ObservationGap) =>
+		ended !== null && world.uptime - ended < timers.powerOffDetection;
+	return up.length > 0 && up.every((network) => observationGapsOn(network, world).some(isRecent));
 }
 
 export function observationGaps(world: World): View['gaps'] {
