@@ -70,7 +70,6 @@ async function readVmCount(
 	now: () => number,
 ): Promise<{ vms: VmCount | null; evacuations: readonly Evacuation[] } | null> {
 	const { name, vms: previousCount } = incident;
-	// What happens to VMs after all have run again is not part of this recovery.
 	if (previousCount?.total && hasMovedAllVms(incident)) return null;
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.

@@ -155,6 +155,8 @@ export function countVms(
 	runningBefore?: readonly string[],
 	watched: readonly string[] = [],
 ): VmCount | null {
+	// What happens to VMs after all have run again is not part of this recovery.
+	if (runningBefore && previous?.total && previous.running === previous.total) return previous;
 	const mustRun = (vm: Vm) =>
 		runningBefore
 			? runningBefore.includes(vm.id)
