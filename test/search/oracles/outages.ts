@@ -244,8 +244,9 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
 		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'wrong-bmc': () => hasWrongBmc(world, host),
+		// A server that has just booted does not know the host yet.
 		'forgotten-by-consul': () =>
-			2 * controllers.filter((name) => history('boot', name).was(now - lostAt)).length >=
+			2 * controllers.filter((name) => history('boot', name).was(now - lostAt + 5)).length >=
 			world.workingControllers(['management', 'storage']).length,
 		'nova-still-hears-it': () =>
 			history('agent-unreachable', host).isTrue &&
