@@ -8,6 +8,7 @@ import {
 	decideBaseline,
 	isBaselineReadDue,
 	vmsRunningBefore,
+	wasRunning,
 } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
 import { watchedVms } from '../decide/recovery/vm-watch.ts';
@@ -88,6 +89,13 @@ async function readVmCount(
 	// A VM that has moved on from its new host may still be stopped, so the last count stays.
 	const hasMovedOn = moves.some(({ vm }) => !onTargets.some(({ id }) => id === vm));
 	if (hasMovedOn && previousCount && isEvacuationOver(incident)) return null;
+	// Without a baseline, VMs that a host has got since its return look as if they were left behind.
+	const isCleanedUp =
+		'closed_at' in incident &&
+		moves.length === 0 &&
+		evacuations.value.some(({ status }) => status === 'completed');
+	if (isCleanedUp && !runningBefore && stayed.every(wasRunning))
+		return { vms: null, evacuations: evacuations.value };
 	const vms = countVms(
 		previousCount,
 		evacuations.value,
@@ -138,7 +146,8 @@ export async function followRecovery(
 	const status = statusWith(statusRead.status, (isOurs && counted?.evacuations) || []);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
-		if (previous.uuid !== uuid) return previous;
+		// With a slow Nova, another run may have stored the end meanwhile.
+		if (previous.uuid !== uuid || (!isFinal && isEvacuationOver(previous))) return previous;
 		// After another power-off, the heartbeats of this observation are outdated.
 		const current =
 			historyKey || !isSameJson(previous, incident)
