@@ -47,6 +47,8 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'vms-run-twice': (world, host) =>
 		world.history('running', host).was(secondsSinceReport(world, host)),
 	'held-by-heartbeat': (world, host, seconds) =>
+		// Without a leader, Consul keeps a host down that has booted.
+		(world.history('quorum').age < seconds && world.history('heard', host).was(30)) ||
 		outagesOf(world, host).some(
 			({ from, to }) =>
 				to > world.now - seconds && world.history('heard', host).longestBetween(from, to + 15) > 0,
