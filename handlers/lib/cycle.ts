@@ -65,8 +65,9 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 	try {
 		return await observe(context);
 	} catch (error) {
-		if (error instanceof ConsulError)
-			hubOutage.write({ began: hubOutage.read()?.began ?? startedAt, ended: clock.uptime() });
+		const last = hubOutage.read();
+		const began = last && !last.isStored ? last.began : startedAt;
+		if (error instanceof ConsulError) hubOutage.write({ began, ended: clock.uptime() });
 		throw error;
 	}
 }
@@ -117,7 +118,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		await putHeartbeats(context, world);
 		// The view has the outage now, as an observation gap.
-		if (world.hubOutage) context.hubOutage.clear();
+		if (world.hubOutage) context.hubOutage.write({ ...world.hubOutage, isStored: true });
 		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();
 		const result = await act(cyclePlan, context);
 		if (isCheck && hasActedInStorm(cyclePlan, result))

@@ -247,7 +247,7 @@ test('cycles that cannot read the hub leave an observation gap in the next view 
 		sandbox.advanceSeconds(10);
 	}
 	await runOneCycle(sandbox);
-	assert.equal(sandbox.open().hubOutage.read(), null);
+	assert.equal(sandbox.open().hubOutage.read()?.isStored, true);
 	sandbox.advanceSeconds(60);
 	const { plan } = await runOneCycle(sandbox);
 	assert.deepEqual(closedGatesOf(plan), ['gap']);

@@ -132,10 +132,7 @@ export interface World {
 	readonly services: ComputeServices | null;
 	/** The heartbeats of the hosts that are tracked, including what `services` shows. */
 	readonly heartbeats: ReadonlyMap<string, Heartbeats>;
-	/**
-	 * The period in which this controller's cycles could not read the hub, if no cycle has stored a
-	 * view since.
-	 */
+	/** The last period in which this controller could not read the hub, unless its view has it. */
 	readonly hubOutage: Period | null;
 }
 

@@ -319,7 +319,6 @@ export function openContext(
 		hubOutage: {
 			read: () => machine.hubOutage,
 			write: (hubOutage) => Object.assign(machine, { hubOutage }),
-			clear: () => Object.assign(machine, { hubOutage: null }),
 		},
 		novaRecord: {
 			exists: () => machine.hasReadNova === true,

@@ -1,25 +1,26 @@
 /**
  * Records the period in which this controller could not read the hub, the Consul cluster that holds
- * our KV. That observation cannot go to KV when it is made, so it waits in a file until the next
- * cycle has stored it there. It can only delay a recovery, and errors are ignored: `validate` checks
- * the directory.
+ * our KV. That observation cannot go to KV when it is made, so it waits in a file for the next
+ * cycle. It then stays, because the outage may yet cost this controller its session and its view. It
+ * can only delay a recovery, and errors are ignored: `validate` checks the directory.
  */
 
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { escapeForKey } from '../../model/names.ts';
 import type { Period } from '../../model/world.ts';
 import { orNullOnError } from '../failures.ts';
 
-/** The period ends with the latest failed read, so the hub may still be down. */
+/** It ends with the latest failed read, so the hub may still be down. `isStored`: a view has it. */
+export type HubOutage = Period & { readonly isStored?: true };
+
 export interface HubOutageRecord {
-	/** Returns null if nothing was recorded since the boot, or since `clear`. */
-	read(): Period | null;
-	write(period: Period): void;
-	clear(): void;
+	/** Returns null if nothing was recorded since the boot. */
+	read(): HubOutage | null;
+	write(outage: HubOutage): void;
 }
 
-/** The file has one line: the boot id, and the period in seconds since that boot. */
+/** The file has one line: the boot id, the period in seconds since that boot, and perhaps `stored`. */
 export function openHubOutageRecord(
 	directory: string,
 	self: string,
@@ -29,19 +30,17 @@ export function openHubOutageRecord(
 	return {
 		read() {
 			const text = orNullOnError(() => readFileSync(path, 'latin1')) ?? '';
-			const [, boot, began, ended] = /^(\S+) (\d+) (\d+)\n$/.exec(text) ?? [];
-			return boot === bootId ? { began: Number(began), ended: Number(ended) } : null;
+			const [, boot, began, ended, stored] = /^(\S+) (\d+) (\d+)( stored)?\n$/.exec(text) ?? [];
+			if (boot !== bootId) return null;
+			return { began: Number(began), ended: Number(ended), ...(stored && { isStored: true }) };
 		},
-		write({ began, ended }) {
+		write({ began, ended, isStored }) {
 			const temporary = `${path}.${process.pid}`;
-			const line = `${bootId} ${Math.floor(began)} ${Math.floor(ended)}\n`;
+			const line = `${bootId} ${Math.floor(began)} ${Math.floor(ended)}${isStored ? ' stored' : ''}\n`;
 			orNullOnError(() => {
 				writeFileSync(temporary, line, { flag: 'wx', mode: 0o600 });
 				renameSync(temporary, path);
 			});
-		},
-		clear() {
-			orNullOnError(() => rmSync(path));
 		},
 	};
 }
