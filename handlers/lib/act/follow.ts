@@ -146,8 +146,9 @@ export async function followRecovery(
 	const status = statusWith(statusRead.status, (isOurs && counted?.evacuations) || []);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
+		if (previous.uuid !== uuid) return previous;
 		// With a slow Nova, another run may have stored the end meanwhile.
-		if (previous.uuid !== uuid || (!isFinal && isEvacuationOver(previous))) return previous;
+		if (!isFinal && isEvacuationOver(previous)) return previous;
 		// After another power-off, the heartbeats of this observation are outdated.
 		const current =
 			historyKey || !isSameJson(previous, incident)
