@@ -137,7 +137,9 @@ async function readObjection({ incident, earlyReturn }: StepOf<'refence'>, conte
 	const [found, wasLeftOn] = [service?.ok ? service.value : null, !!earlyReturn.objection];
 	const objection = powerOffObjection(incident, status, found, wasLeftOn);
 	const isSlow = service?.ok === false && service.isSlow === true;
-	const awaitsNova = isSlow && objection === reasons.serviceUnknown;
+	// The round that would wait knows only `forced_down`, and not that the host was left on.
+	const mayWait = !wasLeftOn || incident.nova?.down_at !== undefined;
+	const awaitsNova = isSlow && mayWait && objection === reasons.serviceUnknown;
 	return { objection: awaitsNova ? null : objection, awaitsNova };
 }
 
