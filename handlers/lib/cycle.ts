@@ -66,7 +66,10 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 		return await observe(context);
 	} catch (error) {
 		const last = hubOutage.read();
-		const began = last && !last.isStored ? last.began : startedAt;
+		// A second election must not replace the long outage just before it.
+		const { minObservationGap: min } = timers;
+		const goesOn = last && last.ended - last.began >= min && startedAt - last.ended < min;
+		const began = last && (!last.isStored || goesOn) ? last.began : startedAt;
 		if (error instanceof ConsulError) hubOutage.write({ began, ended: clock.uptime() });
 		throw error;
 	}
