@@ -90,11 +90,9 @@ async function readVmCount(
 	const hasMovedOn = moves.some(({ vm }) => !onTargets.some(({ id }) => id === vm));
 	if (hasMovedOn && previousCount && isEvacuationOver(incident)) return null;
 	// Without a baseline, VMs that a host has got since its return look as if they were left behind.
-	const isCleanedUp =
-		'closed_at' in incident &&
-		moves.length === 0 &&
-		evacuations.value.some(({ status }) => status === 'completed');
-	if (isCleanedUp && !runningBefore && stayed.every(wasRunning))
+	const completed = evacuations.value.filter(({ status }) => status === 'completed');
+	const isCleanedUp = moves.length === 0 && completed.length >= (previousCount?.total || 1);
+	if ('closed_at' in incident && isCleanedUp && !runningBefore && stayed.every(wasRunning))
 		return { vms: null, evacuations: evacuations.value };
 	const vms = countVms(
 		previousCount,

@@ -155,8 +155,10 @@ export function countVms(
 	runningBefore?: readonly string[],
 	watched: readonly string[] = [],
 ): VmCount | null {
-	// What happens to VMs after all have run again is not part of this recovery.
-	if (runningBefore && previous?.total && previous.running === previous.total) return previous;
+	// A later evacuation is not part of this recovery. Masakari may yet stop a VM that it has moved.
+	const isStopped = onTargets.some((vm) => runningBefore?.includes(vm.id) && !wasRunning(vm));
+	if (runningBefore && !isStopped && previous?.total && previous.running === previous.total)
+		return previous;
 	const mustRun = (vm: Vm) =>
 		runningBefore
 			? runningBefore.includes(vm.id)
