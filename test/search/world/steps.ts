@@ -78,7 +78,7 @@ const hideAgents =
 		);
 	};
 
-/** Sets a pause or a maintenance. It counts from the command's success until the operator ends it. */
+/** Sets a pause or a maintenance. It counts from the command's end until the operator ends it. */
 function order(world: World, condition: Condition, set: CommandLine, clear?: CommandLine): Ending {
 	let isWanted = true;
 	const clearUntilDone = async () => {
@@ -90,8 +90,12 @@ function order(world: World, condition: Condition, set: CommandLine, clear?: Com
 		if (wasInForce && !world.hasQuorum('management')) condition.set(true);
 		world.cloud.time.after(30, clearUntilDone);
 	};
+	const key = set[0] === 'pause' ? 'paused' : `maintenance/${set[1]}`;
+	const isStored = () => world.cloud.kv.readAll().entries.some(({ Key }) => Key.endsWith(key));
+	const wasStored = isStored();
 	void world.command([...set, '--reason', 'work']).then((ok) => {
-		if (!ok) return;
+		// Its controller may have died between the write and the answer.
+		if (!ok && (wasStored || !isStored())) return;
 		condition.set(true);
 		if (!isWanted) end();
 	});
