@@ -242,7 +242,14 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
 			followsOldCopy(world, host, since) ||
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
-		'all-clocks-wrong': () => areAllClocksWrong(world),
+		// A controller that has booted since does not know the host, so its clock does not help.
+		'all-clocks-wrong': () =>
+			areAllClocksWrong(
+				world,
+				(name) =>
+					history('boot', name).was(now - lostAt) &&
+					controllers.some((other) => history('clock-wrong', other).isTrue),
+			),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		// A server that has just booted does not know the host yet.
 		'forgotten-by-consul': () =>

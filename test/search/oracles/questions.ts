@@ -12,10 +12,10 @@ export const wasNovaAway = ({ history, controllers }: World, seconds: number): b
 	history('nova-slow').was(seconds) ||
 	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
 
-export const areAllClocksWrong = (world: World): boolean =>
+export const areAllClocksWrong = (world: World, isLeftOut = (_: string) => false): boolean =>
 	world
 		.workingControllers(['management', 'storage'])
-		.every((name) => world.history('clock-wrong', name).isTrue);
+		.every((name) => world.history('clock-wrong', name).isTrue || isLeftOut(name));
 
 /** Returns the outages of a host that Consul could see. */
 export const outagesOf = ({ history }: World, host: string): Period[] => [
