@@ -10,6 +10,7 @@ import { surveyDarkHosts } from './act/survey-dark-hosts.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
+import { withFailedRead } from './decide/host/observation-gaps.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { contextOf, mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
@@ -65,12 +66,8 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 	try {
 		return await observe(context);
 	} catch (error) {
-		const last = hubOutage.read();
-		// A second election must not replace the long outage just before it.
-		const { minObservationGap: min } = timers;
-		const goesOn = last && last.ended - last.began >= min && startedAt - last.ended < min;
-		const began = last && (!last.isStored || goesOn) ? last.began : startedAt;
-		if (error instanceof ConsulError) hubOutage.write({ began, ended: clock.uptime() });
+		const failed = { began: startedAt, ended: clock.uptime() };
+		if (error instanceof ConsulError) hubOutage.write(withFailedRead(hubOutage.read(), failed));
 		throw error;
 	}
 }

@@ -8,12 +8,12 @@ import {
 	decideBaseline,
 	isBaselineReadDue,
 	vmsRunningBefore,
-	wasRunning,
 } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
 import { watchedVms } from '../decide/recovery/vm-watch.ts';
 import {
 	countVms,
+	type Placement,
 	statusWith,
 	successfulEvacuations,
 	vmsStoppedEarlier,
@@ -27,9 +27,7 @@ import {
 	hasMovedAllVms,
 	type Incident,
 	isEvacuationOver,
-	type VmCount,
 } from '../model/incident.ts';
-import type { Evacuation } from '../model/openstack.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
@@ -59,19 +57,14 @@ export async function recordBaseline(
 	await putAnnotation(context, stored, 'before', host, baseline);
 }
 
-/**
- * Counts the VMs of a failed host in Nova. Returns null if Nova does not answer, which is not an
- * error.
- */
-async function readVmCount(
+/** Reads where the VMs of a failed host are. Null if Nova does not answer, which is not an error. */
+async function readPlacement(
 	incident: Incident,
 	runningBefore: readonly string[] | undefined,
-	watched: readonly string[],
 	{ nova }: Context,
-	now: () => number,
-): Promise<{ vms: VmCount | null; evacuations: readonly Evacuation[] } | null> {
-	const { name, vms: previousCount } = incident;
-	if (previousCount?.total && hasMovedAllVms(incident)) return null;
+): Promise<Placement | null> {
+	const { name } = incident;
+	if (incident.vms?.total && hasMovedAllVms(incident)) return null;
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.
 	const onSource = nova && (await readVmsCheckingCell(name, nova));
@@ -85,25 +78,7 @@ async function readVmCount(
 	);
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
-	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
-	// A VM that has moved on from its new host may still be stopped, so the last count stays.
-	const hasMovedOn = moves.some(({ vm }) => !onTargets.some(({ id }) => id === vm));
-	if (hasMovedOn && previousCount && isEvacuationOver(incident)) return null;
-	// Without a baseline, VMs that a host has got since its return look as if they were left behind.
-	const completed = evacuations.value.filter(({ status }) => status === 'completed');
-	const isCleanedUp = moves.length === 0 && completed.length >= (previousCount?.total || 1);
-	if ('closed_at' in incident && isCleanedUp && !runningBefore && stayed.every(wasRunning))
-		return { vms: null, evacuations: evacuations.value };
-	const vms = countVms(
-		previousCount,
-		evacuations.value,
-		stayed,
-		onTargets,
-		now(),
-		runningBefore,
-		watched,
-	);
-	return { vms, evacuations: evacuations.value };
+	return { evacuations: evacuations.value, onSource: onSource.value, onTargets };
 }
 
 /**
@@ -131,17 +106,13 @@ export async function followRecovery(
 		throw new MasakariError(
 			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
 		);
-	const counted = await readVmCount(
-		incident,
-		vmsRunningBefore(host, incident, stored),
-		watchedVms(stored.annotations['vm-watch'][host]?.value),
-		context,
-		now,
-	);
-	const vms = counted?.vms ?? null;
+	const runningBefore = vmsRunningBefore(host, incident, stored);
+	const placement = await readPlacement(incident, runningBefore, context);
+	const watched = watchedVms(stored.annotations['vm-watch'][host]?.value);
+	const vms = placement && countVms(incident, placement, now(), runningBefore, watched);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const status = statusWith(statusRead.status, (isOurs && counted?.evacuations) || []);
+	const status = statusWith(statusRead.status, (isOurs && placement?.evacuations) || []);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

@@ -87,6 +87,9 @@ export interface Period {
 	readonly ended: number;
 }
 
+/** It ends with the latest failed read, so the hub may still be down. `isStored`: a view has it. */
+export type HubOutage = Period & { readonly isStored?: true };
+
 /** Everything that one decision depends on. Nothing else may influence it (I3). */
 export interface World {
 	readonly settings: Settings;

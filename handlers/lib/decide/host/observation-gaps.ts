@@ -9,10 +9,20 @@
 
 import { timers } from '../../model/timers.ts';
 import type { ObservationGap, View } from '../../model/view.ts';
-import type { HostFacts, World } from '../../model/world.ts';
+import type { HubOutage, World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { isPlannedOutage, probeAddress } from './probes.ts';
 import { ownView } from './state.ts';
+
+/**
+ * Returns the hub's outage after a read of it has failed. The last one goes on until a view has it,
+ * and also if it was long and has only just ended: a second election must not replace it.
+ */
+export function withFailedRead(last: HubOutage | null, { began, ended }: HubOutage): HubOutage {
+	const { minObservationGap: min } = timers;
+	const isResumed = last && last.ended - last.began >= min && began - last.ended < min;
+	return { began: last && (!last.isStored || isResumed) ? last.began : began, ended };
+}
 
 /** Returns the gap in which no cycle ran, if this is the first cycle after it. */
 function gapWithoutCycles(world: World): ObservationGap | null {
@@ -67,13 +77,11 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 	});
 }
 
-/** Whether the host is up only on networks that have had no time to detect a power-off since a gap. */
-export function isUpOnlySinceGap({ vector }: HostFacts, world: World): boolean {
-	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
-	const isRecent = ({ ended }: ObservationGap) =>
-		ended !== null && world.uptime - ended < timers.powerOffDetection;
-	return up.length > 0 && up.every((network) => observationGapsOn(network, world).some(isRecent));
-}
+/** Whether a gap has ended so recently that the network has had no time to detect a power-off. */
+export const isCatchingUp = (network: string, world: World): boolean =>
+	observationGapsOn(network, world).some(
+		({ ended }) => ended !== null && world.uptime - ended < timers.powerOffDetection,
+	);
 
 export function observationGaps(world: World): View['gaps'] {
 	const all = world.settings.networks.map((n) => [n, observationGapsOn(n, world)] as const);

@@ -94,6 +94,7 @@ export function nextFencingStep(
 	incident: Incident | undefined,
 	settings: EnabledFencing,
 	now: number,
+	isCatchingUp: (network: string) => boolean = () => false,
 ): 'off' | 'read' | 'proven' | null {
 	const { fencing } = incident ?? {};
 	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
@@ -101,7 +102,8 @@ export function nextFencingStep(
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
-		return isDetectionOver ? 'read' : null;
+		// Before that, a reading of `off` would put the BMC in doubt for good (I15).
+		return isDetectionOver && !networksUp(host).every(isCatchingUp) ? 'read' : null;
 	}
 	const isProven = provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);
 	return isProven ? 'proven' : 'read';

@@ -140,21 +140,30 @@ export const successfulEvacuations = (
 			status === 'done' || (status === 'completed' && runningBefore?.includes(vm)),
 	);
 
+/** Nova's evacuations from a failed host, and all VMs on that host and on their destinations. */
+export interface Placement {
+	readonly evacuations: readonly Evacuation[];
+	readonly onSource: readonly Vm[];
+	readonly onTargets: readonly Vm[];
+}
+
 /**
- * Counts the VMs of a recovery. `onSource` are the VMs that Nova still has on the failed host, and
- * `onTargets` all VMs on the destination hosts. Only those in `runningBefore` have to run again,
- * unless they were deleted since. Without that list, the `watched` ones do, and else a VM's
- * current status decides.
+ * Counts the VMs of a recovery, or returns null if that is no longer possible. Only those in
+ * `runningBefore` have to run again, unless they were deleted since. Without that list, the
+ * `watched` ones do, and else a VM's current status decides.
  */
 export function countVms(
-	previous: VmCount | undefined,
-	evacuations: readonly Evacuation[],
-	onSource: readonly Vm[],
-	onTargets: readonly Vm[],
+	incident: Incident,
+	{ evacuations, onSource, onTargets }: Placement,
 	now: number,
 	runningBefore?: readonly string[],
 	watched: readonly string[] = [],
 ): VmCount | null {
+	const { vms: previous } = incident;
+	const isOnTarget = (id: string) => onTargets.some((vm) => vm.id === id);
+	const moved = new Set(successfulEvacuations(evacuations, runningBefore).map(({ vm }) => vm));
+	// A VM that has moved on from its new host may still be stopped, so the last count stays.
+	if (previous && isEvacuationOver(incident) && ![...moved].every(isOnTarget)) return previous;
 	// A later evacuation is not part of this recovery. Masakari may yet stop a VM that it has moved.
 	const isStopped = onTargets.some((vm) => runningBefore?.includes(vm.id) && !wasRunning(vm));
 	if (runningBefore && !isStopped && previous?.total && previous.running === previous.total)
@@ -163,19 +172,23 @@ export function countVms(
 		runningBefore
 			? runningBefore.includes(vm.id)
 			: wasRunning(vm) || vm.status === 'ERROR' || watched.includes(vm.id);
-	const moved = new Set(successfulEvacuations(evacuations, runningBefore).map(({ vm }) => vm));
+	const stayed = onSource.filter(({ id }) => !isOnTarget(id));
 	const arrived = onTargets.filter((vm) => moved.has(vm.id) && mustRun(vm));
-	const located = [...onSource.filter(mustRun), ...arrived];
+	const located = [...stayed.filter(mustRun), ...arrived];
 	// A VM that is being moved, or whose move failed, may be on a host that was not queried.
 	const unlocated = (runningBefore ?? []).filter((id) => {
 		const hasEvacuation = evacuations.some(({ vm }) => vm === id);
 		return hasEvacuation && !moved.has(id) && !located.some((vm) => vm.id === id);
 	});
-	// Once the host is back, its nova-compute marks the evacuations as `completed`, and the moved VMs
-	// can no longer be identified, or counted. The previous count stands, unless all have moved.
-	if (!runningBefore && previous && located.length < previous.total && moved.size === 0) {
-		const completed = evacuations.filter(({ status }) => status === 'completed');
-		return located.length === 0 && completed.length >= previous.total ? null : previous;
+	// A host that is back marks its evacuations as `completed`, like those of earlier outages. Without
+	// a baseline, only VMs that are left on it then show a failure. Those that run there may be new.
+	if (!runningBefore && moved.size === 0) {
+		const completed = evacuations.filter(({ status }) => status === 'completed').length;
+		const mayBeNew = 'closed_at' in incident && stayed.every(wasRunning);
+		if (mayBeNew && completed >= (previous?.total || 1)) return null;
+		const isOutdated = previous && previous.running < previous.total;
+		if (isOutdated && stayed.length === 0 && completed > 0) return null;
+		if (previous && located.length < previous.total) return previous;
 	}
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');

@@ -8,11 +8,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { escapeForKey } from '../../model/names.ts';
-import type { Period } from '../../model/world.ts';
+import type { HubOutage } from '../../model/world.ts';
 import { orNullOnError } from '../failures.ts';
-
-/** It ends with the latest failed read, so the hub may still be down. `isStored`: a view has it. */
-export type HubOutage = Period & { readonly isStored?: true };
 
 export interface HubOutageRecord {
 	/** Returns null if nothing was recorded since the boot. */

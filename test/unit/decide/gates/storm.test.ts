@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { withFailedRead } from '../../../../handlers/lib/decide/host/observation-gaps.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { deadWatches } from '../../../../handlers/lib/decide/watches.ts';
 import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
@@ -463,6 +464,17 @@ for (const [what, cycles] of [
 test("the election of the hub's leader holds no host", () => {
 	assert.deepEqual(closedGatesOf(planAfterTimeline([[0, hubLost(-21, -10)]])), []);
 });
+
+for (const [what, last, began] of [
+	['continues one that no view has yet', { began: 100, ended: 105 }, 100],
+	['continues a long one that has just ended', { began: 100, ended: 395, isStored: true }, 100],
+	['follows a long one that ended earlier', { began: 100, ended: 300, isStored: true }, 400],
+	['follows an election', { began: 390, ended: 395, isStored: true }, 400],
+] as const) {
+	test(`an outage of the hub ${what}`, () => {
+		assert.deepEqual(withFailedRead(last, { began: 400, ended: 402 }), { began, ended: 402 });
+	});
+}
 
 test('a controller holds an unreachable host for five minutes after its own boot (I6)', () => {
 	const ofLastBoot = { ...viewOf(healthy), bootId: 'boot-0' };

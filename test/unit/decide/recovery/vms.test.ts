@@ -20,6 +20,18 @@ const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm =>
 const moved = (name: string, status = 'done'): Evacuation => ({ vm: name, status, to: 'n2' });
 const noValidHostFault = 'No valid host was found.';
 
+function countAfter(
+	vms: VmCount | undefined,
+	evacuations: readonly Evacuation[],
+	onSource: readonly Vm[],
+	onTargets: readonly Vm[],
+	at: number,
+	runningBefore?: readonly string[],
+) {
+	const incident = { ...notifiedIncidentOf('n1', -60), ...(vms && { vms }) };
+	return countVms(incident, { evacuations, onSource, onTargets }, at, runningBefore);
+}
+
 for (const [name, evacuations, onSource, onTargets, expected] of [
 	['none has moved yet', [], [vm('a'), vm('b')], [vm('x')], { running: 0, total: 2 }],
 	['one is being moved', [moved('a', 'accepted')], [vm('b')], [vm('a')], { running: 0, total: 1 }],
@@ -55,7 +67,7 @@ for (const [name, evacuations, onSource, onTargets, expected] of [
 ] as const) {
 	test(`VMs are counted if ${name}`, () => {
 		const { running, total, failed, why } =
-			countVms(undefined, evacuations, onSource, onTargets, now) ?? assert.fail();
+			countAfter(undefined, evacuations, onSource, onTargets, now) ?? assert.fail();
 		assert.deepEqual({ running, total, failed, why }, { failed: 0, why: [], ...expected });
 	});
 }
@@ -63,7 +75,7 @@ for (const [name, evacuations, onSource, onTargets, expected] of [
 test('of many failed VMs, the first five are named', () => {
 	const failed = Array.from({ length: 7 }, (_, i) => vm(`v${i}`, 'ERROR', 'x'));
 	const why = failed.slice(0, 5).map(({ name }) => reasons.vmFailed(name, 'x'));
-	assert.deepEqual(countVms(undefined, [], failed, [], now), {
+	assert.deepEqual(countAfter(undefined, [], failed, [], now), {
 		running: 0,
 		total: 7,
 		failed: 7,
@@ -72,18 +84,36 @@ test('of many failed VMs, the first five are named', () => {
 });
 
 test('the times of the first and the last running VM are kept, also after the host is back', () => {
-	const first = countVms(undefined, [moved('a')], [vm('b')], [vm('a')], now) ?? assert.fail();
+	const first = countAfter(undefined, [moved('a')], [vm('b')], [vm('a')], now) ?? assert.fail();
 	const both =
-		countVms(first, [moved('a'), moved('b')], [], [vm('a'), vm('b')], now + 5000) ?? assert.fail();
+		countAfter(first, [moved('a'), moved('b')], [], [vm('a'), vm('b')], now + 5000) ??
+		assert.fail();
 	assert.deepEqual([both.first_at, both.last_at], [now, now + 5000]);
-	assert.equal(countVms(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), both);
+	assert.equal(countAfter(both, [moved('a', 'completed')], [], [vm('a')], now + 9000), both);
 });
 
 test('once the host is back, an earlier count stands unless all of its VMs have moved', () => {
-	const early = countVms(undefined, [], [vm('a'), vm('b')], [], now) ?? assert.fail();
+	const early = countAfter(undefined, [], [vm('a'), vm('b')], [], now) ?? assert.fail();
 	const [a, b] = [moved('a', 'completed'), moved('b', 'completed')];
-	assert.equal(countVms(early, [a], [vm('b', 'SHUTOFF')], [], now), early);
-	assert.equal(countVms(early, [a, b], [], [], now), null);
+	assert.equal(countAfter(early, [a], [vm('b', 'SHUTOFF')], [], now), early);
+	assert.equal(countAfter(early, [a, b], [], [], now), null);
+});
+
+const noneOfTwo: VmCount = { total: 2, running: 0, failed: 0, why: [] };
+
+test('without a baseline, a VM that is deleted during the evacuation is not missed', () => {
+	assert.equal(countAfter(noneOfTwo, [moved('a', 'completed')], [], [], now), null);
+});
+
+test('without a baseline, the evacuations of an earlier outage do not hide stopped VMs', () => {
+	const earlier = [moved('x', 'completed'), moved('y', 'completed')];
+	const stopped = [vm('a', 'SHUTOFF'), vm('b', 'SHUTOFF')];
+	assert.equal(countAfter(noneOfTwo, earlier, stopped, [], now), noneOfTwo);
+});
+
+test('a VM that Masakari stops after it has moved no longer counts as running', () => {
+	const all = countAfter(undefined, [moved('a')], [], [vm('a')], now, ['a']) ?? assert.fail();
+	assert.equal(countAfter(all, [moved('a')], [], [vm('a', 'SHUTOFF')], now, ['a'])?.running, 0);
 });
 
 const incomplete: VmCount = { total: 3, running: 1, failed: 1, why: ['x'] };
@@ -126,7 +156,7 @@ for (const [name, seconds, nova, expected] of [
 test('with a baseline, VMs are counted while they move, if they were stopped, and after the host is back', () => {
 	const evacuations = [moved('a', 'accepted'), moved('b'), moved('c', 'completed')];
 	const { running, total } =
-		countVms(undefined, evacuations, [], [vm('b', 'SHUTOFF'), vm('c')], now, ['a', 'b', 'c']) ??
+		countAfter(undefined, evacuations, [], [vm('b', 'SHUTOFF'), vm('c')], now, ['a', 'b', 'c']) ??
 		assert.fail();
 	assert.deepEqual([running, total], [1, 3]);
 });
