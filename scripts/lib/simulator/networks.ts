@@ -19,6 +19,7 @@ interface Cluster {
 	/** The current address of each host. */
 	readonly addresses: Map<string, string>;
 	readonly links: Links;
+	readonly stoppedAgents: Set<string>;
 	/** By host, the status that gossip converges on. A host that has never changed has no entry. */
 	readonly gossipStatus: Map<string, number>;
 	/** By host, the networks whose reach checks pass in this catalog. No entry means all networks. */
@@ -70,7 +71,8 @@ export class Networks {
 			const addresses = new Map(hosts.map((host) => [host, host]));
 			const leader = time.pick(agents) ?? null;
 			const records = { gossipStatus: new Map(), reachedNetworks: new Map() };
-			this.#clusters.set(network, { agents, leader, addresses, links: new Links(), ...records });
+			const faults = { links: new Links(), stoppedAgents: new Set<string>() };
+			this.#clusters.set(network, { agents, leader, addresses, ...faults, ...records });
 		}
 	}
 
@@ -100,8 +102,11 @@ export class Networks {
 	/** Ends a `cut` that was given no end. */
 	reconnect(node: string, on = this.names, kind: FaultKind = 'link'): void {
 		for (const network of on) {
+			const { stoppedAgents } = this.#cluster(network);
 			this.#changeLink(node, network, 'remove', kind);
-			if (this.#hosts.includes(node)) this.#spreadStatus(network, node, alive, [1, 25]);
+			if (kind === 'stop') stoppedAgents.delete(node);
+			if (this.#hosts.includes(node) && !stoppedAgents.has(node))
+				this.#spreadStatus(network, node, alive, [1, 25]);
 		}
 	}
 
@@ -142,15 +147,19 @@ export class Networks {
 			if (backAt > at + 10)
 				this.#time.at(at + 10, () => this.#changeLink(host, network, 'add', 'stop'));
 			this.#time.at(backAt, () => {
+				this.#cluster(network).stoppedAgents.delete(host);
 				this.#changeLink(host, network, 'remove', 'stop');
 				this.#spreadStatus(network, host, alive, [0, 1]);
 			});
 		}
 	}
 
-	/** Makes one agent of a host leave for good. */
+	/** Makes one agent of a host leave. It joins again only if the host boots. */
 	leaveNetwork(host: string, at: number, network: string): void {
-		this.#time.at(at, () => this.#spreadStatus(network, host, left, [0, 0.2]));
+		this.#time.at(at, () => {
+			this.#cluster(network).stoppedAgents.add(host);
+			this.#spreadStatus(network, host, left, [0, 0.2]);
+		});
 	}
 
 	/** Gives a host another address, and restarts its agent there. */
