@@ -188,7 +188,8 @@ export function countVms(
 		if (mayBeNew && completed >= (previous?.total || 1)) return null;
 		const isOutdated = previous && previous.running < previous.total;
 		if (isOutdated && stayed.length === 0 && completed > 0) return null;
-		if (previous && located.length < previous.total) return previous;
+		const hasNewVms = mayBeNew && completed > 0;
+		if (previous && (located.length < previous.total || hasNewVms)) return previous;
 	}
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');
