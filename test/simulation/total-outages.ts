@@ -65,22 +65,25 @@ export const totalOutageScenarios: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'all compute hosts lose power, and the controllers do not: all are reported once proven off',
-		until: 560,
-		expected: ['n01', 'n02', 'n03'].map((host) => [host, 100, 300]),
-		forcedDown: ['n01', 'n02', 'n03'],
+		name: 'all compute hosts lose power, and the controllers do not: reported once a host is back to take their VMs',
+		until: 800,
+		expected: ['n01', 'n02'].map((host) => [host, 600, 0]),
+		forcedDown: ['n01', 'n02'],
 		script: (cloud) => {
-			for (const host of cloud.hosts) cloud.networks.cut(host, 100);
-			cloud.power.bmcReading = () => 'off';
+			for (const host of cloud.hosts)
+				cloud.networks.cut(host, 100, host === 'n03' ? 600 : Infinity);
+			cloud.power.bmcReading = (host) =>
+				host === 'n03' && cloud.time.seconds > 500 ? 'on' : 'off';
 		},
 		options: { ...fencingOptions, hosts: 3 },
 	},
 	...[1, 3].map(
 		(controllers): Scenario => ({
-			name: `one of two hosts is shut down and the other crashes, ${controllers} controller(s): it is reported`,
+			name: `one of two hosts is shut down and the other crashes, ${controllers} controller(s) without Nova: it is reported`,
 			until: 300,
 			expected: [['n01', 200]],
 			script: (cloud) => {
+				cloud.power.hasNova = false;
 				cloud.networks.leave('n02', 100);
 				cloud.networks.cut('n01', 200);
 			},

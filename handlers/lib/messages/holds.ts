@@ -222,8 +222,8 @@ const remedies: {
 	}),
 	'nova-has-no-host': () => ({
 		until: 'Nova works',
-		cause: 'Nova gets no heartbeat from any host',
-		next: "check Nova's message bus and its conductors.",
+		cause: 'Nova gets no heartbeat from any other host',
+		next: "check the other compute hosts, and Nova's message bus and conductors.",
 	}),
 	'masakari-unreadable': () => ({
 		until: 'Masakari answers again',

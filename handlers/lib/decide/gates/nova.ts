@@ -15,7 +15,7 @@ import {
 import { emptiedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { isHeldBy, ownView, phaseOf } from '../host/state.ts';
+import { isHeldBy, phaseOf } from '../host/state.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 
 /** Returns the hosts that Consul has up on no network, unless that is planned. */
@@ -68,15 +68,13 @@ export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
  * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host. One
  * that was away stays so until it answers, if only to the patient check `masakari`.
  */
-export function novaHold(_: HostFacts, world: World): Cause | null {
+export function novaHold({ host }: HostFacts, world: World): Cause | null {
 	const { services, stored } = world;
 	if (services === null) return null;
 	if (services.ok) {
-		// If the last host that was up fails too, that does not show that Nova works again.
-		const staysHeld =
-			[...(ownView(world)?.hosts.values() ?? [])].some((state) => isHeldBy(state, 'nova')) &&
-			![...services.byHost.values()].some(({ isUp }) => isUp);
-		return staysHeld || receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
+		const others = [...services.byHost].filter(([other]) => other !== host);
+		const isNoneUp = others.length > 0 && others.every(([, { isUp }]) => !isUp);
+		return isNoneUp || receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
 	}
 	const isAway =
 		controllersWithoutNova(world).includes(world.self) && storedHeartbeats(stored) !== undefined;
