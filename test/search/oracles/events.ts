@@ -49,7 +49,7 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'held-by-heartbeat': (world, host, seconds) =>
 		// Without a leader, Consul keeps a host down that has booted.
 		(world.history('quorum').age < seconds && world.history('heard', host).was(30)) ||
-		outagesOf(world, host).some(
+		[...outagesOf(world, host), ...world.history('link-down', host, 'management').periods].some(
 			({ from, to }) =>
 				to > world.now - seconds && world.history('heard', host).longestBetween(from, to + 15) > 0,
 		),
