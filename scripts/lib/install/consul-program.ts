@@ -9,7 +9,7 @@ const runConsul = (args: readonly string[], { signal, env }: Run, cwd = '.') =>
 	execa(env['CONSUL_BIN'] || 'consul', args, {
 		cwd,
 		cancelSignal: signal,
-		timeout: 10_000,
+		timeout: 60_000,
 		reject: false,
 	});
 
@@ -20,7 +20,7 @@ export async function runConsulTls(args: readonly string[], cwd: string, run: Ru
 	const reason =
 		result.code === 'ENOENT'
 			? 'consul was not found. Install it on this machine, or set CONSUL_BIN'
-			: result.stderr;
+			: result.stderr || result.shortMessage;
 	throw new ConfigError(`cannot create certificates: consul tls ${args.join(' ')}: ${reason}`);
 }
 
