@@ -39,13 +39,14 @@ export async function checkCeph(
 	const reading = await readCeph(ceph, currentSnapshots(settings, {}, before)[network]);
 	// KV is read again, so that a host which has failed meanwhile keeps its entry.
 	const stored = await readStored({ kv });
-	const snapshot = currentSnapshots(settings, {}, stored)[network] ?? emptySnapshot;
+	const snapshots = currentSnapshots(settings, {}, stored);
+	const [snapshot = emptySnapshot, hub] = [snapshots[network], snapshots[settings.hub]];
 	if (recordAs !== undefined) {
 		await updateAnnotation(kv, 'ceph-clients', network, (last) => {
 			const { [recordAs]: _, ...errors } = last?.errors ?? {};
 			const record = last ?? noCephClients;
 			const next = reading.ok
-				? withCephClients({ ...record, errors }, reading.clients, snapshot, reading.sessions)
+				? withCephClients({ ...record, errors }, reading.clients, snapshot, reading.sessions, hub)
 				: { ...record, errors: { ...record.errors, [recordAs]: shorten(reading.error, 200) } };
 			return isSameJson(last, next) ? last : next;
 		});

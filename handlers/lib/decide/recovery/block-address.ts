@@ -59,8 +59,9 @@ export function hostsThatCannotBlocklist(sessions: readonly CephSession[], snaps
 }
 
 /**
- * Returns the record with Ceph's current clients. A host that is not up keeps its last entry. If it
- * has no session, an unknown client may be its own. That doubt has to outlast the client's session,
+ * Returns the record with Ceph's current clients. A host that is not up keeps its last entry. The
+ * `hub` decides that too, because a network without a leader still has a failed host up. If it has
+ * no session, an unknown client may be its own. That doubt has to outlast the client's session,
  * which Ceph ends five minutes after the host was cut off.
  */
 export function withCephClients(
@@ -68,11 +69,12 @@ export function withCephClients(
 	clients: readonly string[],
 	snapshot: Snapshot,
 	sessions: readonly CephSession[] = [],
+	hub: Snapshot = snapshot,
 ): CephClients {
 	const [unknown] = unknownClients(clients, snapshot);
 	const up = Object.entries(snapshot.up).map(([host, address]) => [host, ipOf(address)] as const);
 	const isKept = ([host]: readonly [string, string]) =>
-		snapshot.up[host] === undefined && addressIn(snapshot, host) !== undefined;
+		!(snapshot.up[host] && hub.up[host]) && addressIn(snapshot, host) !== undefined;
 	const merge = (last: CephClients['seen'], current: readonly (readonly [string, string])[]) =>
 		Object.fromEntries([...Object.entries(last).filter(isKept), ...current].sort());
 	const { cannot_blocklist: lastUnable = {}, ...rest } = before;
