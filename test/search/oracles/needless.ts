@@ -99,12 +99,19 @@ export function judgeAction(
 	) {
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
 			...always,
+			'wrong-bmc': () => isMistaken || readsAnotherHostAsOff(world, host),
 			'dark-for-block-after': () => action === 'block' && mayBeBlockedAsDark(world, host),
 			'history-lost-with-kv': () =>
 				history('kv-lost').beganAt > history('switch-down', host).beganAt,
 			...switchExcuses(world, host, delay),
 		});
 	}
+}
+
+/** Whether the host's fence agent reaches another host, which is off. That passes for a proof. */
+function readsAnotherHostAsOff({ cloud, history }: World, host: string): boolean {
+	const other = cloud.power.wrongBmcs.get(host);
+	return other !== undefined && history('off', other).was(60);
 }
 
 /** Whether the host has been without its disks for `block_after`, up to its last block or until now. */
@@ -151,7 +158,11 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 			history('quorum').age > now - stoppedAt + 30;
 		if (isSeenLeaving && history('agent-unreachable', host).periods.length === 0)
 			return 'clean-shutdown';
-		const renewedAt = history('maintenance', host).beganAt;
+		// An operator ends that hold with a new maintenance, or by clearing the old one.
+		const renewedAt = Math.max(
+			history('maintenance', host).beganAt,
+			history('maintenance-cleared', host).beganAt,
+		);
 		if (history('maintenance-expires', host).beganAt > Math.max(stoppedAt + 30, renewedAt))
 			return 'maintenance-expired';
 	}

@@ -63,6 +63,7 @@ export type MachineCondition =
 	| 'maintenance'
 	| 'maintenance-expires'
 	| 'maintenance-ordered'
+	| 'maintenance-cleared'
 	| 'recover'
 	| 'acknowledged'
 	| 'disabled-by-hand'

@@ -230,7 +230,11 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	maintenance: (world, name) => {
 		world.history('maintenance-ordered', name).mark();
 		const clear = ['maintenance', '--clear', name, '--yes'] as const;
-		return order(world, world.history('maintenance', name), ['maintenance', name], clear);
+		const end = order(world, world.history('maintenance', name), ['maintenance', name], clear);
+		return () => {
+			world.history('maintenance-cleared', name).mark();
+			end();
+		};
 	},
 	'maintenance-that-expires': (world, name, { until }) => {
 		world.history('maintenance-ordered', name).mark();
