@@ -84,7 +84,10 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 	if (outage === null || hasRecentHeartbeat(host, world)) return null;
 	const isNovaAway = services?.ok === false && services.reason === 'away';
 	const isConsistent = (network: string) => {
-		const probe = probes[network]?.get(host) ?? 'silent';
+		// An unreadable network may have no address to probe. That voids no proof (I18).
+		const isUnknown = !world.reads[network]?.ok && !addressIn(world.snapshots[network], host);
+		const found = probes[network]?.get(host) ?? 'silent';
+		const probe = found === 'none' && isUnknown ? 'silent' : found;
 		const mayRefuse = network === message.network || heartbeats.has(host) || isNovaAway;
 		const isSameOutage =
 			(outage[network] ?? message.outage[network]) === (message.outage[network] ?? outage[network]);
