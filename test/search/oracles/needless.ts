@@ -95,6 +95,7 @@ export function judgeAction(
 	} else if (
 		history('switch-down', host).was(delay) &&
 		!history('own-link-down', host).was(300) &&
+		!hadFailedBeforeItsSwitch(world, host) &&
 		!history('stopped', host).was(300)
 	) {
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
@@ -106,6 +107,14 @@ export function judgeAction(
 			...switchExcuses(world, host, delay),
 		});
 	}
+}
+
+/** Whether the host's own link was seen down when its switch failed. That extends no hold (I18). */
+function hadFailedBeforeItsSwitch({ history }: World, host: string): boolean {
+	const cutAt = history('switch-down', host).beganAt;
+	return history('own-link-down', host).periods.some(
+		({ from, to }) => from < cutAt - 20 && cutAt < to,
+	);
 }
 
 /** Whether the host's fence agent reaches another host, which is off. That passes for a proof. */
