@@ -4,6 +4,7 @@ import type { Action } from '../../../scripts/lib/simulator/journal.ts';
 import { networks } from '../story.ts';
 import type { World } from '../world/world.ts';
 import {
+	failureTimesOf,
 	maxDetectionSeconds,
 	observedAt,
 	outagesOf,
@@ -148,8 +149,8 @@ const hasFailedBesideAnother = (world: World, host: string) =>
 	world.hosts.some(
 		(other) =>
 			other !== host &&
-			outagesOf(world, other).some((theirs) =>
-				outagesOf(world, host).some(({ from }) => Math.abs(from - theirs.from) < 140),
+			failureTimesOf(world, other).some((theirs) =>
+				failureTimesOf(world, host).some((own) => Math.abs(own - theirs) < 140),
 			),
 	);
 

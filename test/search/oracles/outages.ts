@@ -7,6 +7,7 @@ import type { VirtualVm } from '../../../scripts/lib/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
 import {
 	areAllClocksWrong,
+	failureTimesOf,
 	hasWrongBmc,
 	isOnHold,
 	maxDetectionSeconds,
@@ -147,14 +148,7 @@ function canBeProven(world: World, { host, since }: Outage): boolean {
  */
 function hasFailedTogether(world: World, host: string): boolean {
 	const { hosts, history, now } = world;
-	// A host that is held for its heartbeats fails when Nova gives it up.
-	const startsOf = (one: string) =>
-		outagesOf(world, one).flatMap(({ from }) =>
-			history('agent-unreachable', one).periods.some((lost) => lost.from < from && from < lost.to)
-				? [from, from + world.nova.downSeconds]
-				: [from],
-		);
-	const own = startsOf(host);
+	const own = failureTimesOf(world, host);
 	return hosts.some((other) => {
 		const outages = other === host ? [] : outagesOf(world, other);
 		// A host is empty only if Nova says so, and gives it no VMs.
@@ -172,7 +166,9 @@ function hasFailedTogether(world: World, host: string): boolean {
 				(from) =>
 					Math.abs(observedAt(world, from) - observedAt(world, at)) < (hadVmsAt(at) ? 140 : 25),
 			);
-		return outages.some(({ to }) => to > now - 330) && startsOf(other).some(isSimultaneous);
+		return (
+			outages.some(({ to }) => to > now - 330) && failureTimesOf(world, other).some(isSimultaneous)
+		);
 	});
 }
 

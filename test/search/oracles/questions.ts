@@ -23,6 +23,16 @@ export const outagesOf = ({ history }: World, host: string): Period[] => [
 	...history('agent-unreachable', host).periods,
 ];
 
+/** Returns when the host may count as having failed. One that is held for its heartbeats does when Nova gives it up. */
+export function failureTimesOf(world: World, host: string): number[] {
+	const { periods } = world.history('agent-unreachable', host);
+	return outagesOf(world, host).flatMap(({ from }) =>
+		periods.some((lost) => lost.from < from && from < lost.to)
+			? [from, from + world.nova.downSeconds]
+			: [from],
+	);
+}
+
 /** Whether the host's fence agent reaches another host, or another host's agent reaches this one. */
 export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
 	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));
