@@ -195,7 +195,9 @@ function startOfNotifiedOutage(
 	const { incident } = facts;
 	if (incident?.state !== 'notified') return null;
 	const { outages = indexes, opened_at, failed_at = opened_at, last_seen_at = null } = incident;
-	if (isNewOutage(facts, indexes, outages, world)) return null;
+	// Probes can show a return that is too short for gossip. Our own power-off drops `outages`.
+	const wasBack = incident.outages !== undefined && facts.last?.status.kind === 'cooldown';
+	if (wasBack || isNewOutage(facts, indexes, outages, world)) return null;
 	return { failedAtMs: failed_at, lastSeenAtMs: last_seen_at };
 }
 
