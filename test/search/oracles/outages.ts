@@ -230,6 +230,15 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
+			// A controller that has booted since does not know the host, so its access does not help.
+			(controllers.some((name) => history('controller-loses-nova', name).isTrue) &&
+				world
+					.workingControllers()
+					.every(
+						(name) =>
+							history('controller-loses-nova', name).isTrue ||
+							history('boot', name).was(now - lostAt),
+					)) ||
 			// No nova-compute is left to take a VM.
 			!hosts.some((one) => history('heard', one).isTrue) ||
 			// The pause after a refusal grows to 5 min.
