@@ -193,6 +193,15 @@ export class GroundTruth {
 		);
 	}
 
+	/** Whether the host came back to life on this network between these times. */
+	hasReturnedBetween(host: string, network: string, from: number, to: number): boolean {
+		const isAlive = ({ condition }: Change) => aliveConditions.includes(condition);
+		return this.historyOf(host, network).some((change, i, changes) => {
+			const isReturn = isAlive(change) && !isAlive(changes[i - 1] ?? change);
+			return isReturn && from < change.when && change.when <= to;
+		});
+	}
+
 	/** Returns since when Consul has had a host critical on this network, or null if it is up. */
 	outageStart(host: string, network: string, at: number): number | null {
 		if (this.conditionOf(host, network, at).condition === 'up') return null;

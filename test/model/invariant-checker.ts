@@ -372,10 +372,11 @@ export class InvariantChecker {
 		const isLongEnough = isForgotten || seconds >= minSeconds;
 		this.#expect(isLongEnough, `I1: ${host} was posted after ${seconds} s`);
 		for (const name of networks) {
-			const secondsFromLeaveToFailure =
-				time.seconds - seconds - truth.conditionOf(host, name, gossipStateAt).when;
-			const isLeaving =
-				hasLeft(observation, host, name) && secondsFromLeaveToFailure < leavingWindowSeconds;
+			const leftAt = truth.conditionOf(host, name, gossipStateAt).when;
+			const isRecent = time.seconds - seconds - leftAt < leavingWindowSeconds;
+			// A host that has returned since is not shutting down, although this agent has not rejoined.
+			const hasReturned = truth.hasReturnedBetween(host, 'storage', leftAt, gossipStateAt);
+			const isLeaving = hasLeft(observation, host, name) && isRecent && !hasReturned;
 			this.#expect(!isLeaving, `I4: ${host} was posted though it left ${name}`);
 			const isInConsulMaint = observation.answers
 				.get(name)
