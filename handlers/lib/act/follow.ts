@@ -13,9 +13,9 @@ import { withHeartbeats } from '../decide/recovery/compute-service.ts';
 import { watchedVms } from '../decide/recovery/vm-watch.ts';
 import {
 	countVms,
-	type Placement,
 	statusWith,
 	successfulEvacuations,
+	type VmLocations,
 	vmsStoppedEarlier,
 	withMasakariStatus,
 } from '../decide/recovery/vms.ts';
@@ -58,11 +58,11 @@ export async function recordBaseline(
 }
 
 /** Reads where the VMs of a failed host are. Null if Nova does not answer, which is not an error. */
-async function readPlacement(
+async function readVmLocations(
 	incident: Incident,
 	runningBefore: readonly string[] | undefined,
 	{ nova }: Context,
-): Promise<Placement | null> {
+): Promise<VmLocations | null> {
 	const { name } = incident;
 	if (incident.vms?.total && hasMovedAllVms(incident)) return null;
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
@@ -107,12 +107,12 @@ export async function followRecovery(
 			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
 		);
 	const runningBefore = vmsRunningBefore(host, incident, stored);
-	const placement = await readPlacement(incident, runningBefore, context);
+	const locations = await readVmLocations(incident, runningBefore, context);
 	const watched = watchedVms(stored.annotations['vm-watch'][host]?.value);
-	const vms = placement && countVms(incident, placement, now(), runningBefore, watched);
+	const vms = locations && countVms(incident, locations, now(), runningBefore, watched);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const status = statusWith(statusRead.status, (isOurs && placement?.evacuations) || []);
+	const status = statusWith(statusRead.status, (isOurs && locations?.evacuations) || []);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

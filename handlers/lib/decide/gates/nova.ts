@@ -7,8 +7,8 @@ import type { HostFacts, World } from '../../model/world.ts';
 import {
 	controllersWithoutNova,
 	hasMissedHeartbeats,
+	hasNoOtherHostUp,
 	hasRecentHeartbeat,
-	receivesNoHeartbeats,
 	shouldBeSilent,
 	storedHeartbeats,
 } from '../host/heartbeats.ts';
@@ -71,11 +71,8 @@ export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
 export function novaHold({ host }: HostFacts, world: World): Cause | null {
 	const { services, stored } = world;
 	if (services === null) return null;
-	if (services.ok) {
-		const others = [...services.byHost].filter(([other]) => other !== host);
-		const isNoneUp = others.length > 0 && others.every(([, { isUp }]) => !isUp);
-		return isNoneUp || receivesNoHeartbeats(services, world) ? { kind: 'nova-has-no-host' } : null;
-	}
+	if (services.ok)
+		return hasNoOtherHostUp(host, services, world) ? { kind: 'nova-has-no-host' } : null;
 	const isAway =
 		controllersWithoutNova(world).includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;

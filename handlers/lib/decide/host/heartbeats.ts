@@ -77,21 +77,31 @@ export const isInServiceInNova = (host: string, world: Tracked): boolean =>
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
 	service.isUp || (beats !== undefined && sendsHeartbeats(beats));
 
+type Services = readonly (readonly [host: string, service: ComputeService])[];
+
+const listOf = (services: ComputeServices | null): Services =>
+	services?.ok ? [...services.byHost] : [];
+
+const areAllDown = (services: Services): boolean =>
+	services.length > 0 && services.every(([, { isUp }]) => !isUp);
+
 /** Whether Nova has every host down that Consul has up, as it does without its message bus. */
 export function receivesNoHeartbeats(
 	services: ComputeServices,
 	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
 ): boolean {
 	const up = stored.snapshots[settings.hub]?.value.up ?? {};
-	const expected = (services.ok ? [...services.byHost] : []).filter(
-		([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown,
+	return areAllDown(
+		listOf(services).filter(([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown),
 	);
-	return expected.length > 0 && expected.every(([, { isUp }]) => !isUp);
 }
 
-// Tracking
+/** Whether Nova has no host up that could take the VMs of this one. */
+export const hasNoOtherHostUp = (host: string, services: ComputeServices, world: World): boolean =>
+	areAllDown(listOf(services).filter(([other]) => other !== host)) ||
+	receivesNoHeartbeats(services, world);
 
-type Services = readonly (readonly [host: string, service: ComputeService])[];
+// Tracking
 
 /** Keeps the witnesses that Nova has up, and adds those that will show a missed heartbeat soonest. */
 function nextWitnesses(last: Heartbeats['witnesses'], own: ServiceReading, oldestFirst: Services) {
@@ -175,7 +185,7 @@ export function trackHeartbeats(
 	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
 	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
 	const last = Object.entries(storedHeartbeats(stored) ?? {});
-	const all = services?.ok ? [...services.byHost] : [];
+	const all = listOf(services);
 	const hosts = new Set([
 		...Object.keys(stored.incidents),
 		...unreachable,

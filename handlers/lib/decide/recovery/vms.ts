@@ -141,10 +141,29 @@ export const successfulEvacuations = (
 	);
 
 /** Nova's evacuations from a failed host, and all VMs on that host and on their destinations. */
-export interface Placement {
+export interface VmLocations {
 	readonly evacuations: readonly Evacuation[];
 	readonly onSource: readonly Vm[];
 	readonly onTargets: readonly Vm[];
+}
+
+/**
+ * Decides what counts for a recovery that has no baseline, and no evacuation that is `done`. A host
+ * that is back marks its evacuations as `completed`, like those of earlier outages. Only VMs that are
+ * left on it then show a failure, and those that run there may be new.
+ */
+function basisWithoutBaseline(
+	incident: Incident,
+	evacuations: readonly Evacuation[],
+	stayed: readonly Vm[],
+	locatedCount: number,
+): 'nothing' | 'last-count' | 'vms-left' {
+	const { running = 0, total = 0 } = incident.vms ?? {};
+	const completed = evacuations.filter(({ status }) => status === 'completed').length;
+	const hasNewVms = completed > 0 && 'closed_at' in incident && stayed.every(wasRunning);
+	const isOutdated = completed > 0 && running < total && stayed.length === 0;
+	if (isOutdated || (hasNewVms && completed >= total)) return 'nothing';
+	return hasNewVms || locatedCount < total ? 'last-count' : 'vms-left';
 }
 
 /**
@@ -154,7 +173,7 @@ export interface Placement {
  */
 export function countVms(
 	incident: Incident,
-	{ evacuations, onSource, onTargets }: Placement,
+	{ evacuations, onSource, onTargets }: VmLocations,
 	now: number,
 	runningBefore?: readonly string[],
 	watched: readonly string[] = [],
@@ -180,16 +199,9 @@ export function countVms(
 		const hasEvacuation = evacuations.some(({ vm }) => vm === id);
 		return hasEvacuation && !moved.has(id) && !located.some((vm) => vm.id === id);
 	});
-	// A host that is back marks its evacuations as `completed`, like those of earlier outages. Without
-	// a baseline, only VMs that are left on it then show a failure. Those that run there may be new.
 	if (!runningBefore && moved.size === 0) {
-		const completed = evacuations.filter(({ status }) => status === 'completed').length;
-		const mayBeNew = 'closed_at' in incident && stayed.every(wasRunning);
-		if (mayBeNew && completed >= (previous?.total || 1)) return null;
-		const isOutdated = previous && previous.running < previous.total;
-		if (isOutdated && stayed.length === 0 && completed > 0) return null;
-		const hasNewVms = mayBeNew && completed > 0;
-		if (previous && (located.length < previous.total || hasNewVms)) return previous;
+		const basis = basisWithoutBaseline(incident, evacuations, stayed, located.length);
+		if (basis !== 'vms-left') return basis === 'last-count' ? (previous ?? null) : null;
 	}
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');
