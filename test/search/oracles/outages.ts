@@ -220,6 +220,12 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 	const countsInHour = (other: string) =>
 		other !== host &&
 		(['report', 'power-off-sent', 'block'] as const).some((name) => history(name, other).was(3700));
+	// A controller that has booted since does not know the host, so it cannot stand in for another.
+	const cannotStandIn = (name: string, fault: 'controller-loses-nova' | 'clock-wrong') =>
+		history('boot', name).was(now - lostAt) &&
+		controllers.some((other) => history(fault, other).isTrue);
+	const lacksNova = (name: string) =>
+		history('controller-loses-nova', name).isTrue || cannotStandIn(name, 'controller-loses-nova');
 	const seconds = verdicts.countTick(`waits ${host} ${since}`, {
 		'pause-or-maintenance': () => isOnHold(world, host),
 		'down-when-its-maintenance-expired': () => history('maintenance-expires', host).was(),
@@ -230,15 +236,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
-			// A controller that has booted since does not know the host, so its access does not help.
-			(controllers.some((name) => history('controller-loses-nova', name).isTrue) &&
-				world
-					.workingControllers()
-					.every(
-						(name) =>
-							history('controller-loses-nova', name).isTrue ||
-							history('boot', name).was(now - lostAt),
-					)) ||
+			world.workingControllers().every(lacksNova) ||
 			// No nova-compute is left to take a VM.
 			!hosts.some((one) => history('heard', one).isTrue) ||
 			// The pause after a refusal grows to 5 min.
@@ -247,14 +245,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(history('kv-lost').was() && (report !== undefined || history('blocked', host).isTrue)) ||
 			followsOldCopy(world, host, since) ||
 			(history('kv-lost').was(age + 140) && hosts.some((one) => one !== host && isDown(one))),
-		// A controller that has booted since does not know the host, so its clock does not help.
 		'all-clocks-wrong': () =>
-			areAllClocksWrong(
-				world,
-				(name) =>
-					history('boot', name).was(now - lostAt) &&
-					controllers.some((other) => history('clock-wrong', other).isTrue),
-			),
+			areAllClocksWrong(world, (name) => cannotStandIn(name, 'clock-wrong')),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		// A server that has just booted does not know the host yet.
 		'forgotten-by-consul': () =>
