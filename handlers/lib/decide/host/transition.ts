@@ -32,6 +32,7 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
+	failedAtMs,
 	graceStartOf,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
@@ -260,7 +261,10 @@ function dateOutage(
 
 function unknownState({ last, incident }: HostFacts, { uptime }: World): HostState {
 	// Once Masakari is notified the host does not stay failed, so that an operator can `forget` it.
-	const lastKnown = incident?.state === 'notified' ? emptyState : (last ?? emptyState);
+	// But only this state records that it was back since, and that it may have failed again.
+	const hasFailedAgain = (failedAtMs(last) ?? 0) > (incident?.notified_at ?? Infinity);
+	const wasBack = (hasFailedAgain || last?.status.kind === 'cooldown') && !incident?.forgotten;
+	const lastKnown = incident?.state === 'notified' && !wasBack ? emptyState : (last ?? emptyState);
 	// An old answer to a probe must not close the `alive` gate of the other controllers.
 	return { ...lastKnown, undecidedSince: last?.undecidedSince ?? uptime, answersProbe: false };
 }
