@@ -221,9 +221,9 @@ const remedies: {
 		next: "restore Nova's API.",
 	}),
 	'nova-has-no-host': () => ({
-		until: 'Nova works',
-		cause: 'Nova gets no heartbeat from any other host',
-		next: "check the other compute hosts, and Nova's message bus and conductors.",
+		until: 'Nova has another host up',
+		cause: 'no VM can move',
+		next: "start or return another compute host. If they run, check Nova's message bus.",
 	}),
 	'masakari-unreadable': () => ({
 		until: 'Masakari answers again',

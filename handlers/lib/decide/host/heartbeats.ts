@@ -223,6 +223,7 @@ export function controllersWithoutNova(
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value.away_for ?? [];
 	if (services === null || (!services.ok && services.reason === 'slow')) return last;
 	const others = last.filter((name) => name !== self);
-	const isAway = services.ok ? receivesNoHeartbeats(services, world) : services.reason === 'away';
+	const hasNoHost = receivesNoHeartbeats(services, world) || areAllDown(listOf(services));
+	const isAway = services.ok ? hasNoHost : services.reason === 'away';
 	return isAway ? [...others, self].sort() : others;
 }

@@ -2,7 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storedHeartbeats } from '../../../../handlers/lib/decide/host/heartbeats.ts';
+import {
+	controllersWithoutNova,
+	storedHeartbeats,
+} from '../../../../handlers/lib/decide/host/heartbeats.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import {
@@ -91,3 +94,19 @@ for (const [what, services, hasAnswered, gates] of [
 		assert.deepEqual(closedGatesOf(result), gates);
 	});
 }
+
+test('a slow reading does not end the hold for a Nova that has all hosts down', () => {
+	const down = { ...upInNova, isUp: false };
+	const services = {
+		ok: true,
+		byHost: new Map([
+			['n1', down],
+			['gone', down],
+		]),
+	} as const;
+	const { world } = planAfter(30, { ...unreachable, services });
+	const away_for = controllersWithoutNova(world);
+	const heartbeats = kvEntries({ nova: { version: 1 as const, hosts: {}, away_for } });
+	const stored = { ...world.stored, annotations: { ...world.stored.annotations, heartbeats } };
+	assert.deepEqual(closedGatesOf(plan({ ...world, stored, services: failed('slow') })), ['nova']);
+});
