@@ -163,7 +163,8 @@ function recordedStarts(
 	state: HostState,
 	{ stored, uptime, now }: PlanContext,
 ): OutageStarts | null {
-	if (isFailedOrCoolingDown(state, uptime)) return outageStartsOf(state);
+	const starts = isFailedOrCoolingDown(state, uptime) ? outageStartsOf(state) : null;
+	if (starts) return starts;
 	// Restarted Consul servers forget dead members. Then only the incident dates the failure.
 	const { failed_at, forgotten } = stored.incidents[host]?.value ?? {};
 	if (phaseOf(state) !== 'unknown' || failed_at === undefined || forgotten) return null;

@@ -15,6 +15,7 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { hasVanished } from '../network/snapshot.ts';
 import { hasRecentHeartbeat } from './heartbeats.ts';
 import { observationGapsOn } from './observation-gaps.ts';
 import { emptiedHosts, isOutOfService } from './out-of-service.ts';
@@ -32,7 +33,6 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	failedAtMs,
 	graceStartOf,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
@@ -259,14 +259,15 @@ function dateOutage(
 
 // The verdict `undecided`
 
-function unknownState({ last, incident }: HostFacts, { uptime }: World): HostState {
-	// Once Masakari is notified the host does not stay failed, so that an operator can `forget` it.
-	// But only this state records that it was back since, and that it may have failed again.
-	const hasFailedAgain = (failedAtMs(last) ?? 0) > (incident?.notified_at ?? Infinity);
-	const wasBack = (hasFailedAgain || last?.status.kind === 'cooldown') && !incident?.forgotten;
-	const lastKnown = incident?.state === 'notified' && !wasBack ? emptyState : (last ?? emptyState);
+function unknownState({ host, last, incident }: HostFacts, world: World): HostState {
+	// A reported host that is gone from Consul does not stay failed, or it would be reported again
+	// once its incident is closed. Any other keeps its dates, which the storm gate needs.
+	const hasLeft = Object.values(world.snapshots).some(({ left }) => host in left);
+	const isGone = hasLeft || hasVanished(host, world) || incident?.forgotten;
+	const lastKnown = incident?.state === 'notified' && isGone ? emptyState : (last ?? emptyState);
+	const undecidedSince = last?.undecidedSince ?? world.uptime;
 	// An old answer to a probe must not close the `alive` gate of the other controllers.
-	return { ...lastKnown, undecidedSince: last?.undecidedSince ?? uptime, answersProbe: false };
+	return { ...lastKnown, undecidedSince, answersProbe: false };
 }
 
 // Lost networks
