@@ -5,7 +5,7 @@
 
 import type { Context } from '../context.ts';
 import { stoppedNotifications } from '../decide/gates/gates.ts';
-import { sendsHeartbeats } from '../decide/host/heartbeats.ts';
+import { sendsHeartbeats, servicesOf } from '../decide/host/heartbeats.ts';
 import { disabledByOperator } from '../decide/recovery/baseline.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
 import { countOldCopies, unreturnedIncident } from '../decide/recovery/return-to-service.ts';
@@ -21,8 +21,6 @@ type Observed = Pick<World, 'stored' | 'services' | 'heartbeats' | 'masakari' | 
 
 /** The evacuations of at most this many hosts are read in one run. */
 const maxQueriedHosts = 16;
-
-const servicesOf = ({ services }: Observed) => (services?.ok ? [...services.byHost] : []);
 
 /** Any other incident knows of no evacuation, although one may have been started all the same. */
 function notifiedIncident(host: string, stored: Stored) {
@@ -84,7 +82,7 @@ async function checkSuspect(
 export async function findOldCopies(observed: Observed, context: Context): Promise<void> {
 	const { stored, services } = observed;
 	if (!services?.ok) return;
-	const suspects = servicesOf(observed).filter(([host, service]) =>
+	const suspects = servicesOf(services).filter(([host, service]) =>
 		mayRunOldCopies(host, service, observed),
 	);
 	const cleared = Object.keys(stored.annotations['old-copies']).filter(
@@ -104,7 +102,7 @@ export const forcedDownFindings = (
 	observed: Observed,
 	others: readonly Finding[],
 ): Finding[] =>
-	servicesOf(observed).flatMap(([host, { host: name, isForcedDown }]) => {
+	servicesOf(observed.services).flatMap(([host, { host: name, isForcedDown }]) => {
 		const { incidents, annotations } = observed.stored;
 		if (!isForcedDown || !hosts.has(host) || incidents[host] || annotations['old-copies'][host])
 			return [];

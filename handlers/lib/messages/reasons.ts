@@ -78,6 +78,7 @@ export const reasons = {
 	// Powering off a fenced host that runs again during its evacuation
 	evacuationOver: 'its evacuation has ended, or began over two hours ago',
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
+	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',
 	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',
 	incidentClosed: 'its incident has been closed',

@@ -176,7 +176,7 @@ export const annotationShapes = {
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services, also after a loss of KV. */
 	heartbeats: shape.kvValue({
 		hosts: shape.recordOf(heartbeatsShape),
-		/** The controllers that last found Nova away, or without any heartbeats. */
+		/** The controllers that last found Nova away, or without a host that could take VMs. */
 		away_for: shape.optional(shape.listOf(shape.name)),
 	}),
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */

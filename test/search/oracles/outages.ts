@@ -238,7 +238,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			) ||
 			world.workingControllers().every(lacksNova) ||
 			// No nova-compute is left to take a VM.
-			!hosts.some((one) => history('heard', one).isTrue) ||
+			!hosts.some((one) => one !== host && history('heard', one).isTrue && nova.isUp(one)) ||
 			// The pause after a refusal grows to 5 min.
 			history('masakari-refuses').was(300),
 		'history-lost-with-kv': () =>

@@ -13,6 +13,7 @@ import type { Heartbeats, ServiceReading } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { ComputeService, ComputeServices } from '../../model/openstack.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { isLastKnownFailed } from './state.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
 /** A witness may die, so there are several. */
@@ -79,7 +80,7 @@ export const isComputeAlive = (service: ComputeService, beats: Heartbeats | unde
 
 type Services = readonly (readonly [host: string, service: ComputeService])[];
 
-const listOf = (services: ComputeServices | null): Services =>
+export const servicesOf = (services: ComputeServices | null): Services =>
 	services?.ok ? [...services.byHost] : [];
 
 const areAllDown = (services: Services): boolean =>
@@ -92,14 +93,21 @@ export function receivesNoHeartbeats(
 ): boolean {
 	const up = stored.snapshots[settings.hub]?.value.up ?? {};
 	return areAllDown(
-		listOf(services).filter(([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown),
+		servicesOf(services).filter(
+			([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown,
+		),
 	);
 }
 
 /** Whether Nova has no host up that could take the VMs of this one. */
-export const hasNoOtherHostUp = (host: string, services: ComputeServices, world: World): boolean =>
-	areAllDown(listOf(services).filter(([other]) => other !== host)) ||
-	receivesNoHeartbeats(services, world);
+export function hasNoOtherHostUp(
+	host: string,
+	services: ComputeServices,
+	world: Pick<World, 'stored' | 'settings'>,
+): boolean {
+	const others = servicesOf(services).filter(([other]) => other !== host);
+	return areAllDown(others) || receivesNoHeartbeats(services, world);
+}
 
 // Tracking
 
@@ -185,7 +193,7 @@ export function trackHeartbeats(
 	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
 	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
 	const last = Object.entries(storedHeartbeats(stored) ?? {});
-	const all = listOf(services);
+	const all = servicesOf(services);
 	const hosts = new Set([
 		...Object.keys(stored.incidents),
 		...unreachable,
@@ -215,7 +223,7 @@ export function trackHeartbeats(
 	);
 }
 
-/** Returns the controllers for which Nova is away or receives no heartbeats, after this one's reading. */
+/** Returns the controllers for which Nova could move no VM, after this one's reading. */
 export function controllersWithoutNova(
 	world: Pick<World, 'self' | 'settings' | 'stored' | 'services'>,
 ): readonly string[] {
@@ -223,7 +231,12 @@ export function controllersWithoutNova(
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value.away_for ?? [];
 	if (services === null || (!services.ok && services.reason === 'slow')) return last;
 	const others = last.filter((name) => name !== self);
-	const hasNoHost = receivesNoHeartbeats(services, world) || areAllDown(listOf(services));
-	const isAway = services.ok ? hasNoHost : services.reason === 'away';
+	const failed = [...(stored.views[self]?.value.hosts ?? [])].filter(([, state]) =>
+		isLastKnownFailed(state),
+	);
+	const isAway = services.ok
+		? receivesNoHeartbeats(services, world) ||
+			failed.some(([host]) => hasNoOtherHostUp(host, services, world))
+		: services.reason === 'away';
 	return isAway ? [...others, self].sort() : others;
 }

@@ -7,6 +7,7 @@ import {
 	storedHeartbeats,
 } from '../../../../handlers/lib/decide/host/heartbeats.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import { readServices } from '../../../../handlers/lib/observe.ts';
 import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import {
 	createFencingSandbox,
@@ -95,12 +96,12 @@ for (const [what, services, hasAnswered, gates] of [
 	});
 }
 
-test('a slow reading does not end the hold for a Nova that has all hosts down', () => {
+test('a slow reading does not end the hold for a Nova that has all other hosts down', () => {
 	const down = { ...upInNova, isUp: false };
 	const services = {
 		ok: true,
 		byHost: new Map([
-			['n1', down],
+			['n1', upInNova],
 			['gone', down],
 		]),
 	} as const;
@@ -109,4 +110,12 @@ test('a slow reading does not end the hold for a Nova that has all hosts down', 
 	const heartbeats = kvEntries({ nova: { version: 1 as const, hosts: {}, away_for } });
 	const stored = { ...world.stored, annotations: { ...world.stored.annotations, heartbeats } };
 	assert.deepEqual(closedGatesOf(plan({ ...world, stored, services: failed('slow') })), ['nova']);
+});
+
+test('a Nova that lists no service, as it does without its only cell, is away', async () => {
+	const { nova } = createFencingSandbox('down/down/down').open();
+	assert.ok(nova);
+	const withoutCell = { ...nova, readServices: async () => ({ ok: true, value: [] }) as const };
+	const services = await readServices(withoutCell, planAfter(30, unreachable).world);
+	assert.equal(services.ok || services.reason, 'away');
 });
