@@ -56,11 +56,7 @@ async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void
  * What was done under the lock, and the fencing round or force-down that continues after its
  * release.
  */
-interface LockedResult {
-	readonly notified: readonly string[];
-	readonly closed: readonly string[];
-	readonly attemptedFenceOrForceDown: readonly string[];
-	readonly failures: readonly string[];
+interface LockedResult extends Omit<ActResult, 'isLeftToAnotherRun'> {
 	/** Resolves to the errors of that fencing round or force-down, once it needs no more waiting. */
 	readonly backgroundFailures: Promise<readonly string[]>;
 }

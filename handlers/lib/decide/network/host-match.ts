@@ -4,7 +4,7 @@
  * fully qualified one, and the other way round.
  */
 
-import { maxExpandedNames } from '../../limits.ts';
+import { maxExpandedNames, maxNameLength } from '../../limits.ts';
 import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
@@ -206,8 +206,6 @@ export function matchesOf(expressions: readonly string[], known: ReadonlySet<str
 
 /** Names that are not safe as keys of a JSON object in KV. */
 const reservedNames = ['__proto__', 'constructor'];
-/** Masakari's limit on a host name. A KV value with a longer name would not parse. */
-const maxNameLength = 255;
 
 /**
  * Returns the hosts that the setting `hosts` selects and whose names can be stored in KV. In doubt
