@@ -4,14 +4,13 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalledCloud } from './fixtures/clusters/installed-cloud.ts';
 import {
 	assertNotifiedOnce,
 	notifiedIncident,
 	stoppedPosts,
 } from './fixtures/clusters/notifications.ts';
-import { healthyPipelinePattern } from './fixtures/findings.ts';
+import { findingLinePattern, healthyPipelinePattern } from './fixtures/findings.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;

@@ -13,7 +13,6 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { isHeldBy, phaseOf } from '../../handlers/lib/decide/host/state.ts';
 import { failed, type Member } from '../../handlers/lib/decide/network/reading.ts';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { HostState } from '../../handlers/lib/model/view.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
@@ -28,7 +27,7 @@ import {
 	type RenderedCloud,
 	startRenderedCloud,
 } from '../fixtures/clusters/rendered-cloud.ts';
-import { codesIn } from '../fixtures/findings.ts';
+import { codesIn, findingLinePattern } from '../fixtures/findings.ts';
 import { notifiedIncidentOf } from '../fixtures/memory/world.ts';
 import { createAgent } from '../harness/consul/agent.ts';
 import type { NodeCheck } from '../harness/consul/api.ts';

@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -9,7 +9,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { lastReadingAt } from '../../handlers/lib/model/incident.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
@@ -24,7 +23,7 @@ import {
 	notifiedIncident,
 	stoppedPostTimes,
 } from '../fixtures/clusters/notifications.ts';
-import { codesIn } from '../fixtures/findings.ts';
+import { codesIn, findingLinePattern } from '../fixtures/findings.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Bmc, bmcPassword, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { openBmcOwners } from '../../handlers/lib/io/fence/bmc-owner.ts';
 import { loadFencing } from '../../handlers/lib/io/load-config.ts';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { startInstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { inDirectory } from '../fixtures/samples/config.ts';
 import { type BmcIdentity, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { bmcPassword } from '../harness/fence/bmc.ts';

@@ -2,9 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { passingTexts } from '../../handlers/lib/report/check-output.ts';
-import { healthyPipelineText } from '../fixtures/findings.ts';
+import { findingLinePattern, healthyPipelineText } from '../fixtures/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 

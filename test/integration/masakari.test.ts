@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { isPermissionCheck } from '../harness/masakari/faults.ts';
 import type { Caller } from '../harness/masakari/server.ts';

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';

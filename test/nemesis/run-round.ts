@@ -5,7 +5,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLastKnownFailed } from '../../handlers/lib/decide/host/state.ts';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
@@ -19,6 +18,7 @@ import {
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { acceptedUuids, notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { rejoinUntilAlive } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { controllerFaults } from './controller-faults.ts';

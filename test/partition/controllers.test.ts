@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isHeldByStormGates } from '../../handlers/lib/decide/host/state.ts';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
@@ -20,6 +19,7 @@ import {
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { isStoppedFor } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { matrixYamlOf, networks, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow, slowIf } from '../suites/slow.ts';

@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { lostNetworksText } from '../../handlers/lib/messages/text.ts';
 import { hasCause, heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
 let cloud: PartitionCloud;

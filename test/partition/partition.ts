@@ -7,7 +7,6 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
@@ -23,6 +22,7 @@ import {
 	notifiedIncident,
 	stoppedPosts,
 } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { computeNames } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';

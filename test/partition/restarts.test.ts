@@ -4,9 +4,9 @@
  */
 
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow } from '../suites/slow.ts';
 import { type PartitionCloud, startPartitionCloud } from './partition.ts';

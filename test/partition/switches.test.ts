@@ -5,10 +5,9 @@
 
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { heldBy, heldWithFailureOlderThan, runCli } from '../fixtures/clusters/holds.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
-import { healthyPipelinePattern } from '../fixtures/findings.ts';
+import { findingLinePattern, healthyPipelinePattern } from '../fixtures/findings.ts';
 import { slow, slowIf } from '../suites/slow.ts';
 import {
 	assertLeafSwitchFailureIsHeld,

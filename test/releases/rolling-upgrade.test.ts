@@ -9,7 +9,6 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { ensureCachedFolder } from '../../scripts/lib/build/cached.ts';
@@ -26,6 +25,7 @@ import {
 	notifiedIncident,
 	stoppedPosts,
 } from '../fixtures/clusters/notifications.ts';
+import { findingLinePattern } from '../fixtures/findings.ts';
 import { consulGet, type NodeCheck } from '../harness/consul/api.ts';
 import { type Cloud, computeNames, type Host, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -1,6 +1,6 @@
 /** Turns the facts of a finding into its message, and into what checks and `status` print. */
 
-import type { Code, Finding, FindingFacts, Level, Parts, Situation } from '../model/finding.ts';
+import type { Code, Finding, FindingFacts, Parts, Situation } from '../model/finding.ts';
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
 import { openStackMessages } from './openstack.ts';
@@ -57,18 +57,6 @@ export function findingBlock(found: Finding, notes: readonly string[] = []): str
 		['', details],
 	];
 	return rows.flatMap(([label = '', text]) => (text ? label.padEnd(10) + shorten(text, 1e6) : []));
-}
-
-/**
- * Returns a pattern for a finding in the output of a check or of `status`, independent of its
- * wording. If `mentioning` is given, such as a host name, it must contain that as a whole word.
- */
-export function findingLinePattern(code: Code, level?: Level, mentioning?: string): RegExp {
-	const escaped = mentioning?.replace(/[^\w -]/g, '\\$&');
-	const lookahead = escaped ? `(?=(?:.*\\n(?= {4}))*.*(?<![\\w-])${escaped}(?![\\w-]))` : '';
-	const name = level ? levelNames[level] : '\\w+';
-	const label = `(?:${name}: |${level ? name.toUpperCase() : '[A-Z]+'} +)`;
-	return new RegExp(`^${label}${lookahead}(.*) \\[${code}\\]$`, 'm');
 }
 
 /**

@@ -5,8 +5,8 @@
 
 import { isLastKnownFailed, isSeenAlive } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import type { Cloud } from '../consul/cloud.ts';
 import type { Fields, Printer, Timeline } from './terminal.ts';
 import {

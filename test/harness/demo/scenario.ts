@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { graceStartOf, isHeldByStormGates } from '../../../handlers/lib/decide/host/state.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import { matrixRowText, tellCrashStory } from './crash-story.ts';
 import { notificationText } from './expected-notifications.ts';
 import {

@@ -6,9 +6,9 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import { eventually } from '../eventually.ts';
 import { masakariDisabledReason } from './fake-openstack.ts';
 import { type Testbed, untilOnAllNetworks } from './testbed.ts';

@@ -6,7 +6,6 @@ import { test } from 'node:test';
 import {
 	findingCodes,
 	findingLine,
-	findingLinePattern,
 	textForPeers,
 	textWithCode,
 } from '../../../handlers/lib/messages/findings.ts';
@@ -26,6 +25,7 @@ import {
 } from '../../../handlers/lib/report/check-output.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { changeText, cycleText } from '../../../handlers/lib/report/journal.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import { hostNames, overrideOf } from '../../fixtures/memory/world.ts';
 import { everyFinding } from '../../fixtures/samples/every-finding.ts';
 

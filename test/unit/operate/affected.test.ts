@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import { createFencingSandbox } from '../../fixtures/memory/fencing.ts';
 import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { incidentIn } from '../../fixtures/memory/sandbox.ts';

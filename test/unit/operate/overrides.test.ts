@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,

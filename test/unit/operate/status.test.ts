@@ -5,7 +5,6 @@ import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { View } from '../../../handlers/lib/model/view.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
@@ -13,7 +12,7 @@ import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
 import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
 import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
 import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
-import { literalPattern } from '../../fixtures/findings.ts';
+import { findingLinePattern, literalPattern } from '../../fixtures/findings.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
-import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
 import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
 import { decideMetrics } from '../../../handlers/lib/report/metrics.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
+import { findingLinePattern } from '../../fixtures/findings.ts';
 import {
 	type HealthByHost,
 	healthyExcept,
