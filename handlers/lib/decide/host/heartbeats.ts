@@ -14,7 +14,6 @@ import { isUpNowhere } from '../../model/health.ts';
 import type { ComputeService, ComputeServices } from '../../model/openstack.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { isLastKnownFailed } from './state.ts';
-import { vectorWithUpFromPeers } from './vote.ts';
 
 /** A witness may die, so there are several. */
 const witnessCount = 3;
@@ -39,10 +38,12 @@ export const isHeartbeat = (before: ServiceReading, after: ServiceReading): bool
 
 type Tracked = Pick<World, 'heartbeats'>;
 
-/** Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere. */
+/**
+ * Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere.
+ * What only a peer can read does not count: its view outlasts it by a minute.
+ */
 export const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
-	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') &&
-	isUpNowhere(vectorWithUpFromPeers(facts, world));
+	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') && isUpNowhere(facts.vector);
 
 /** Whether the host has sent a heartbeat, and Nova has not given it up since. */
 export const hasRecentHeartbeat = (host: string, { heartbeats }: Tracked): boolean =>
