@@ -33,7 +33,6 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	graceStartOf,
 	hasLongBeenUpElsewhere,
 	isFailedOrCoolingDown,
 	isHeldBy,
@@ -165,18 +164,21 @@ function failedState(facts: HostFacts, world: World): HostState {
 	return { ...state, status: { kind: 'failed', since: world.uptime, ...dates, previousReturn } };
 }
 
+/** Whether an incident of a failed host has been closed since its grace period began. */
+const wasClosedSinceFailure = (host: string, { status }: HostState, world: World): boolean =>
+	closedIncidentsOf(host, world.stored.history).some(([, { closed_at }]) => {
+		const closedAt = world.uptime - (world.now - closed_at) / 1000;
+		return status.kind === 'failed' && status.since < closedAt && closedAt <= world.uptime;
+	});
+
 /** Whether a host that stays failed gets another grace period. */
 function restartsGracePeriod(
 	{ host, vector, left, last, incident }: HostFacts & { readonly last: HostState },
 	outages: HostState['outages'],
-	{ stored, uptime, now }: World,
+	world: World,
 ): boolean {
 	// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
-	const hasReturned = closedIncidentsOf(host, stored.history).some(([, { closed_at }]) => {
-		const closedAt = uptime - (now - closed_at) / 1000;
-		return (graceStartOf(last) ?? uptime) < closedAt && closedAt <= uptime;
-	});
-	if (hasReturned) return true;
+	if (wasClosedSinceFailure(host, last, world)) return true;
 	// Otherwise the last of several switches to fail would look like a confirmed crash.
 	if (isUpNowhere(vector))
 		return wasReachableSinceLastCycle(outages, last) && !isPowerOffCommitted(incident);
@@ -259,13 +261,15 @@ function dateOutage(
 
 // The verdict `undecided`
 
-function unknownState({ host, last, incident }: HostFacts, world: World): HostState {
-	// A reported host that is gone from Consul does not stay failed, or it would be reported again
-	// once its incident is closed. Any other keeps its dates, which the storm gate needs.
+function unknownState({ host, last = emptyState, incident }: HostFacts, world: World): HostState {
+	// A reported host keeps its dates for the storm gate, until its incident is closed. One that is
+	// gone from Consul does not, or it would be reported again.
+	const isReported = incident?.state === 'notified';
 	const hasLeft = Object.values(world.snapshots).some(({ left }) => host in left);
 	const isGone = hasLeft || hasVanished(host, world) || incident?.forgotten;
-	const lastKnown = incident?.state === 'notified' && isGone ? emptyState : (last ?? emptyState);
-	const undecidedSince = last?.undecidedSince ?? world.uptime;
+	const isOver = isReported ? isGone : !incident && wasClosedSinceFailure(host, last, world);
+	const lastKnown = isOver ? emptyState : { ...last, holds: isReported ? [] : last.holds };
+	const undecidedSince = last.undecidedSince ?? world.uptime;
 	// An old answer to a probe must not close the `alive` gate of the other controllers.
 	return { ...lastKnown, undecidedSince, answersProbe: false };
 }

@@ -208,3 +208,25 @@ test('a thousand hosts in maintenance do not crowd a failed host out of the view
 test('no state is stored for a healthy host', () => {
 	assert.deepEqual(plan(worldOf({ hosts: healthyHosts })).view.hosts, new Map());
 });
+
+test('a reported host stays failed, without holds, while a network is unreadable and its incident open', () => {
+	const held: WorldSpec = {
+		...healthyExcept({ n1: 'down/down/down' }),
+		masakari: { ok: false, error: 'x' },
+	};
+	const unreadable = { ...held, unreadable: ['storage'] };
+	const incident = notifiedIncidentOf('n1', 60);
+	const steps = [
+		[0, held],
+		[50, unreadable],
+		[100, { ...unreadable, kv: { incidents: { n1: incident } } }],
+	] as const;
+	const reported = planAfterTimeline(steps);
+	assert.equal(reported.view.hosts.get('n1')?.status.kind, 'failed');
+	assert.deepEqual(closedGatesOf(reported), []);
+
+	const record = { ...incident, reason: 'returned', closed_at: reported.world.now + 1000 } as const;
+	const closed = { ...unreadable, kv: { history: { '20261120T000000Z-n1': record } } };
+	const { view } = planAfterTimeline([...steps, [200, closed]]);
+	assert.equal(view.hosts.get('n1')?.status.kind, 'unseen');
+});
