@@ -110,10 +110,13 @@ export function judgeAction(
 	}
 }
 
-/** Whether the host's own link was seen down when its switch failed. That extends no hold (I18). */
+/** Whether the host already counted as failed when its switch failed. That extends no hold (I18). */
 function hadFailedBeforeItsSwitch({ history }: World, host: string): boolean {
 	const cutAt = history('switch-down', host).beganAt;
-	return history('own-link-down', host).periods.some(
+	const unheard = history('agent-unreachable', host).periods.filter(
+		({ from }) => history('shown-alive', host).longestBetween(from + 25, cutAt) < 20,
+	);
+	return [...history('own-link-down', host).periods, ...unheard].some(
 		({ from, to }) => from < cutAt - 20 && cutAt < to,
 	);
 }

@@ -249,9 +249,17 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			areAllClocksWrong(world, (name) => cannotStandIn(name, 'clock-wrong')),
 		'wrong-bmc': () => hasWrongBmc(world, host),
 		// A server that has just booted does not know the host yet.
-		'forgotten-by-consul': () =>
-			2 * controllers.filter((name) => history('boot', name).was(now - lostAt + 5)).length >=
-			world.workingControllers(['management', 'storage']).length,
+		'forgotten-by-consul': () => {
+			const booted = controllers.filter((name) => history('boot', name).was(now - lostAt + 5));
+			// As the leader, one suffices to drop a host whose failure no catalog has recorded.
+			const isDropped = (name: string) =>
+				!cloud.networks.agentOf(name, 'storage').checks.has(`${host}/serfHealth`);
+			const wasUnrecorded = history('quorum').longestBetween(lostAt, lostAt + 60) < 30;
+			return (
+				2 * booted.length >= world.workingControllers(['management', 'storage']).length ||
+				(wasUnrecorded && booted.some(isDropped))
+			);
+		},
 		'nova-still-hears-it': () =>
 			history('agent-unreachable', host).isTrue &&
 			history('heard', host).isTrue &&
