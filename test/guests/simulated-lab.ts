@@ -70,7 +70,11 @@ function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost 
 		setBmcSilent: (isSilent) => void silentBmcs[isSilent ? 'add' : 'delete'](name),
 		cut: async (network) => networks.cut(name, time.seconds, Infinity, network && [network]),
 		reconnect,
-		killLibvirt: async () => nova.loseLibvirt(name),
+		// nova-compute disables its own service. The VMs go on running.
+		killLibvirt: async () => {
+			const disabledReason = 'AUTO: Connection to libvirt lost: 1';
+			nova.editService(name, { isEnabled: false, disabledReason });
+		},
 		restartNovaCompute: async () => nova.startCompute(name),
 		hasDomains: async () => nova.copiesOn(name).length > 0,
 		hasCephSession: async () => ceph.clientsOn().includes(addressOn(ceph.network, name)),

@@ -178,12 +178,6 @@ export class VirtualNova {
 		this.#cloud.journal.emit('change', vm.host);
 	}
 
-	/** nova-compute disables its own service. The VMs go on running. */
-	loseLibvirt(host: string): void {
-		const disabledReason = 'AUTO: Connection to libvirt lost: 1';
-		this.editService(host, { isEnabled: false, disabledReason });
-	}
-
 	/** Returns false if Nova refuses. */
 	editService(host: string, change: Partial<ServiceFlags> = inService): boolean {
 		if (change.isForcedDown === false && this.awaitsCleanUp(host)) return false;
