@@ -26,6 +26,7 @@ export const excuses = {
 	'local-disks': 'docs/storage.md#local-disks',
 
 	// What the controllers cannot observe or do
+	'only-its-kernel-answers': oneHost,
 	'no-quorum': controllerFails,
 	'openstack-is-away': controllerFails,
 	'all-clocks-wrong': controllerFails,

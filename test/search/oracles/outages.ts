@@ -264,6 +264,12 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			history('agent-unreachable', host).isTrue &&
 			history('heard', host).isTrue &&
 			!history('blocked', host).isTrue,
+		'only-its-kernel-answers': () =>
+			world.setup.fencing === 'none' &&
+			world.has('crash-kernel-on-all-networks') &&
+			state === 'dumping' &&
+			!history('announces-dump', host).isTrue &&
+			!history('link-down', host, 'storage').isTrue,
 		'no-proof': () => !canBeProven(world, { vm, host, since }),
 		'unblock-needs-ceph': () =>
 			state === 'running' &&
