@@ -30,7 +30,7 @@ import {
 	takeCaRotationStep,
 } from './authorities.ts';
 import { readGossipKey } from './render.ts';
-import { type Cluster, waitForFingerprints } from './rotation-wait.ts';
+import { type Cluster, requestTimeoutMs, waitForFingerprints } from './rotation-wait.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 import {
 	createSuccessorTokens,
@@ -51,8 +51,6 @@ const manualStep = (end: string) =>
 	`\nNow run the installer on all hosts, controllers first${end} [manual-step]`;
 const runInstallerText = manualStep('.');
 const runInstallerAndRepeatText = manualStep(', and then run this command again.');
-/** Long, because a keyring request waits for every agent. */
-const requestTimeoutMs = 30_000;
 const keyringPath = '/v1/operator/keyring';
 
 const get = (consul: Consul, path: string) =>

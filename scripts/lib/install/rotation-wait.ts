@@ -32,7 +32,8 @@ interface Membership {
 	readonly snapshot: Snapshot | null;
 }
 
-const requestTimeoutMs = 30_000;
+/** Long, because a keyring request waits for every agent. */
+export const requestTimeoutMs = 30_000;
 
 /**
  * Returns the hosts of a network that its catalog does not list. Consul drops a host that is shut
