@@ -167,13 +167,13 @@ export class Programs {
 
 	/** That check stores something only if its controller cannot notify, a host has returned, or Nova has news. */
 	#repeatMasakariCheck(controller: Controller): void {
-		const { kv, masakari, nova, hosts } = this.#cloud;
+		const { kv, masakari, nova, hosts, time } = this.#cloud;
 		const differsFromRecords = (host: string) => {
 			const { isEnabled, isForcedDown } = nova.serviceOf(host).flags;
 			if (nova.sendsHeartbeats(host) && (isForcedDown || nova.awaitsCleanUp(host))) return true;
 			return isEnabled && !isForcedDown && kv.read(incidentKey(host)) !== null;
 		};
-		let [lastChanges, lastBoot] = ['', controller.bootedAt];
+		let [lastChanges, lastBoot, busyUntil] = ['', controller.bootedAt, 0];
 		const isIdle = () => {
 			const { name, reachesMasakari, clockOffsetMs } = controller;
 			const [before, historyIndex] = [lastChanges, kv.highestIndexIn('history/')];
@@ -185,7 +185,9 @@ export class Programs {
 			const hasBooted = lastBoot !== controller.bootedAt;
 			lastBoot = controller.bootedAt;
 			if (hasBooted || kv.read(annotationKey('clock', name)) === null) return false;
-			if (isTracking || hosts.some(differsFromRecords)) return false;
+			// It takes the check some more runs to count that heartbeats have ended.
+			if (hosts.some(differsFromRecords)) busyUntil = time.seconds + 200;
+			if (isTracking || time.seconds < busyUntil) return false;
 			const canNotify =
 				reachesMasakari && !masakari.isUnreachable && Math.abs(clockOffsetMs) < 4000;
 			return canNotify === (kv.read(`notifiers/${name}`) === null);
