@@ -8,16 +8,16 @@
  */
 
 import { hostname } from 'node:os';
-import { queueOnDisk } from '../handlers/lib/act/send-events.ts';
-import { checkEvents } from '../handlers/lib/checks/events.ts';
-import { runEventProgram } from '../handlers/lib/io/event-program.ts';
-import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
-import { eventInput } from '../handlers/lib/messages/events.ts';
-import { openContext } from '../handlers/lib/open-context.ts';
-import { passingTexts } from '../handlers/lib/report/check-output.ts';
-import { journalTexts } from '../handlers/lib/report/journal.ts';
-import { eventLimits } from '../handlers/lib/report/outbox.ts';
-import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
+import { queueOnDisk } from '#core/act/send-events.ts';
+import { checkEvents } from '#core/checks/events.ts';
+import { runEventProgram } from '#core/io/event-program.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { eventInput } from '#core/messages/events.ts';
+import { journalTexts } from '#core/messages/journal.ts';
+import { openContext } from '#core/open-context.ts';
+import { passingTexts } from '#core/report/checks/check-output.ts';
+import { eventLimits } from '#core/report/events/outbox.ts';
+import { type CheckResult, parseOptions, type Run, runCheck } from '#core/run.ts';
 
 /**
  * The event program is not started later than this into the run, so that the deadline never

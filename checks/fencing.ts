@@ -9,12 +9,12 @@
  * addresses Ceph sees the hosts.
  */
 
-import { checkBmcsOf } from '../handlers/lib/act/check-bmcs.ts';
-import { checkFencing } from '../handlers/lib/checks/fencing.ts';
-import { loadFencing } from '../handlers/lib/io/load-config.ts';
-import { openContext } from '../handlers/lib/open-context.ts';
-import { passingTexts } from '../handlers/lib/report/check-output.ts';
-import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
+import { checkBmcsOf } from '#core/act/check-bmcs.ts';
+import { checkFencing } from '#core/checks/fencing.ts';
+import { loadFencing } from '#core/io/load-config.ts';
+import { openContext } from '#core/open-context.ts';
+import { passingTexts } from '#core/report/checks/check-output.ts';
+import { type CheckResult, type Run, runCheck } from '#core/run.ts';
 
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, { fenceDeadlineSeconds: 70 });

@@ -15,10 +15,10 @@
  * `notifiers/<controller>`.
  */
 
-import { checkMasakari } from '../handlers/lib/checks/masakari.ts';
-import { loadMasakariIdentity } from '../handlers/lib/io/openstack/keystone-client.ts';
-import { openContext } from '../handlers/lib/open-context.ts';
-import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
+import { checkMasakari } from '#core/checks/masakari.ts';
+import { loadMasakariIdentity } from '#core/io/openstack/keystone-client.ts';
+import { openContext } from '#core/open-context.ts';
+import { type CheckResult, type Run, runCheck } from '#core/run.ts';
 
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run);

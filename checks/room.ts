@@ -14,12 +14,12 @@ import {
 	capacityTimeoutSeconds,
 	readReportUnlessDue,
 	renewCapacityReport,
-} from '../handlers/lib/act/capacity.ts';
-import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
-import { capacityText } from '../handlers/lib/messages/capacity.ts';
-import { capacityMetrics, shortageFindings } from '../handlers/lib/report/capacity-check.ts';
-import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
-import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
+} from '#core/act/capacity.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { capacityText } from '#core/messages/capacity.ts';
+import { capacityMetrics, shortageFindings } from '#core/report/checks/capacity-check.ts';
+import { checkOutput, passingTexts } from '#core/report/checks/check-output.ts';
+import { type CheckResult, parseOptions, type Run, runCheck } from '#core/run.ts';
 
 async function check(run: Run): Promise<CheckResult> {
 	// Lower the CPU priority, so that everything else comes first on a busy controller.

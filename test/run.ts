@@ -5,12 +5,12 @@ import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
-import { messageOf } from '../handlers/lib/errors.ts';
-import { runSideBySide } from './suites/schedule.ts';
-import { suitesCovering, suitesNamed, suitesUpTo } from './suites/select.ts';
-import type { Suite } from './suites/suite.ts';
-import { setups } from './suites/suite.ts';
-import { suites } from './suites/table.ts';
+import { messageOf } from '#core/errors.ts';
+import { runSideBySide } from './support/suites/schedule.ts';
+import { suitesCovering, suitesNamed, suitesUpTo } from './support/suites/select.ts';
+import type { Suite } from './support/suites/suite.ts';
+import { setups } from './support/suites/suite.ts';
+import { suites } from './support/suites/table.ts';
 
 const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
 

@@ -18,11 +18,11 @@ import { isProvenOffInStorm } from './decide/recovery/power-loss.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
 import { latestSnapshotIndex, networkFingerprint, snapshotWatch } from './decide/watches.ts';
 import { ConsulError, messageOf, WriteError } from './errors.ts';
+import { cycleText } from './messages/journal.ts';
 import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
-import { cycleText } from './report/journal.ts';
-import { countFailedAndHeld } from './report/pipeline-check.ts';
+import { countFailedAndHeld } from './report/checks/pipeline-check.ts';
 import {
 	hasIncidentChanged,
 	putHeartbeats,

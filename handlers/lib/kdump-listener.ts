@@ -7,9 +7,9 @@ import type { Context } from './context.ts';
 import { runCyclesUntilIdle } from './cycle.ts';
 import { type KdumpCandidate, kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import type { ReceiveMessages } from './io/kdump.ts';
+import { journalTexts } from './messages/journal.ts';
 import { timers, timersMs } from './model/timers.ts';
 import { observe, readMasakari } from './observe.ts';
-import { journalTexts } from './report/journal.ts';
 import { putAnnotation } from './store.ts';
 
 /** Listens until no failed host waits for its notification, or for `maxSeconds`. */

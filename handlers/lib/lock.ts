@@ -6,8 +6,8 @@
 
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
+import { journalTexts } from './messages/journal.ts';
 import { timers, timersMs } from './model/timers.ts';
-import { journalTexts } from './report/journal.ts';
 
 export interface Lock {
 	readonly session: string;

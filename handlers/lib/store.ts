@@ -5,12 +5,15 @@
  */
 
 import type { Context } from './context.ts';
+import { changesBetweenViews } from './decide/changes.ts';
 import { controllersWithoutNova, heartbeatsKey } from './decide/host/heartbeats.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
+import { addIncrements, type CounterIncrement, incrementsOf } from './decide/totals.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
 import { InputError, WriteError } from './errors.ts';
 import type { Kv } from './io/consul/kv.ts';
+import { changeText, journalTexts } from './messages/journal.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot } from './model/kv.ts';
@@ -18,8 +21,6 @@ import { escapeForKey } from './model/names.ts';
 import { timers } from './model/timers.ts';
 import type { View } from './model/view.ts';
 import { correctedWallTime, isSameJson, type Stored, type World } from './model/world.ts';
-import { changesBetweenViews, changeText, journalTexts } from './report/journal.ts';
-import { addIncrements, type CounterIncrement, incrementsOf } from './report/totals.ts';
 import { viewCodec, viewText } from './schema/kv/codecs/view.ts';
 import { type KvEntry, parseEntry } from './schema/kv/entry.ts';
 import {

@@ -3,7 +3,7 @@
  * FILE and HOST, decide what is offered.
  */
 
-import manifest from '../../package.json' with { type: 'json' };
+import manifest from '#package.json' with { type: 'json' };
 import type { Command } from './cli/command.ts';
 import { helpOf } from './cli/help.ts';
 import { commands, generalHelp } from './main.ts';

@@ -3,10 +3,10 @@
  * the arguments and runs it or prints its help.
  */
 
-import { UsageError } from '../../handlers/lib/errors.ts';
-import { shellQuote } from '../../handlers/lib/messages/text.ts';
-import { type CommandResult, parseOptions, type Run } from '../../handlers/lib/run.ts';
-import manifest from '../../package.json' with { type: 'json' };
+import { UsageError } from '#core/errors.ts';
+import { shellQuote } from '#core/messages/text.ts';
+import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
+import manifest from '#package.json' with { type: 'json' };
 import { type Call, type Command, operatorUserName } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
 import { similarNames } from './cli/host-arguments.ts';

@@ -3,7 +3,7 @@
  * written only once.
  */
 
-import manifest from '../../package.json' with { type: 'json' };
+import manifest from '#package.json' with { type: 'json' };
 import { helpOf } from './cli/help.ts';
 import { commands, generalHelp } from './main.ts';
 

@@ -51,7 +51,8 @@ contents:
     dst: /usr/share/doc/hostmonitor/consul.d/management/
     file_info: *text
   - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
-  - { src: checks/README.md, dst: /usr/share/doc/hostmonitor/checks/, file_info: *text }
+  # Messages and alert rules name this path of the runbook, which every release has.
+  - { src: docs/runbook.md, dst: /usr/share/doc/hostmonitor/checks/README.md, file_info: *text }
   - { src: consul.d/fast-gossip.json, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - { src: consul.d/*.md, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - {

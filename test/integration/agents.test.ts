@@ -6,12 +6,13 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
-import { probe } from '../../handlers/lib/io/consul/probe.ts';
-import { type Agent, consulBinary } from '../harness/consul/agent.ts';
-import { eventually } from '../harness/eventually.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { probe } from '#core/io/consul/probe.ts';
+import { type Agent, consulBinary } from '#test/support/consul/agent.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
-const consulD = resolve(import.meta.dirname, '../../consul.d');
+const consulD = fromRoot('consul.d');
 
 test('a probe is answered by a running agent, only accepted for a hung one, and refused for a dead one (I1)', async () => {
 	const { cloud } = await openSharedCloud();

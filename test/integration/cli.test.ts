@@ -7,12 +7,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
-import { manyHostsRewriter } from '../fixtures/clusters/many-hosts.ts';
-import { literalPattern } from '../fixtures/findings.ts';
-import { hostNames } from '../fixtures/memory/world.ts';
-import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { startBarrierProxy } from '#test/support/clusters/barrier-proxy.ts';
+import { manyHostsRewriter } from '#test/support/clusters/many-hosts.ts';
+import { literalPattern } from '#test/support/findings.ts';
+import { hostNames } from '#test/support/memory/world.ts';
+import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
 import { openSharedCloud, type SharedCloud } from './shared-cloud.ts';
 
 describe('hostmonitor', () => {
@@ -58,7 +59,7 @@ describe('hostmonitor', () => {
 	});
 
 	test('status --watch runs until it is interrupted', async () => {
-		const script = new URL('../../dist/scripts/hostmonitor.js', import.meta.url).pathname;
+		const script = fromRoot('dist/scripts/hostmonitor.js');
 		const watching = execa(process.execPath, [script, 'status', '--watch', '--config', config]);
 		const [first] = await once(watching.stdout, 'data');
 		watching.kill('SIGINT');

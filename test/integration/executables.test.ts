@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
-import { expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
+import { expectOneLogLine, runBundle } from '#test/support/bundle.ts';
 import { openSharedCloud, type SharedCloud, unreachableMasakari } from './shared-cloud.ts';
 
 const handlers = {

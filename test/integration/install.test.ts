@@ -6,17 +6,18 @@
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { readObservationTime } from '../../handlers/lib/io/clock.ts';
-import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import { type BundleResult, expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
-import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import { findingLinePattern, literalPattern } from '../fixtures/findings.ts';
-import { type Agent, consulBinary, createAgent } from '../harness/consul/agent.ts';
-import { eventually } from '../harness/eventually.ts';
-import { atExit, claimCloudNumber, hostAddress, killMarked } from '../harness/processes.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { readObservationTime } from '#core/io/clock.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { type BundleResult, expectOneLogLine, runBundle } from '#test/support/bundle.ts';
+import { openHubKv } from '#test/support/clusters/hub-kv.ts';
+import { type Agent, consulBinary, createAgent } from '#test/support/consul/agent.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { findingLinePattern, literalPattern } from '#test/support/findings.ts';
+import { atExit, claimCloudNumber, hostAddress, killMarked } from '#test/support/processes.ts';
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
@@ -71,12 +72,7 @@ describe('an installation by hostmonitor render', () => {
 		return result;
 	};
 	const render = async (config: string) => {
-		const bundleArgs = [
-			'--prefix',
-			resolve(import.meta.dirname, '../../dist'),
-			'--node',
-			process.execPath,
-		];
+		const bundleArgs = ['--prefix', fromRoot('dist'), '--node', process.execPath];
 		const outputArgs = ['--out', join(dir, 'consul.d'), '--certificates', join(dir, 'ca')];
 		const args = ['render', '--role', 'controller', ...outputArgs, ...bundleArgs];
 		const { exitCode, all } = await run('scripts/hostmonitor', config, ...args);

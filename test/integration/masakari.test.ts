@@ -5,10 +5,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findingLinePattern } from '../fixtures/findings.ts';
-import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
-import { isPermissionCheck } from '../harness/masakari/faults.ts';
-import type { Caller } from '../harness/masakari/server.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
+import { isPermissionCheck } from '#test/support/stand-in/masakari/faults.ts';
+import type { Caller } from '#test/support/stand-in/masakari/server.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 let caller: Caller = { project: 'service' };

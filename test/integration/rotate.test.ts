@@ -4,11 +4,11 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { renderCertificateFingerprint } from '../../scripts/lib/install/agent-config.ts';
-import { readCertificates } from '../../scripts/lib/install/authorities.ts';
-import { dispatch } from '../../scripts/lib/main.ts';
-import { consulBinary } from '../harness/consul/agent.ts';
-import { untilConsulResponse } from '../harness/consul/api.ts';
+import { renderCertificateFingerprint } from '#cli/install/agent-config.ts';
+import { readCertificates } from '#cli/install/authorities.ts';
+import { dispatch } from '#cli/main.ts';
+import { consulBinary } from '#test/support/consul/agent.ts';
+import { untilConsulResponse } from '#test/support/consul/api.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 test('rotate waits for a host that was shut down cleanly, until it is forgotten', async (t) => {

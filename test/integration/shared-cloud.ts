@@ -4,11 +4,15 @@ import assert from 'node:assert/strict';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
-import { type HubKv, openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import type { Agent } from '../harness/consul/agent.ts';
-import { type NodeCheck, untilAliveInGossip, untilConsulResponse } from '../harness/consul/api.ts';
-import { type Cloud, type Host, startCloud } from '../harness/consul/cloud.ts';
+import { type BundleResult, runBundle } from '#test/support/bundle.ts';
+import { type HubKv, openHubKv } from '#test/support/clusters/hub-kv.ts';
+import type { Agent } from '#test/support/consul/agent.ts';
+import {
+	type NodeCheck,
+	untilAliveInGossip,
+	untilConsulResponse,
+} from '#test/support/consul/api.ts';
+import { type Cloud, type Host, startCloud } from '#test/support/consul/cloud.ts';
 
 /** A Masakari address on which nothing listens, for tests that need no Masakari. */
 export const unreachableMasakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };

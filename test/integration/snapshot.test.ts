@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { Snapshot } from '../../handlers/lib/model/kv.ts';
-import { expectOneLogLine } from '../fixtures/bundle.ts';
-import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
-import { rejoinUntilAlive } from '../harness/consul/agent.ts';
-import { eventually } from '../harness/eventually.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import { expectOneLogLine } from '#test/support/bundle.ts';
+import { startBarrierProxy } from '#test/support/clusters/barrier-proxy.ts';
+import { rejoinUntilAlive } from '#test/support/consul/agent.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { hasSerfHealth, openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
 describe('snapshot-network', () => {

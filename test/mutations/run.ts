@@ -6,14 +6,14 @@
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../handlers/lib/errors.ts';
-import { readSources } from '../fixtures/repository.ts';
+import { messageOf } from '#core/errors.ts';
+import { readSources } from '#test/support/repository.ts';
 import type { TestResult } from './mutant-reporter.ts';
 import { type Mutant, mutate, readMutants } from './table.ts';
 import { runTests, withCopy } from './working-copy.ts';
 
 /** The table names tests by title. These files run all tests that it may name. */
-const entryFiles = ['test/unit/all.ts', 'test/model/model.test.ts'];
+const entryFiles = ['test/unit/all.ts', 'test/simulated/model/model.test.ts'];
 const workers = 2;
 
 const sources = readSources();

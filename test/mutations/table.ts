@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { escapeRegExp } from '../fixtures/regexp.ts';
-import type { Sources } from '../fixtures/repository.ts';
+import { escapeRegExp } from '#test/support/regexp.ts';
+import type { Sources } from '#test/support/repository.ts';
 
 /** One row of `mutants.yaml`, which describes the columns. */
 export interface Mutant {

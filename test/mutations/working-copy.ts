@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { escapeRegExp } from '../fixtures/regexp.ts';
-import { root } from '../fixtures/repository.ts';
+import { root } from '#cli/repository.ts';
+import { escapeRegExp } from '#test/support/regexp.ts';
 import type { TestResult } from './mutant-reporter.ts';
 
 const notCopied = ['.git', '.cache', 'dist', 'node_modules'];

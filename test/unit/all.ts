@@ -3,7 +3,6 @@
  */
 
 import { readdirSync } from 'node:fs';
-import '../contract/masakari.test.ts';
 
 const files = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).sort();
 for (const file of files.filter((name) => name.endsWith('.test.ts'))) {

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
-import { openContext } from '../../handlers/lib/open-context.ts';
-import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
-import { serveJson } from '../fixtures/servers/json-server.ts';
-import { extendTimeouts } from '../fixtures/timeouts.ts';
+import { ConfigError, ConsulError } from '#core/errors.ts';
+import { openContext } from '#core/open-context.ts';
+import { inDirectory, minimalConfig } from '#test/fixtures/samples/config.ts';
+import { serveJson } from '#test/support/servers/json-server.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 const limits = {
 	latestRequestStartSeconds: 9,

@@ -5,11 +5,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Context } from '../../handlers/lib/context.ts';
-import { runCycle, runCyclesUntilIdle } from '../../handlers/lib/cycle.ts';
-import { currentSnapshots } from '../../handlers/lib/decide/network/snapshot.ts';
-import type { Settings } from '../../handlers/lib/model/settings.ts';
-import { cycleText } from '../../handlers/lib/report/journal.ts';
+import type { Context } from '#core/context.ts';
+import { runCycle, runCyclesUntilIdle } from '#core/cycle.ts';
+import { currentSnapshots } from '#core/decide/network/snapshot.ts';
+import { cycleText } from '#core/messages/journal.ts';
+import type { Settings } from '#core/model/settings.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -22,7 +22,7 @@ import {
 	storedIn,
 	takeLockAsPeer,
 	throwConsulTimeout,
-} from '../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	closedGatesOf,
 	healthyHosts,
@@ -31,7 +31,7 @@ import {
 	readsOf,
 	settings,
 	viewOf,
-} from '../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const runCheckCycle = (sandbox: Sandbox, self = 'c1') =>
 	runCycle(sandbox.open(self), { isCheck: true });

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { openDeviceLocks } from '../../handlers/lib/device-lock.ts';
+import { openDeviceLocks } from '#core/device-lock.ts';
 import {
 	createSandbox,
 	type Sandbox,
 	storedIn,
 	throwConsulTimeout,
-} from '../fixtures/memory/sandbox.ts';
-import { healthyHosts } from '../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
 
 /** Takes the lock of `device` in a new process, whose pauses let the others run. */
 function take(

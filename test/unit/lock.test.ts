@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { tryTakeLock } from '../../handlers/lib/lock.ts';
-import { journalTexts } from '../../handlers/lib/report/journal.ts';
+import { tryTakeLock } from '#core/lock.ts';
+import { journalTexts } from '#core/messages/journal.ts';
 import {
 	createSandbox,
 	type Effect,
@@ -14,8 +14,8 @@ import {
 	sandboxWithFailedHost,
 	takeLockAsPeer,
 	throwConsulTimeout,
-} from '../fixtures/memory/sandbox.ts';
-import { healthyHosts } from '../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
 
 /** Asserts that the lock is neither held nor renewed. */
 function assertLockFree(sandbox: Sandbox, sessions = 1): void {

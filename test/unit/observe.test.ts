@@ -2,17 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../handlers/lib/decide/plan.ts';
-import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import type { NetworkReadings } from '../../handlers/lib/model/health.ts';
-import { observe, observeWithMasakari } from '../../handlers/lib/observe.ts';
+import { plan } from '#core/decide/plan.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { NetworkReadings } from '#core/model/health.ts';
+import { observe, observeWithMasakari } from '#core/observe.ts';
 import {
 	createSandbox,
 	putInKv,
 	runOneCycle,
 	type Sandbox,
 	viewIn,
-} from '../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	hostNames,
@@ -20,7 +20,7 @@ import {
 	readsOf,
 	uptime,
 	withSameHealth,
-} from '../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = { ...healthyHosts, n1: 'up/up/down' };
 

@@ -18,14 +18,15 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, test } from 'node:test';
-import { InputError, messageOf } from '../../handlers/lib/errors.ts';
-import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { knownTopLevelKeys } from '../../handlers/lib/schema/kv/stored-keys.ts';
-import { pointerTo, valueAt } from '../../handlers/lib/schema/validate.ts';
-import manifest from '../../package.json' with { type: 'json' };
-import { runOperatorCommand } from '../fixtures/memory/operator.ts';
-import { createSandbox, putInKv, type Sandbox, storedIn } from '../fixtures/memory/sandbox.ts';
-import { healthyHosts } from '../fixtures/memory/world.ts';
+import { root } from '#cli/repository.ts';
+import { InputError, messageOf } from '#core/errors.ts';
+import { loadConfig } from '#core/io/load-config.ts';
+import { knownTopLevelKeys } from '#core/schema/kv/stored-keys.ts';
+import { pointerTo, valueAt } from '#core/schema/validate.ts';
+import manifest from '#package.json' with { type: 'json' };
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, putInKv, type Sandbox, storedIn } from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
 import {
 	fileShapes,
 	filesBelow,
@@ -37,9 +38,8 @@ import {
 	releasedDir,
 	storedShapes,
 	strictRelease,
-} from '../releases/release.ts';
+} from '#test/system/releases/release.ts';
 
-const root = resolve(import.meta.dirname, '../..');
 // Work on a copy, because files with passwords need a mode that git does not preserve.
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
 cpSync(releasedDir, workDir, { recursive: true });

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { execa } from 'execa';
+import { fromRoot } from '#cli/repository.ts';
 import {
 	ConfigError,
 	ConsulError,
@@ -18,8 +19,8 @@ import {
 	messageOf,
 	UsageError,
 	WriteError,
-} from '../../handlers/lib/errors.ts';
-import { exitCodeOf, parseOptions, readStdinJson } from '../../handlers/lib/run.ts';
+} from '#core/errors.ts';
+import { exitCodeOf, parseOptions, readStdinJson } from '#core/run.ts';
 
 const options = { reason: { type: 'string' }, json: { type: 'boolean' } } as const;
 
@@ -76,7 +77,7 @@ test('stdin is not read from a terminal', async () => {
 	assert.equal(await drain('x', { isTTY: true }), null);
 });
 
-const executable = new URL('../fixtures/executable.ts', import.meta.url).pathname;
+const executable = fromRoot('test/support/executable.ts');
 const logLine = (level: string, message: string) =>
 	new RegExp(`^\\{"level":"${level}","message":"${message}"`);
 const cases: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parserOf } from '../../handlers/lib/schema/parse.ts';
-import * as shape from '../../handlers/lib/shape.ts';
+import { parserOf } from '#core/schema/parse.ts';
+import * as shape from '#core/shape.ts';
 
 const powerShape = shape.object({
 	power: shape.orNull(shape.oneOf('on', 'off')),

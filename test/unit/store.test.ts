@@ -5,11 +5,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { closedIncident } from '../../handlers/lib/decide/recovery/closing.ts';
-import { InputError, WriteError } from '../../handlers/lib/errors.ts';
-import type { HostOverride } from '../../handlers/lib/model/kv.ts';
-import { viewText } from '../../handlers/lib/schema/kv/codecs/view.ts';
-import { parseHostOverride } from '../../handlers/lib/schema/kv/stored.ts';
+import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { InputError, WriteError } from '#core/errors.ts';
+import type { HostOverride } from '#core/model/kv.ts';
+import { viewText } from '#core/schema/kv/codecs/view.ts';
+import { parseHostOverride } from '#core/schema/kv/stored.ts';
 import {
 	putSnapshot,
 	putView,
@@ -18,8 +18,8 @@ import {
 	recordHandlerRun,
 	renewViewSession,
 	updateKey,
-} from '../../handlers/lib/store.ts';
-import { commitTransaction } from '../../handlers/lib/transactions.ts';
+} from '#core/store.ts';
+import { commitTransaction } from '#core/transactions.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -28,7 +28,7 @@ import {
 	type Sandbox,
 	storedIn,
 	viewIn,
-} from '../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	incidentOf,
@@ -39,7 +39,7 @@ import {
 	overrideOf,
 	uptime,
 	worldOf,
-} from '../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 // Updating one value
 

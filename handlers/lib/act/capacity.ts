@@ -20,7 +20,7 @@ import {
 import { loadCloud } from '../io/openstack/credentials.ts';
 import { openKeystoneSession } from '../io/openstack/keystone-client.ts';
 import { cacheDirProblem, writePrivateFile } from '../io/openstack/token-file.ts';
-import { reportUnlessOutdated, reportWithoutForecast } from '../report/capacity-check.ts';
+import { reportUnlessOutdated, reportWithoutForecast } from '../report/checks/capacity-check.ts';
 import type { Run } from '../run.ts';
 import {
 	type Inventory,

@@ -9,7 +9,7 @@ import { openFence } from '../io/fence/fence-agents.ts';
 import type { Fence } from '../io/fence/power-control.ts';
 import { loadFencing } from '../io/load-config.ts';
 import { powerOffMode } from '../model/settings.ts';
-import { checkTimeoutMs, judgeReadingTimes } from '../report/fencing-check.ts';
+import { checkTimeoutMs, judgeReadingTimes } from '../report/checks/fencing-check.ts';
 import { allAgentsOf, fencingObstacles } from '../schema/files/fencing-file.ts';
 import { readBmcs } from './read-power.ts';
 

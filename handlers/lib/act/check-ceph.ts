@@ -12,7 +12,7 @@ import { shorten } from '../messages/text.ts';
 import type { Snapshot } from '../model/kv.ts';
 import type { Settings } from '../model/settings.ts';
 import { isSameJson } from '../model/world.ts';
-import { type CephReading, decideCephCheck } from '../report/block-findings.ts';
+import { type CephReading, decideCephCheck } from '../report/findings/block-findings.ts';
 import { putAnnotation, readStored, updateAnnotation } from '../store.ts';
 
 /** The rights are tested with a host's address, because a capability can be limited to a subnet. */

@@ -11,10 +11,10 @@ import {
 import { buildNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
+import { journalTexts } from '../messages/journal.ts';
 import type { ClosedIncident } from '../model/incident.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { correctedWallTime, isClockInSync, type World } from '../model/world.ts';
-import { journalTexts } from '../report/journal.ts';
 import { updateClosedIncident } from '../store.ts';
 import { addHeldOutage, deleteIfUnchanged, moveToHistory } from '../transactions.ts';
 

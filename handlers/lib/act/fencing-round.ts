@@ -20,12 +20,12 @@ import {
 	withRoundResult,
 	withUnansweredBmc,
 } from '../decide/recovery/fencing.ts';
+import { journalTexts } from '../messages/journal.ts';
 import { isUpNowhere } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
-import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { readStored, updateIncident } from '../store.ts';
 

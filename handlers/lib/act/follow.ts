@@ -21,6 +21,7 @@ import {
 } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
+import { journalTexts } from '../messages/journal.ts';
 import { vmRecoveryText } from '../messages/text.ts';
 import {
 	finalStatuses,
@@ -30,7 +31,6 @@ import {
 } from '../model/incident.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
-import { journalTexts } from '../report/journal.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 
 /**

@@ -9,12 +9,12 @@ import { sendsHeartbeats, servicesOf } from '../decide/host/heartbeats.ts';
 import { disabledByOperator } from '../decide/recovery/baseline.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';
 import { countOldCopies, unreturnedIncident } from '../decide/recovery/return-to-service.ts';
+import { journalTexts } from '../messages/journal.ts';
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses } from '../model/incident.ts';
 import type { ComputeService } from '../model/openstack.ts';
 import type { Stored, World } from '../model/world.ts';
-import { finding } from '../report/findings.ts';
-import { journalTexts } from '../report/journal.ts';
+import { finding } from '../report/findings/findings.ts';
 import { deleteAnnotation, putAnnotation } from '../store.ts';
 
 type Observed = Pick<World, 'stored' | 'services' | 'heartbeats' | 'masakari' | 'now'>;

@@ -15,14 +15,14 @@ import {
 } from '../decide/recovery/return-to-service.ts';
 import type { UpdateResult } from '../io/openstack/masakari-client.ts';
 import type { NovaFailure } from '../io/openstack/nova-client.ts';
+import { journalTexts } from '../messages/journal.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding } from '../model/finding.ts';
 import { hostOfRecord } from '../model/incident.ts';
 import type { SegmentHost } from '../model/openstack.ts';
 import type { Stored } from '../model/world.ts';
 import { failureReasonOf, refreshHeartbeats } from '../observe.ts';
-import { finding } from '../report/findings.ts';
-import { journalTexts } from '../report/journal.ts';
+import { finding } from '../report/findings/findings.ts';
 import { putAnnotation, readStored, updateClosedIncident } from '../store.ts';
 import { liftBlock } from './block.ts';
 

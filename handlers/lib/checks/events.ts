@@ -13,15 +13,15 @@ import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { trustedWallTime, type World } from '../model/world.ts';
 import { observe } from '../observe.ts';
-import { checkOutput, passingTexts } from '../report/check-output.ts';
+import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
 import {
 	controllerProblemTrigger,
 	decideTriggers,
 	type EventObservation,
-} from '../report/event-triggers.ts';
-import { finding } from '../report/findings.ts';
-import { unsentEventFindings } from '../report/outbox.ts';
-import type { EventTrigger } from '../report/trigger.ts';
+} from '../report/events/event-triggers.ts';
+import { unsentEventFindings } from '../report/events/outbox.ts';
+import type { EventTrigger } from '../report/events/trigger.ts';
+import { finding } from '../report/findings/findings.ts';
 import type { CheckResult } from '../run.ts';
 import { outboxKey } from '../schema/kv/outbox.ts';
 

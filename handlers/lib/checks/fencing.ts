@@ -9,7 +9,7 @@ import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
 import { textWithCode } from '../messages/findings.ts';
 import type { BmcFaults } from '../model/kv.ts';
 import { isSameJson } from '../model/world.ts';
-import { checkOutput, passingTexts } from '../report/check-output.ts';
+import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
 import {
 	countBmcs,
 	decideBmcFindings,
@@ -19,8 +19,8 @@ import {
 	nextBmcProgress,
 	pollingOrder,
 	unreadBmcFindings,
-} from '../report/fencing-check.ts';
-import { finding } from '../report/findings.ts';
+} from '../report/checks/fencing-check.ts';
+import { finding } from '../report/findings/findings.ts';
 import type { CheckResult } from '../run.ts';
 import { putAnnotation, readStored, updateBmcFaults } from '../store.ts';
 

@@ -16,7 +16,7 @@ import type { MasakariFacts, SegmentHost } from '../model/openstack.ts';
 import { timersMs } from '../model/timers.ts';
 import type { Stored, World } from '../model/world.ts';
 import { observeWithMasakari, refreshHeartbeats } from '../observe.ts';
-import { checkOutput, passingTexts } from '../report/check-output.ts';
+import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
 import {
 	decideMasakariFindings,
 	hostsInService,
@@ -25,9 +25,9 @@ import {
 	notifierFaults,
 	segmentsWithoutSpare,
 	unknownNotificationFindings,
-} from '../report/masakari-check.ts';
-import { masakariMetrics } from '../report/metrics.ts';
-import { decideProtection } from '../report/protection.ts';
+} from '../report/checks/masakari-check.ts';
+import { masakariMetrics } from '../report/metrics/metrics.ts';
+import { decideProtection } from '../report/status/protection.ts';
 import type { CheckResult } from '../run.ts';
 import type { Config } from '../schema/files/config.ts';
 import { putAnnotation, putNotifierFaults } from '../store.ts';

@@ -13,7 +13,7 @@ const templates: Templates<FindingFacts> = {
 	...openStackMessages,
 };
 
-/** All finding codes. Each has a heading in the runbook, checks/README.md. */
+/** All finding codes. Each has a heading in the runbook, docs/runbook.md. */
 export const findingCodes: readonly string[] = Object.keys(templates);
 
 export function messageFor<C extends Code>(

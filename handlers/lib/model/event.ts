@@ -45,7 +45,7 @@ export interface QueuedEvent {
 	readonly group?: EventGroup;
 }
 
-/** The hosts of an event that is about several. `report/group-events.ts` maintains the lists. */
+/** The hosts of an event that is about several. `report/events/group-events.ts` maintains the lists. */
 export interface EventGroup {
 	/** The hosts whose outage lasts. */
 	readonly hosts: readonly string[];

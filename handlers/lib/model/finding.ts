@@ -1,6 +1,6 @@
 /**
  * A finding is something that operators should know about, as a code with named facts. The JSON
- * status shows them to other tools, so no code or key can be renamed. `checks/README.md` explains
+ * status shows them to other tools, so no code or key can be renamed. `docs/runbook.md` explains
  * each code. Times such as `until` and `at` are wall time in ms.
  */
 

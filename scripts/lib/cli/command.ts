@@ -1,18 +1,18 @@
 /** The interface of a subcommand, and the parsing of arguments that several commands share. */
 
 import { hostname, userInfo } from 'node:os';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { maxNameLength, maxTextLength } from '../../../handlers/lib/limits.ts';
-import { escapeBidiControls, shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { hostIdOf } from '../../../handlers/lib/model/names.ts';
-import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
+import { UsageError } from '#core/errors.ts';
+import { maxNameLength, maxTextLength } from '#core/limits.ts';
+import { escapeBidiControls, shellQuote } from '#core/messages/text.ts';
+import type { Override } from '#core/model/kv.ts';
+import { hostIdOf } from '#core/model/names.ts';
+import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
 import {
 	type DurationBounds,
 	expectedDurationText,
 	isWithinBounds,
 	parseDuration,
-} from '../../../handlers/lib/schema/primitives.ts';
+} from '#core/schema/primitives.ts';
 import type { OperatorContext } from './operator.ts';
 import type { Screen } from './terminal.ts';
 

@@ -7,25 +7,25 @@ import {
 	type CapacityReading,
 	readCachedCapacityReport,
 	readCapacity,
-} from '../../../handlers/lib/act/capacity.ts';
-import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
-import { type Consul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
-import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
-import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import { levelNames } from '../../../handlers/lib/messages/findings.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
-import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
-import type { World } from '../../../handlers/lib/model/world.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { Run } from '../../../handlers/lib/run.ts';
+} from '#core/act/capacity.ts';
+import type { CapacityReport } from '#core/capacity/report.ts';
+import { type Consul, readJson } from '#core/io/consul/consul-client.ts';
+import { openConfiguredAuthorize } from '#core/io/openstack/keystone-client.ts';
+import { openNova } from '#core/io/openstack/nova-client.ts';
+import { levelNames } from '#core/messages/findings.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { hostIdOf, hostNameOfNode } from '#core/model/names.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
+import type { World } from '#core/model/world.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { Run } from '#core/run.ts';
 import {
 	parseAgentCheckDetails,
 	parseServiceHealth,
 	type ServiceCheck,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import type { Parse } from '../../../handlers/lib/schema/parse.ts';
+} from '#core/schema/answers/consul-answers.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import type { Parse } from '#core/schema/parse.ts';
 
 export interface Diagnostics {
 	/** Lists Nova's compute services. The list is empty if Nova's endpoint is unknown. */

@@ -8,14 +8,14 @@ import {
 	matchesOf,
 	shortName,
 	withoutTrailingDot,
-} from '../../../handlers/lib/decide/network/host-match.ts';
-import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { maxExpandedNames } from '../../../handlers/lib/limits.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import { hostIdOf, isValidNotificationName } from '../../../handlers/lib/model/names.ts';
-import type { Stored, World } from '../../../handlers/lib/model/world.ts';
-import { quote } from '../../../handlers/lib/schema/validate.ts';
+} from '#core/decide/network/host-match.ts';
+import { snapshotLists } from '#core/decide/network/snapshot.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { maxExpandedNames } from '#core/limits.ts';
+import { nameListText } from '#core/messages/text.ts';
+import { hostIdOf, isValidNotificationName } from '#core/model/names.ts';
+import type { Stored, World } from '#core/model/world.ts';
+import { quote } from '#core/schema/validate.ts';
 
 export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	const { snapshots, incidents, views, maintenance, recover } = stored;

@@ -3,26 +3,21 @@
  * KV, and a dry-run mode in which the changes stay in memory.
  */
 
-import type { Context } from '../../../handlers/lib/context.ts';
-import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
-import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
-import { orNullOnError } from '../../../handlers/lib/io/failures.ts';
-import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { openContext } from '../../../handlers/lib/open-context.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import type { Run } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { decodeValue, type KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
-import {
-	checkWritable,
-	readStoredKeyName,
-	replaceMalformed,
-	updateKey,
-} from '../../../handlers/lib/store.ts';
+import type { Context } from '#core/context.ts';
+import { InputError, LaterReleaseError, ValueError } from '#core/errors.ts';
+import type { Kv } from '#core/io/consul/kv.ts';
+import { orNullOnError } from '#core/io/failures.ts';
+import { loadMasakariIdentity } from '#core/io/openstack/keystone-client.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { openContext } from '#core/open-context.ts';
+import { decideMasakariFindings } from '#core/report/checks/masakari-check.ts';
+import type { Run } from '#core/run.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { decodeValue, type KvEntry } from '#core/schema/kv/entry.ts';
+import type { KvValueParser } from '#core/schema/parse.ts';
+import { checkWritable, readStoredKeyName, replaceMalformed, updateKey } from '#core/store.ts';
 import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
 
 /** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */

@@ -1,6 +1,6 @@
 /** Formats tables, sections and durations for the terminal. */
 
-import { timeText } from '../../../handlers/lib/messages/text.ts';
+import { timeText } from '#core/messages/text.ts';
 
 /**
  * Aligns rows in columns. Each column is as wide as its widest cell, with two spaces between

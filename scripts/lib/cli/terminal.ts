@@ -1,7 +1,7 @@
 /** Writes to stdout and stderr in the way that suits a terminal, or unchanged to anything else. */
 
 import { createInterface } from 'node:readline';
-import { escapeBidiControls } from '../../../handlers/lib/messages/text.ts';
+import { escapeBidiControls } from '#core/messages/text.ts';
 import { layOut, type Terminal } from './layout.ts';
 
 type Stream = Pick<NodeJS.WriteStream, 'isTTY' | 'columns'>;

@@ -1,12 +1,12 @@
 /** What `validate` says about whether each BMC is its host's. */
 
-import { openBmcOwners } from '../../../handlers/lib/io/fence/bmc-owner.ts';
-import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import type { BmcOwners } from '../../../handlers/lib/model/identity.ts';
-import { checkTimeoutMs } from '../../../handlers/lib/report/fencing-check.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { openBmcOwners } from '#core/io/fence/bmc-owner.ts';
+import { loadFencing } from '#core/io/load-config.ts';
+import { nameListText } from '#core/messages/text.ts';
+import type { BmcOwners } from '#core/model/identity.ts';
+import { checkTimeoutMs } from '#core/report/checks/fencing-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { Config } from '#core/schema/files/config.ts';
 
 const maxParallelBmcs = 64;
 

@@ -3,13 +3,13 @@
  * open only if the operator can close it. A risk that was chosen, or cannot be measured, is a note.
  */
 
-import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
-import { capacityText, diskTexts } from '../../../handlers/lib/messages/capacity.ts';
-import { countText, nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
-import type { Code, Finding } from '../../../handlers/lib/model/finding.ts';
-import { shortageFindings } from '../../../handlers/lib/report/capacity-check.ts';
-import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import type { CapacityReport } from '#core/capacity/report.ts';
+import { capacityText, diskTexts } from '#core/messages/capacity.ts';
+import { countText, nameListText, timeText } from '#core/messages/text.ts';
+import type { Code, Finding } from '#core/model/finding.ts';
+import { shortageFindings } from '#core/report/checks/capacity-check.ts';
+import type { UnprotectedFinding } from '#core/report/status/protection.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { durationText, tableText } from '../cli/tables.ts';
 
 export interface ChecklistFacts {

@@ -4,19 +4,19 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import { faultyHostEntries } from '../../../handlers/lib/decide/network/host-entries.ts';
-import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
+import { faultyHostEntries } from '#core/decide/network/host-entries.ts';
+import { loadFencing } from '#core/io/load-config.ts';
 import {
 	contentProblemOf,
 	findTruncation,
 	findTypographicQuotes,
-} from '../../../handlers/lib/io/yaml/text-damage.ts';
-import { parseYaml, readOperatorText } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { entryFaultText } from '../../../handlers/lib/messages/controllers.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { configYamlOptions } from '../../../handlers/lib/schema/files/config-file.ts';
-import { configError, pathText } from '../../../handlers/lib/schema/files/operator-file.ts';
-import { pointerTo, quote, valueAt } from '../../../handlers/lib/schema/validate.ts';
+} from '#core/io/yaml/text-damage.ts';
+import { parseYaml, readOperatorText } from '#core/io/yaml/yaml.ts';
+import { entryFaultText } from '#core/messages/controllers.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { configYamlOptions } from '#core/schema/files/config-file.ts';
+import { configError, pathText } from '#core/schema/files/operator-file.ts';
+import { pointerTo, quote, valueAt } from '#core/schema/validate.ts';
 
 const readConfigYaml = (file: string) => parseYaml(file, readOperatorText(file), configYamlOptions);
 

@@ -1,13 +1,13 @@
 /** The checks of `validate --online` that try what a recovery asks of Nova. They change nothing. */
 
-import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
-import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import { countText } from '../../../handlers/lib/messages/text.ts';
-import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
-import { novaLimits } from '../../../handlers/lib/open-context.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { Run } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { openConfiguredAuthorize } from '#core/io/openstack/keystone-client.ts';
+import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
+import { countText } from '#core/messages/text.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
+import { novaLimits } from '#core/open-context.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { Run } from '#core/run.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import type { CheckResult } from './preflight.ts';
 import { emptyResult, mergeResults, passedResult, resultWithFindings } from './preflight.ts';
 

@@ -4,61 +4,47 @@
  */
 
 import { networkInterfaces } from 'node:os';
-import { readCachedCapacityReport } from '../../../handlers/lib/act/capacity.ts';
-import { checkPermission } from '../../../handlers/lib/act/permission.ts';
+import { readCachedCapacityReport } from '#core/act/capacity.ts';
+import { checkPermission } from '#core/act/permission.ts';
 import {
 	hostMatcher,
 	hostsOfConsul,
 	matchesOf,
 	rekeyMasakariHosts,
-} from '../../../handlers/lib/decide/network/host-match.ts';
-import {
-	rejectMisplacedAgents,
-	sharedDatacenters,
-} from '../../../handlers/lib/decide/network/reading.ts';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
-import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import {
-	type Consul,
-	openConsul,
-	readJson,
-	readNodeName,
-} from '../../../handlers/lib/io/consul/consul-client.ts';
-import { readNetwork, readReachChecks } from '../../../handlers/lib/io/consul/consul-networks.ts';
-import { openKv } from '../../../handlers/lib/io/consul/kv.ts';
-import { probe } from '../../../handlers/lib/io/consul/probe.ts';
+} from '#core/decide/network/host-match.ts';
+import { rejectMisplacedAgents, sharedDatacenters } from '#core/decide/network/reading.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { plan } from '#core/decide/plan.ts';
+import { ConsulError, messageOf } from '#core/errors.ts';
+import { systemClock } from '#core/io/clock.ts';
+import { type Consul, openConsul, readJson, readNodeName } from '#core/io/consul/consul-client.ts';
+import { readNetwork, readReachChecks } from '#core/io/consul/consul-networks.ts';
+import { openKv } from '#core/io/consul/kv.ts';
+import { probe } from '#core/io/consul/probe.ts';
 import {
 	loadMasakariIdentity,
 	openConfiguredAuthorize,
-} from '../../../handlers/lib/io/openstack/keystone-client.ts';
-import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import { countText } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
-import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
-import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { pausesInForce, type Stored } from '../../../handlers/lib/model/world.ts';
-import {
-	otherMonitorFindings,
-	unmonitoredFindings,
-} from '../../../handlers/lib/report/coverage.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import {
-	decideMasakariFindings,
-	notifierFaults,
-} from '../../../handlers/lib/report/masakari-check.ts';
-import { unreadableKeyFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import type { Run } from '../../../handlers/lib/run.ts';
-import { parseAdvertisedAddress } from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
-import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+} from '#core/io/openstack/keystone-client.ts';
+import { openMasakari } from '#core/io/openstack/masakari-client.ts';
+import { countText } from '#core/messages/text.ts';
+import type { Finding } from '#core/model/finding.ts';
+import type { NetworkReadings, Reading } from '#core/model/health.ts';
+import { hostIdOf, hostNameOfNode } from '#core/model/names.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { pausesInForce, type Stored } from '#core/model/world.ts';
+import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
+import { unreadableKeyFindings } from '#core/report/checks/pipeline-check.ts';
+import { otherMonitorFindings, unmonitoredFindings } from '#core/report/findings/coverage.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
+import type { Run } from '#core/run.ts';
+import { parseAdvertisedAddress } from '#core/schema/answers/consul-answers.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import type { KvEntry } from '#core/schema/kv/entry.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { groupEntries } from '#core/schema/kv/stored-keys.ts';
+import { valueAt } from '#core/schema/validate.ts';
 import type { Call } from '../cli/command.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import { masakariFindings, observeAsCommand } from '../cli/operator.ts';

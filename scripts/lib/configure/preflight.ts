@@ -4,29 +4,29 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net';
-import { checkBmcsOf } from '../../../handlers/lib/act/check-bmcs.ts';
-import type { Context } from '../../../handlers/lib/context.ts';
-import { networksToReach } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { hostsOfConsul, rekeyByHost } from '../../../handlers/lib/decide/network/host-match.ts';
-import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
-import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { messageOf } from '../../../handlers/lib/errors.ts';
-import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
-import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { isUnanswered, type World } from '../../../handlers/lib/model/world.ts';
+import { checkBmcsOf } from '#core/act/check-bmcs.ts';
+import type { Context } from '#core/context.ts';
+import { networksToReach } from '#core/decide/host/reach-checks.ts';
+import { hostsOfConsul, rekeyByHost } from '#core/decide/network/host-match.ts';
+import { parseAddress } from '#core/decide/network/reading.ts';
+import { currentSnapshots, vectorsOf } from '#core/decide/network/snapshot.ts';
+import { messageOf } from '#core/errors.ts';
+import { systemClock } from '#core/io/clock.ts';
+import type { Kv } from '#core/io/consul/kv.ts';
+import { loadFencing } from '#core/io/load-config.ts';
+import type { Finding } from '#core/model/finding.ts';
+import type { ReachChecks, SuccessfulReading } from '#core/model/health.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { isUnanswered, type World } from '#core/model/world.ts';
 import {
 	bmcFaultFinding,
 	checkTimeoutMs,
 	countBmcs,
 	findBmcFaults,
-} from '../../../handlers/lib/report/fencing-check.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { checkWritable } from '../../../handlers/lib/store.ts';
+} from '#core/report/checks/fencing-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { checkWritable } from '#core/store.ts';
 import { renderReachChecks } from '../install/reach-checks-file.ts';
 import { summarizeIdentities } from './bmc-identities.ts';
 

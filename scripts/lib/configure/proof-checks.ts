@@ -1,13 +1,13 @@
 /** The part of `validate --online` that tests fencing without a BMC: kdump and Ceph's blocklist. */
 
-import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
-import { currentSnapshots } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { openCeph } from '../../../handlers/lib/io/ceph/ceph.ts';
-import type { Kv } from '../../../handlers/lib/io/consul/kv.ts';
-import { kdumpPort, kdumpPortError } from '../../../handlers/lib/io/kdump.ts';
-import type { World } from '../../../handlers/lib/model/world.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { checkCeph } from '#core/act/check-ceph.ts';
+import { currentSnapshots } from '#core/decide/network/snapshot.ts';
+import { openCeph } from '#core/io/ceph/ceph.ts';
+import type { Kv } from '#core/io/consul/kv.ts';
+import { kdumpPort, kdumpPortError } from '#core/io/kdump.ts';
+import type { World } from '#core/model/world.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { type CheckResult, emptyResult, passedResult, resultWithFindings } from './preflight.ts';
 
 /** Tests that the listener's port is free. While a host is down, our own listener may have it. */

@@ -7,34 +7,22 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostMatcher, matchesOf } from '../../../handlers/lib/decide/network/host-match.ts';
-import {
-	ConfigError,
-	InputError,
-	MasakariError,
-	UsageError,
-} from '../../../handlers/lib/errors.ts';
-import { request } from '../../../handlers/lib/io/http/http.ts';
-import { requestWithRetries } from '../../../handlers/lib/io/http/retry.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { describeResponse } from '../../../handlers/lib/io/openstack/api-request.ts';
-import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { openKeystoneSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
-import {
-	apiVersionHeader,
-	openGet,
-	readAllPages,
-} from '../../../handlers/lib/io/openstack/masakari-lists.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import { hostIdOf } from '../../../handlers/lib/model/names.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import {
-	parseHosts,
-	parseSegments,
-} from '../../../handlers/lib/schema/answers/masakari-answers.ts';
-import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers.ts';
-import type { CloudConfig } from '../../../handlers/lib/schema/files/clouds-file.ts';
-import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import { hostMatcher, matchesOf } from '#core/decide/network/host-match.ts';
+import { ConfigError, InputError, MasakariError, UsageError } from '#core/errors.ts';
+import { request } from '#core/io/http/http.ts';
+import { requestWithRetries } from '#core/io/http/retry.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { describeResponse } from '#core/io/openstack/api-request.ts';
+import { loadCloud } from '#core/io/openstack/credentials.ts';
+import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
+import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-lists.ts';
+import { nameListText } from '#core/messages/text.ts';
+import { hostIdOf } from '#core/model/names.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
+import { parseServices } from '#core/schema/answers/nova-answers.ts';
+import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
+import { valueAt } from '#core/schema/validate.ts';
 import { type Call, type Command, rejectArguments, requireHosts } from '../cli/command.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';

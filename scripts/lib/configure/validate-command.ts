@@ -4,25 +4,20 @@
  */
 
 import { accessSync, constants } from 'node:fs';
-import { ConfigError, ConsulError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
-import {
-	configPath,
-	loadCephAccess,
-	loadConfig,
-	loadFencing,
-} from '../../../handlers/lib/io/load-config.ts';
-import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
-import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
-import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
-import { countText, nameListText } from '../../../handlers/lib/messages/text.ts';
-import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import { cephCapsNotes, type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { allAgentsOf, fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
-import { knownAgentAt } from '../../../handlers/lib/schema/files/known-agents.ts';
+import { ConfigError, ConsulError } from '#core/errors.ts';
+import { codeOf } from '#core/io/http/connection.ts';
+import { configPath, loadCephAccess, loadConfig, loadFencing } from '#core/io/load-config.ts';
+import { type Env, loadCloud } from '#core/io/openstack/credentials.ts';
+import { cacheDirProblem } from '#core/io/openstack/token-file.ts';
+import { diskTexts } from '#core/messages/capacity.ts';
+import { findingLine, textWithCode } from '#core/messages/findings.ts';
+import { countText, nameListText } from '#core/messages/text.ts';
+import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import { cephCapsNotes, type Note, powerOffNotes } from '#core/report/status/notes.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { allAgentsOf, fencingObstacles } from '#core/schema/files/fencing-file.ts';
+import { knownAgentAt } from '#core/schema/files/known-agents.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { checkIdentities } from './bmc-identities.ts';

@@ -1,10 +1,10 @@
 /** The output of `hostmonitor validate --json`. Other tools rely on its keys. */
 
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import type { ConfigError } from '../../../handlers/lib/errors.ts';
-import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import type { Note } from '../../../handlers/lib/report/notes.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { gracePeriodMs } from '#core/decide/host/outage.ts';
+import type { ConfigError } from '#core/errors.ts';
+import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import type { Note } from '#core/report/status/notes.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
 import type { Checklist } from './checklist.ts';
 import type { CheckResult } from './preflight.ts';

@@ -3,9 +3,9 @@
  * and tokens.
  */
 
-import { networksToReach, reachService } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { networksToReach, reachService } from '#core/decide/host/reach-checks.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import type { Config } from '#core/schema/files/config.ts';
 
 /**
  * Allows reading health, members and Raft peers. It must allow no writes: it is the agent's default

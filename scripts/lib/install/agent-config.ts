@@ -4,9 +4,9 @@
  */
 
 import { posix } from 'node:path';
+import { UsageError } from '#core/errors.ts';
+import { socketPathOf } from '#core/schema/primitives.ts';
 import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' };
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { socketPathOf } from '../../../handlers/lib/schema/primitives.ts';
 
 export interface RenderedFile {
 	readonly name: string;

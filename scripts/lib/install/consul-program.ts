@@ -1,8 +1,8 @@
 /** Runs the local `consul` binary, to create certificates and to read its version. */
 
 import { execa } from 'execa';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import type { Run } from '../../../handlers/lib/run.ts';
+import { ConfigError } from '#core/errors.ts';
+import type { Run } from '#core/run.ts';
 import type { ConsulVersion } from './agent-config.ts';
 
 const runConsul = (args: readonly string[], { signal, env }: Run, cwd = '.') =>

@@ -1,4 +1,4 @@
-/** Reads the files that are part of the command. `scripts/build.ts` puts them into its bundle. */
+/** Reads the files that are part of the command. `scripts/dev/build.ts` puts them into its bundle. */
 
 import { readRepositoryFile } from '../repository.ts';
 

@@ -6,11 +6,11 @@
  */
 
 import { existsSync } from 'node:fs';
-import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
-import { openConsul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
-import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
-import type { ConsulAddress } from '../../../handlers/lib/schema/files/config.ts';
-import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import { ConfigError, messageOf } from '#core/errors.ts';
+import { openConsul, readJson } from '#core/io/consul/consul-client.ts';
+import { codeOf } from '#core/io/http/connection.ts';
+import type { ConsulAddress } from '#core/schema/files/config.ts';
+import { valueAt } from '#core/schema/validate.ts';
 
 /**
  * Reads whether the agent at this address accepts script checks on a reload. Throws if an agent is

@@ -5,11 +5,11 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { readOperatorText } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { ConfigError, UsageError } from '#core/errors.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { readOperatorText } from '#core/io/yaml/yaml.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { parseNewHostNames } from '../cli/host-arguments.ts';
 import { firstConsulVersionWith, rpcPort } from './agent-config.ts';

@@ -3,7 +3,7 @@
  * same bytes.
  */
 
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '#core/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 

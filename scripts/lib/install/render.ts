@@ -1,12 +1,12 @@
 /** `hostmonitor render`: writes the configuration files of the Consul agents. */
 
 import { join, resolve } from 'node:path';
-import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
-import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import type { AgentsConfig, Config } from '../../../handlers/lib/schema/files/config.ts';
-import { parseSecret } from '../../../handlers/lib/schema/files/operator-file.ts';
+import { hasFastGossip } from '#core/decide/host/outage.ts';
+import { ConfigError, UsageError } from '#core/errors.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import type { AgentsConfig, Config } from '#core/schema/files/config.ts';
+import { parseSecret } from '#core/schema/files/operator-file.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { aclSetupCommandsText } from './acl.ts';
 import {

@@ -7,20 +7,13 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { appendFile, copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import {
-	type Consul,
-	openConsul,
-	readJson,
-} from '../../../handlers/lib/io/consul/consul-client.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { countText } from '../../../handlers/lib/messages/text.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import {
-	parseKeyrings,
-	parseMembers,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { ConfigError, InputError, UsageError } from '#core/errors.ts';
+import { type Consul, openConsul, readJson } from '#core/io/consul/consul-client.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { countText } from '#core/messages/text.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { parseKeyrings, parseMembers } from '#core/schema/answers/consul-answers.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import {

@@ -4,20 +4,20 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { includedHosts } from '../../../handlers/lib/decide/network/host-match.ts';
-import { leaving, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
-import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { ConfigError, InputError } from '../../../handlers/lib/errors.ts';
-import { type Consul, readJson } from '../../../handlers/lib/io/consul/consul-client.ts';
-import { openKv } from '../../../handlers/lib/io/consul/kv.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
-import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { parseMembers, parseNodes } from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import { parseSnapshot } from '../../../handlers/lib/schema/kv/stored.ts';
+import { includedHosts } from '#core/decide/network/host-match.ts';
+import { leaving, left, type Member } from '#core/decide/network/reading.ts';
+import { snapshotLists } from '#core/decide/network/snapshot.ts';
+import { ConfigError, InputError } from '#core/errors.ts';
+import { type Consul, readJson } from '#core/io/consul/consul-client.ts';
+import { openKv } from '#core/io/consul/kv.ts';
+import { nameListText } from '#core/messages/text.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import { hostIdOf, hostNameOfNode } from '#core/model/names.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { parseMembers, parseNodes } from '#core/schema/answers/consul-answers.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { parseEntry } from '#core/schema/kv/entry.ts';
+import { parseSnapshot } from '#core/schema/kv/stored.ts';
 
 /** One network's Consul cluster, through this controller's agent. */
 export interface Cluster {

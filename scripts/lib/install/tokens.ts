@@ -6,16 +6,12 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
-import {
-	type Consul,
-	openConsul,
-	readJson,
-} from '../../../handlers/lib/io/consul/consul-client.ts';
-import type { CommandResult } from '../../../handlers/lib/run.ts';
-import { parseAclRows } from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
-import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import { ConsulError, messageOf } from '#core/errors.ts';
+import { type Consul, openConsul, readJson } from '#core/io/consul/consul-client.ts';
+import type { CommandResult } from '#core/run.ts';
+import { parseAclRows } from '#core/schema/answers/consul-answers.ts';
+import { type Config, digest } from '#core/schema/files/config.ts';
+import { valueAt } from '#core/schema/validate.ts';
 import type { Call, Command } from '../cli/command.ts';
 import {
 	agentRules,

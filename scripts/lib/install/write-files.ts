@@ -2,8 +2,8 @@
 
 import { chmod, chown, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
-import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
+import { InputError, messageOf } from '#core/errors.ts';
+import { fileErrorText } from '#core/io/failures.ts';
 import type { RenderedFile } from './agent-config.ts';
 
 /**

@@ -1,20 +1,17 @@
 /** Shows the hosts and VMs that an outage affects, for `status`, `explain` and `acknowledge`. */
 
-import { readHostVms } from '../../../handlers/lib/act/send-events.ts';
-import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
-import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
-import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
-import {
-	isFinishedByHand,
-	recoveryProblem,
-} from '../../../handlers/lib/decide/recovery/problems.ts';
-import { shorten } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { isUpNowhere } from '../../../handlers/lib/model/health.ts';
-import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
-import { readServices } from '../../../handlers/lib/observe.ts';
-import { standingProof } from '../../../handlers/lib/report/incident-findings.ts';
-import { vmCountOf } from '../../../handlers/lib/report/situation.ts';
+import { readHostVms } from '#core/act/send-events.ts';
+import { lastOutageStart } from '#core/decide/host/state.ts';
+import { holdsOn, type Plan } from '#core/decide/plan.ts';
+import { wasRunning } from '#core/decide/recovery/baseline.ts';
+import { isFinishedByHand, recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { shorten } from '#core/messages/text.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import type { HostFacts, World } from '#core/model/world.ts';
+import { readServices } from '#core/observe.ts';
+import { standingProof } from '#core/report/findings/incident-findings.ts';
+import { vmCountOf } from '#core/report/findings/situation.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
 

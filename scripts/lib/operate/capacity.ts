@@ -3,20 +3,20 @@
  * failed host would fit on the other hosts.
  */
 
-import type { CapacityReading } from '../../../handlers/lib/act/capacity.ts';
-import type { Cloud, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
+import type { CapacityReading } from '#core/act/capacity.ts';
+import type { Cloud, PlacedVm } from '#core/capacity/cloud.ts';
 import {
 	forecastAfterDraining,
 	forecastHost,
 	isZonePinningUnknown,
 	type StayReason,
 	type VmForecast,
-} from '../../../handlers/lib/capacity/forecast.ts';
-import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
-import { uncountedOn, vmSlot } from '../../../handlers/lib/capacity/resources.ts';
-import type { Refusal } from '../../../handlers/lib/capacity/scheduler.ts';
-import { hostMatcher } from '../../../handlers/lib/decide/network/host-match.ts';
-import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
+} from '#core/capacity/forecast.ts';
+import type { CapacityReport } from '#core/capacity/report.ts';
+import { uncountedOn, vmSlot } from '#core/capacity/resources.ts';
+import type { Refusal } from '#core/capacity/scheduler.ts';
+import { hostMatcher } from '#core/decide/network/host-match.ts';
+import { wasRunning } from '#core/decide/recovery/baseline.ts';
 import {
 	capacityText,
 	diskTexts,
@@ -24,10 +24,10 @@ import {
 	uncountedText,
 	unknownReasonText,
 	vmCountText,
-} from '../../../handlers/lib/messages/capacity.ts';
-import { nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
-import { hostIdOf } from '../../../handlers/lib/model/names.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+} from '#core/messages/capacity.ts';
+import { nameListText, shorten } from '#core/messages/text.ts';
+import { hostIdOf } from '#core/model/names.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { tableText } from '../cli/tables.ts';
 
 type VmDisks = Config['vmDisks'];

@@ -2,21 +2,21 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { queueInKv } from '../../../handlers/lib/act/send-events.ts';
+import { queueInKv } from '#core/act/send-events.ts';
 import {
 	ConfigError,
 	DeadlineError,
 	HostmonitorError,
 	messageOf,
 	UsageError,
-} from '../../../handlers/lib/errors.ts';
-import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
-import { findingLine } from '../../../handlers/lib/messages/findings.ts';
-import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
-import { eventLimits, queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+} from '#core/errors.ts';
+import { runEventProgram } from '#core/io/event-program.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { eventInput, eventMessages } from '#core/messages/events.ts';
+import { findingLine } from '#core/messages/findings.ts';
+import type { QueuedEvent } from '#core/model/event.ts';
+import { eventLimits, queuedEventOf } from '#core/report/events/outbox.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
 import { type Call, type Command, operatorUserName, rejectArguments } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 

@@ -3,18 +3,18 @@
  * outages.
  */
 
-import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { findingBlock } from '../../../handlers/lib/messages/findings.ts';
-import { countText, healthText, shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { Health, Vector } from '../../../handlers/lib/model/health.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { World } from '../../../handlers/lib/model/world.ts';
-import { observeWithMasakari, readVmsIntoWorld } from '../../../handlers/lib/observe.ts';
-import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { nameInNova } from '#core/decide/gates/disks.ts';
+import { plan } from '#core/decide/plan.ts';
+import { UsageError } from '#core/errors.ts';
+import { findingBlock } from '#core/messages/findings.ts';
+import { countText, healthText, shellQuote } from '#core/messages/text.ts';
+import type { Health, Vector } from '#core/model/health.ts';
+import type { Settings } from '#core/model/settings.ts';
+import type { World } from '#core/model/world.ts';
+import { observeWithMasakari, readVmsIntoWorld } from '#core/observe.ts';
+import { notifierFaults } from '#core/report/checks/masakari-check.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';

@@ -3,33 +3,33 @@
  * other tools rely on its keys.
  */
 
-import { gates, votesOnRecovery } from '../../../handlers/lib/decide/gates/gates.ts';
-import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
-import { gracePeriodMs, hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
-import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
-import { otherViews } from '../../../handlers/lib/decide/host/vote.ts';
-import { contextOf, holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
-import { keepsHeartbeats } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
-import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
-import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
-import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
-import { openGateText } from '../../../handlers/lib/messages/open-gates.ts';
-import { capitalize, healthText, networksText } from '../../../handlers/lib/messages/text.ts';
-import type { Finding, Situation } from '../../../handlers/lib/model/finding.ts';
-import type { Vector } from '../../../handlers/lib/model/health.ts';
-import { codeOfGate, type GateCode, gateCodes } from '../../../handlers/lib/model/hold.ts';
-import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
-import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
-import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
+import { gates, votesOnRecovery } from '#core/decide/gates/gates.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { gracePeriodMs, hostGracePeriodMs } from '#core/decide/host/outage.ts';
+import { hasRecoverOverride } from '#core/decide/host/recover-override.ts';
+import { lastOutageStart } from '#core/decide/host/state.ts';
+import { otherViews } from '#core/decide/host/vote.ts';
+import { contextOf, holdsOn, type Plan } from '#core/decide/plan.ts';
+import { keepsHeartbeats } from '#core/decide/recovery/still-in-use.ts';
+import { vectorAfterCrash, type WhatIf, whatIf } from '#core/decide/what-if.ts';
+import { textWithCode } from '#core/messages/findings.ts';
+import { causeText, whatIfCauseText } from '#core/messages/hold-causes.ts';
+import { remedyFor } from '#core/messages/holds.ts';
+import { openGateText } from '#core/messages/open-gates.ts';
+import { capitalize, healthText, networksText } from '#core/messages/text.ts';
+import type { Finding, Situation } from '#core/model/finding.ts';
+import type { Vector } from '#core/model/health.ts';
+import { codeOfGate, type GateCode, gateCodes } from '#core/model/hold.ts';
+import type { Verdict } from '#core/model/matrix.ts';
+import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import type { HostFacts, PlanContext } from '#core/model/world.ts';
 import {
 	decidePipelineFindings,
 	isAboutUnrecoveredHost,
-} from '../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { cloudSituation } from '../../../handlers/lib/report/situation.ts';
+} from '#core/report/checks/pipeline-check.ts';
+import { remedyFactsOf } from '#core/report/findings/host-findings.ts';
+import { cloudSituation } from '#core/report/findings/situation.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
 import { durationText } from '../cli/tables.ts';
 
 /** One gate, with the reason why it is open or closed. */

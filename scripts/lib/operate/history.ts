@@ -1,12 +1,12 @@
 /** `hostmonitor history`: lists the outages that KV has a record of, by time or by host. */
 
-import { historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
-import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { countText, timeText } from '../../../handlers/lib/messages/text.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { parseDuration } from '../../../handlers/lib/schema/primitives.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
+import { historyLimits } from '#core/decide/recovery/closing.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { countText, timeText } from '#core/messages/text.ts';
+import type { Stored } from '#core/model/world.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { parseDuration } from '#core/schema/primitives.ts';
+import { readStored } from '#core/store.ts';
 import type { Call, Command } from '../cli/command.ts';
 import { hostsInKv, resolveHosts } from '../cli/host-arguments.ts';
 import { jsonText, tableText } from '../cli/tables.ts';

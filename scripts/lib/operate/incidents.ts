@@ -1,43 +1,43 @@
 /** The commands that clean up after a failed host: `forget` and `acknowledge`. */
 
-import { forgetRemovedBlock, isBlockEnabled } from '../../../handlers/lib/act/block.ts';
-import { addressChanges, networksListing } from '../../../handlers/lib/decide/host/address.ts';
+import { forgetRemovedBlock, isBlockEnabled } from '#core/act/block.ts';
+import { addressChanges, networksListing } from '#core/decide/host/address.ts';
 import {
 	currentSnapshots,
 	vectorsOf,
 	withNewAddress,
 	withoutHost,
-} from '../../../handlers/lib/decide/network/snapshot.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
-import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
+} from '#core/decide/network/snapshot.ts';
+import { plan } from '#core/decide/plan.ts';
+import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
+import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
 	isFinishedByHand,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
-} from '../../../handlers/lib/decide/recovery/problems.ts';
-import { needsPowerOff } from '../../../handlers/lib/decide/recovery/still-in-use.ts';
-import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
-import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { fixes, networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
-import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { isSameJson, type Stored, type World } from '../../../handlers/lib/model/world.ts';
-import { observe } from '../../../handlers/lib/observe.ts';
-import { rewrittenHealthCheckFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import type { CommandResult } from '../../../handlers/lib/run.ts';
+} from '#core/decide/recovery/problems.ts';
+import { needsPowerOff } from '#core/decide/recovery/still-in-use.ts';
+import { hostsWithStoppedVms } from '#core/decide/recovery/vm-watch.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
+import type { CommandRecord, Incident } from '#core/model/incident.ts';
+import { decideVerdict } from '#core/model/matrix.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { isSameJson, type Stored, type World } from '#core/model/world.ts';
+import { observe } from '#core/observe.ts';
+import { rewrittenHealthCheckFindings } from '#core/report/checks/pipeline-check.ts';
+import type { CommandResult } from '#core/run.ts';
 import {
 	annotationParsers,
 	parseHostOverride,
 	parseIncident,
 	parseSnapshot,
-} from '../../../handlers/lib/schema/kv/stored.ts';
-import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
-import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
-import { incidentKey, readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
+} from '#core/schema/kv/stored.ts';
+import { annotationKey } from '#core/schema/kv/stored-keys.ts';
+import type { KvValueParser } from '#core/schema/parse.ts';
+import { incidentKey, readStored, updateClosedIncident } from '#core/store.ts';
 import {
 	type Call,
 	type Command,

@@ -3,19 +3,15 @@
  * `explain`. Each prints the new name in its last line.
  */
 
-import {
-	isHeldBy,
-	isHeldByStormGates,
-	liveViews,
-} from '../../../handlers/lib/decide/host/state.ts';
-import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
-import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { healthText } from '../../../handlers/lib/messages/text.ts';
-import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { isHeldBy, isHeldByStormGates, liveViews } from '#core/decide/host/state.ts';
+import { isPattern } from '#core/decide/network/host-match.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { UsageError } from '#core/errors.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { healthText } from '#core/messages/text.ts';
+import { decideVerdict } from '#core/model/matrix.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
 import {
 	type Call,
 	type Command,

@@ -3,14 +3,14 @@
  * collect them another way.
  */
 
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
-import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
-import { decideMetrics, masakariMetrics } from '../../../handlers/lib/report/metrics.ts';
-import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import manifest from '../../../package.json' with { type: 'json' };
+import { plan } from '#core/decide/plan.ts';
+import { capacityMetrics } from '#core/report/checks/capacity-check.ts';
+import { notifierFaults } from '#core/report/checks/masakari-check.ts';
+import { decideMetrics, masakariMetrics } from '#core/report/metrics/metrics.ts';
+import { metricsText } from '#core/report/metrics/prometheus.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import manifest from '#package.json' with { type: 'json' };
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
 

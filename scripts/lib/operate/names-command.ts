@@ -1,9 +1,9 @@
 /** `hostmonitor names`: lists the hosts or pauses in KV. Shell completion runs it. */
 
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
-import { parseOptions } from '../../../handlers/lib/run.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
+import { UsageError } from '#core/errors.ts';
+import { shellQuote } from '#core/messages/text.ts';
+import { parseOptions } from '#core/run.ts';
+import { readStored } from '#core/store.ts';
 import { type Command, requireOneArgument } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 

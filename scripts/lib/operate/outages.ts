@@ -3,15 +3,15 @@
  * of their `--json`, so other tools rely on its keys.
  */
 
-import { failedAtMs, liveViews } from '../../../handlers/lib/decide/host/state.ts';
+import { failedAtMs, liveViews } from '#core/decide/host/state.ts';
 import {
 	isFinishedByHand,
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
-} from '../../../handlers/lib/decide/recovery/problems.ts';
-import { masakariWaitAdvice, proofTexts } from '../../../handlers/lib/messages/evacuations.ts';
-import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
-import { healthText, timeText, vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
+} from '#core/decide/recovery/problems.ts';
+import { masakariWaitAdvice, proofTexts } from '#core/messages/evacuations.ts';
+import { describeHold } from '#core/messages/hold-causes.ts';
+import { healthText, timeText, vmRecoveryText } from '#core/messages/text.ts';
 import {
 	type ClosedIncident,
 	type CommandRecord,
@@ -20,9 +20,9 @@ import {
 	hostOfRecord,
 	type Incident,
 	nonPowerProofOf,
-} from '../../../handlers/lib/model/incident.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { storedNameOf } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+} from '#core/model/incident.ts';
+import type { Stored } from '#core/model/world.ts';
+import { storedNameOf } from '#core/schema/kv/codecs/holds.ts';
 
 /** A host that gates hold now. It has no record yet, and is only in the controllers' views. */
 type CurrentHold = Pick<HeldOutage, 'holds' | 'failed_at'>;

@@ -2,18 +2,18 @@
  * The commands that hold recoveries and release them again: `pause`, `resume` and `maintenance`.
  */
 
-import { awaitsNotification } from '../../../handlers/lib/decide/host/state.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { hostsRecoveredWithoutDelay } from '../../../handlers/lib/decide/what-if.ts';
-import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { nameListText, overrideText, shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
-import { pauseNameOf } from '../../../handlers/lib/model/names.ts';
-import { isInForce, type Stored, type World } from '../../../handlers/lib/model/world.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { parseHostOverride, parsePauses } from '../../../handlers/lib/schema/kv/stored.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
+import { awaitsNotification } from '#core/decide/host/state.ts';
+import { plan } from '#core/decide/plan.ts';
+import { hostsRecoveredWithoutDelay } from '#core/decide/what-if.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { nameListText, overrideText, shellQuote } from '#core/messages/text.ts';
+import type { Override, Pauses } from '#core/model/kv.ts';
+import { pauseNameOf } from '#core/model/names.ts';
+import { isInForce, type Stored, type World } from '#core/model/world.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
+import { readStored } from '#core/store.ts';
 import {
 	type Call,
 	type Command,

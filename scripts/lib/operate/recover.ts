@@ -3,30 +3,30 @@
  * minutes it opens the gates that a person may open.
  */
 
-import { disksHold } from '../../../handlers/lib/decide/gates/disks.ts';
-import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-override.ts';
-import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
-import { majorityDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
-import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
-import { contextOf, holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { InputError } from '../../../handlers/lib/errors.ts';
-import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { healthText, networksText } from '../../../handlers/lib/messages/text.ts';
-import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import { timersMs } from '../../../handlers/lib/model/timers.ts';
-import type { HostFacts, PlanContext, World } from '../../../handlers/lib/model/world.ts';
-import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { addressChangeFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
-import { inSituation } from '../../../handlers/lib/report/situation.ts';
-import type { CommandResult } from '../../../handlers/lib/run.ts';
-import { annotationParsers, parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+import { disksHold } from '#core/decide/gates/disks.ts';
+import { gates } from '#core/decide/gates/gates.ts';
+import { answeringOldAddress } from '#core/decide/host/address.ts';
+import { hostGracePeriodMs } from '#core/decide/host/outage.ts';
+import { isDeclaredOff } from '#core/decide/host/recover-override.ts';
+import { liveViews } from '#core/decide/host/state.ts';
+import { majorityDigest, otherViews } from '#core/decide/host/vote.ts';
+import { isPattern } from '#core/decide/network/host-match.ts';
+import { contextOf, holdsOn, type Plan, plan } from '#core/decide/plan.ts';
+import { InputError } from '#core/errors.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { healthText, networksText } from '#core/messages/text.ts';
+import { verdictIfUp } from '#core/model/matrix.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import { timersMs } from '#core/model/timers.ts';
+import type { HostFacts, PlanContext, World } from '#core/model/world.ts';
+import { observe, observeWithMasakari } from '#core/observe.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { addressChangeFinding, remedyFactsOf } from '#core/report/findings/host-findings.ts';
+import { inSituation } from '#core/report/findings/situation.ts';
+import type { CommandResult } from '#core/run.ts';
+import { annotationParsers, parseHostOverride } from '#core/schema/kv/stored.ts';
+import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import {
 	type Call,
 	type Command,

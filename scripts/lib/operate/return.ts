@@ -3,14 +3,14 @@
  * again.
  */
 
-import { returnToService } from '../../../handlers/lib/act/return-host.ts';
-import { withPatientNova } from '../../../handlers/lib/context.ts';
-import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
-import { InputError, WriteError } from '../../../handlers/lib/errors.ts';
-import { healthText } from '../../../handlers/lib/messages/text.ts';
-import type { World } from '../../../handlers/lib/model/world.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { returnToService } from '#core/act/return-host.ts';
+import { withPatientNova } from '#core/context.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { InputError, WriteError } from '#core/errors.ts';
+import { healthText } from '#core/messages/text.ts';
+import type { World } from '#core/model/world.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import type { OperatorContext } from '../cli/operator.ts';

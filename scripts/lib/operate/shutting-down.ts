@@ -3,12 +3,12 @@
  * it shuts down. The agents' systemd unit runs it.
  */
 
-import { shutdownMaintenance } from '../../../handlers/lib/decide/host/shutdown.ts';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { isPowerOffCommitted } from '../../../handlers/lib/model/incident.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
+import { shutdownMaintenance } from '#core/decide/host/shutdown.ts';
+import { ConsulError } from '#core/errors.ts';
+import { isPowerOffCommitted } from '#core/model/incident.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { parseHostOverride } from '#core/schema/kv/stored.ts';
+import { readStored } from '#core/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { maintenanceKey, updateKvValue } from '../cli/operator.ts';
 

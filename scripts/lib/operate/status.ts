@@ -4,44 +4,28 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
-import { otherViews } from '../../../handlers/lib/decide/host/vote.ts';
-import {
-	emptySnapshot,
-	snapshotLists,
-	vectorsOf,
-} from '../../../handlers/lib/decide/network/snapshot.ts';
-import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
-import { findingBlock, levelNames } from '../../../handlers/lib/messages/findings.ts';
-import { groupNamesText } from '../../../handlers/lib/messages/groups.ts';
-import {
-	countText,
-	nameListText,
-	timeText,
-	vmRecoveryText,
-} from '../../../handlers/lib/messages/text.ts';
-import type { Finding, GroupFacts } from '../../../handlers/lib/model/finding.ts';
-import type { Vector } from '../../../handlers/lib/model/health.ts';
-import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
-import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
-import { type Note, powerOffNotes } from '../../../handlers/lib/report/notes.ts';
-import {
-	decideOverview,
-	type FindingGroup,
-	groupFindings,
-} from '../../../handlers/lib/report/overview.ts';
-import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { encodeHolds, type StoredHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
-import {
-	incidentCodec,
-	type StoredIncident,
-} from '../../../handlers/lib/schema/kv/codecs/incident.ts';
-import { type StoredView, viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
+import { isLastKnownFailed } from '#core/decide/host/state.ts';
+import { otherViews } from '#core/decide/host/vote.ts';
+import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { ConsulError, InputError, messageOf } from '#core/errors.ts';
+import { findingBlock, levelNames } from '#core/messages/findings.ts';
+import { groupNamesText } from '#core/messages/groups.ts';
+import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
+import type { Finding, GroupFacts } from '#core/model/finding.ts';
+import type { Vector } from '#core/model/health.ts';
+import type { Override } from '#core/model/kv.ts';
+import { decideVerdict, type Verdict } from '#core/model/matrix.ts';
+import type { Stored } from '#core/model/world.ts';
+import { unmonitoredFindings } from '#core/report/findings/coverage.ts';
+import { withHostGroups } from '#core/report/findings/host-groups.ts';
+import { type Note, powerOffNotes } from '#core/report/status/notes.ts';
+import { decideOverview, type FindingGroup, groupFindings } from '#core/report/status/overview.ts';
+import type { UnprotectedFinding } from '#core/report/status/protection.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import { encodeHolds, type StoredHolds } from '#core/schema/kv/codecs/holds.ts';
+import { incidentCodec, type StoredIncident } from '#core/schema/kv/codecs/incident.ts';
+import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
@@ -342,7 +326,7 @@ export const status: Command = {
 	help: [
 		'A host is protected if Masakari would be notified if it alone failed now, unless Ceph shows that',
 		'its VMs could not write afterwards. The findings follow that count, the worst first. The [code] of',
-		'each is an entry of the runbook, checks/README.md. Hosts in trouble have a row each. The line `capacity:` shows whether',
+		'each is an entry of the runbook, docs/runbook.md. Hosts in trouble have a row each. The line `capacity:` shows whether',
 		'the VMs of a failed host would fit on the other hosts, and is updated every 10 min. For one host,',
 		'use `hostmonitor explain HOST`.',
 		'',

@@ -1,7 +1,7 @@
 /** The event program `alertmanager`: posts the event as an alert, and resolves earlier ones. */
 
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { parseAlerts, parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { UsageError } from '#core/errors.ts';
+import { parseAlerts, parseEvent } from '#core/schema/event-programs.ts';
 import { alertName, alertOf, decideAlerts, type Labels, ownLabels } from './alerts.ts';
 import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';

@@ -4,8 +4,8 @@
  * gets an explicit end instead, which a later all-clear moves into the past.
  */
 
-import { runbookPath } from '../../../handlers/lib/messages/parts.ts';
-import type { Alert, ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { runbookPath } from '#core/messages/parts.ts';
+import type { Alert, ReceivedEvent } from '#core/schema/event-programs.ts';
 import type { Delivery } from './receiver.ts';
 
 export type Labels = Alert['labels'];

@@ -1,16 +1,11 @@
 /** The event program `apprise`: hands a short form of the event to Apprise's command. */
 
 import { access, constants, readFile } from 'node:fs/promises';
-import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
-import { bodyLines } from '../../../handlers/lib/messages/parts.ts';
-import {
-	countText,
-	nameListText,
-	shorten,
-	shortenMessage,
-} from '../../../handlers/lib/messages/text.ts';
-import { parseEvent, type ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { ConfigError, UsageError } from '#core/errors.ts';
+import { codeOf } from '#core/io/http/connection.ts';
+import { bodyLines } from '#core/messages/parts.ts';
+import { countText, nameListText, shorten, shortenMessage } from '#core/messages/text.ts';
+import { parseEvent, type ReceivedEvent } from '#core/schema/event-programs.ts';
 import { DeliveryError, type Receiver, runTool } from './receiver.ts';
 
 /**

@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
-import { codeOf } from '../../../handlers/lib/io/http/connection.ts';
-import { parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { ConfigError, UsageError } from '#core/errors.ts';
+import { codeOf } from '#core/io/http/connection.ts';
+import { parseEvent } from '#core/schema/event-programs.ts';
 import { runCurl } from './curl.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';

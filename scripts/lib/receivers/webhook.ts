@@ -1,6 +1,6 @@
 /** The event program `webhook`: posts the event's JSON. */
 
-import { parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { parseEvent } from '#core/schema/event-programs.ts';
 import { postJson, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 

@@ -3,14 +3,14 @@
  * output and the HTML page show for it.
  */
 
-import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { countText, shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { type NonPowerProof, nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
-import { powerOffMode, type Settings } from '../../../handlers/lib/model/settings.ts';
-import { timers } from '../../../handlers/lib/model/timers.ts';
-import { groupFindings } from '../../../handlers/lib/report/overview.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { countText, shellQuote } from '#core/messages/text.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { type NonPowerProof, nonPowerProofOf } from '#core/model/incident.ts';
+import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import { timers } from '#core/model/timers.ts';
+import { groupFindings } from '#core/report/status/overview.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
 import { problemLines } from '../operate/status.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
 import { compareNaturally } from './input.ts';

@@ -3,7 +3,7 @@
  * outcome that may surprise an operator who is about to set `mode: act`.
  */
 
-import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
+import { decideVerdict } from '#core/model/matrix.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 import type { Testbed } from './testbed.ts';

@@ -1,7 +1,7 @@
 /** The two grace periods that follow from the settings, as the controllers compute them. */
 
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { gracePeriodMs } from '#core/decide/host/outage.ts';
+import type { Settings } from '#core/model/settings.ts';
 
 export interface GracePeriods {
 	/** For a host that is down on all networks. */

@@ -3,16 +3,16 @@
  * controllers, and what is wrong with them today.
  */
 
-import { includedHosts } from '../../../handlers/lib/decide/network/host-match.ts';
-import { emptySnapshot, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { timeText } from '../../../handlers/lib/messages/text.ts';
-import type { ClosedIncident } from '../../../handlers/lib/model/incident.ts';
-import type { Entry } from '../../../handlers/lib/model/kv.ts';
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { racksByName } from '../../../handlers/lib/model/racks.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { isInForce, type Stored } from '../../../handlers/lib/model/world.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { includedHosts } from '#core/decide/network/host-match.ts';
+import { emptySnapshot, vectorsOf } from '#core/decide/network/snapshot.ts';
+import { timeText } from '#core/messages/text.ts';
+import type { ClosedIncident } from '#core/model/incident.ts';
+import type { Entry } from '#core/model/kv.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { racksByName } from '#core/model/racks.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { isInForce, type Stored } from '#core/model/world.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
 
 export interface Rack {
 	readonly name: string;

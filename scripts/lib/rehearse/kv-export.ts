@@ -5,12 +5,12 @@
 
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
-import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
-import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import { InputError, messageOf } from '#core/errors.ts';
+import { fileErrorText } from '#core/io/failures.ts';
+import type { Stored } from '#core/model/world.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { valueAt } from '#core/schema/validate.ts';
 
 const maxMiB = 256;
 

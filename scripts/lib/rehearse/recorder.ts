@@ -3,15 +3,15 @@
  * and the findings of the pipeline check.
  */
 
-import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
-import type { Plan } from '../../../handlers/lib/decide/plan.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { type Hold, shownHold } from '../../../handlers/lib/model/hold.ts';
-import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { isLastKnownFailed } from '#core/decide/host/state.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { type Hold, shownHold } from '#core/model/hold.ts';
+import type { Stored } from '#core/model/world.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { withHostGroups } from '#core/report/findings/host-groups.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
 import type { Testbed } from './testbed.ts';
 
 /**

@@ -4,17 +4,17 @@
  */
 
 import { writeFile } from 'node:fs/promises';
-import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { fileErrorText } from '../../../handlers/lib/io/failures.ts';
-import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { isSameJson, type Stored } from '../../../handlers/lib/model/world.ts';
-import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { isObject } from '../../../handlers/lib/schema/parse.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
+import { ConfigError, InputError, UsageError } from '#core/errors.ts';
+import { fileErrorText } from '#core/io/failures.ts';
+import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { nameListText } from '#core/messages/text.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { isSameJson, type Stored } from '#core/model/world.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { isObject } from '#core/schema/parse.ts';
+import { readStored } from '#core/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { resolveOneHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';

@@ -4,10 +4,10 @@
  */
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { fixes } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Hold } from '../../../handlers/lib/model/hold.ts';
+import { gates } from '#core/decide/gates/gates.ts';
+import { fixes } from '#core/messages/text.ts';
+import type { Finding } from '#core/model/finding.ts';
+import type { Hold } from '#core/model/hold.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';
 import { gracePeriodsOf } from './grace-periods.ts';

@@ -3,9 +3,9 @@
  * apply to it. Times are seconds since the failure began.
  */
 
-import { escapeForKey } from '../../../handlers/lib/model/names.ts';
-import { bmcFaultsCodec } from '../../../handlers/lib/schema/kv/codecs/bmc-faults.ts';
-import { closedIncidentCodec } from '../../../handlers/lib/schema/kv/codecs/incident.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { bmcFaultsCodec } from '#core/schema/kv/codecs/bmc-faults.ts';
+import { closedIncidentCodec } from '#core/schema/kv/codecs/incident.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';

@@ -9,10 +9,10 @@ import {
 	decideReading,
 	type Member,
 	type Peer,
-} from '../../../handlers/lib/decide/network/reading.ts';
-import type { Reading } from '../../../handlers/lib/model/health.ts';
-import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
+} from '#core/decide/network/reading.ts';
+import type { Reading } from '#core/model/health.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import type { Settings } from '#core/model/settings.ts';
 
 /** Returns an address that includes its network. A node's initial address is its name. */
 export const addressOn = (network: string, address: string): string => `${address}.${network}`;

@@ -3,27 +3,24 @@
  * started the way Consul agents start them.
  */
 
-import { runFencingJob } from '../../../handlers/lib/act/fencing-job.ts';
-import type { Context } from '../../../handlers/lib/context.ts';
-import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers/lib/cycle.ts';
-import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
-import { heartbeatsKey } from '../../../handlers/lib/decide/host/heartbeats.ts';
-import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import type { Plan } from '../../../handlers/lib/decide/plan.ts';
-import {
-	noCephClients,
-	withCephClients,
-} from '../../../handlers/lib/decide/recovery/block-address.ts';
-import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
-import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
-import { listenForCrashKernels } from '../../../handlers/lib/kdump-listener.ts';
-import type { Override } from '../../../handlers/lib/model/kv.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
-import { outboxKey } from '../../../handlers/lib/schema/kv/outbox.ts';
-import { annotationKey } from '../../../handlers/lib/schema/kv/stored-keys.ts';
-import { recordHandlerRun } from '../../../handlers/lib/store.ts';
+import { runFencingJob } from '#core/act/fencing-job.ts';
+import type { Context } from '#core/context.ts';
+import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '#core/cycle.ts';
+import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
+import { heartbeatsKey } from '#core/decide/host/heartbeats.ts';
+import { hasFastGossip } from '#core/decide/host/outage.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { noCephClients, withCephClients } from '#core/decide/recovery/block-address.ts';
+import { aggregateWatch } from '#core/decide/watches.ts';
+import { deviceLockFolder } from '#core/device-lock.ts';
+import { listenForCrashKernels } from '#core/kdump-listener.ts';
+import type { Override } from '#core/model/kv.ts';
+import type { Settings } from '#core/model/settings.ts';
+import type { FencingJob } from '#core/schema/fencing-job.ts';
+import { outboxKey } from '#core/schema/kv/outbox.ts';
+import { annotationKey } from '#core/schema/kv/stored-keys.ts';
+import { recordHandlerRun } from '#core/store.ts';
 import { addressOn } from './agent.ts';
 import { assumedTimes } from './assumed-times.ts';
 import { type ControllerState, type Environment, type Observer, openContext } from './context.ts';

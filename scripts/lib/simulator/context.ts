@@ -3,24 +3,24 @@
  * the networks, Masakari, Nova, the BMCs and the clock are replaced by test doubles.
  */
 
-import type { Context } from '../../../handlers/lib/context.ts';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import type { Context } from '#core/context.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import {
 	classifyPostResult,
 	type Notification,
 	type PostResult,
-} from '../../../handlers/lib/decide/recovery/notification.ts';
-import { openDeviceLocks } from '../../../handlers/lib/device-lock.ts';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { type Clock, steadyClock } from '../../../handlers/lib/io/clock.ts';
-import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/consul/kv.ts';
-import { powerControl } from '../../../handlers/lib/io/fence/power-control.ts';
-import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { timersMs } from '../../../handlers/lib/model/timers.ts';
-import type { Period, ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
-import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
+} from '#core/decide/recovery/notification.ts';
+import { openDeviceLocks } from '#core/device-lock.ts';
+import { ConsulError } from '#core/errors.ts';
+import { type Clock, steadyClock } from '#core/io/clock.ts';
+import type { Kv, KvOperation, TransactionResult } from '#core/io/consul/kv.ts';
+import { powerControl } from '#core/io/fence/power-control.ts';
+import type { Masakari } from '#core/io/openstack/masakari-client.ts';
+import type { ReachChecks, Reading } from '#core/model/health.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { timersMs } from '#core/model/timers.ts';
+import type { Period, ProbeResult, Stored } from '#core/model/world.ts';
+import type { FencingJob } from '#core/schema/fencing-job.ts';
 import type { Agent } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
@@ -180,7 +180,7 @@ const canReachMasakari = ({ machine, environment }: ProcessRun) =>
  * killed. Only a connection reset withdraws it, which happens on the sender's timeout and when it
  * exits by itself.
  *
- * The simulator assumes that a reset has this effect. `test/partition/reset.test.ts` shows it on a
+ * The simulator assumes that a reset has this effect. `test/system/partition/reset.test.ts` shows it on a
  * broken link, and the HTTP tests show that the product resets its connections.
  */
 function post(run: ProcessRun, body: Notification): Promise<PostResult> {

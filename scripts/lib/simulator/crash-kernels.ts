@@ -1,6 +1,6 @@
 /** Simulates the messages of `fence_kdump_send`, and the controllers' UDP port for them. */
 
-import type { Received, ReceiveMessages } from '../../../handlers/lib/io/kdump.ts';
+import type { Received, ReceiveMessages } from '#core/io/kdump.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 

@@ -3,13 +3,13 @@
  * as the previous one. Running the product's `plan` with a later clock shows for how long.
  */
 
-import { kdumpCandidatesByAddress } from '../../../handlers/lib/decide/host/crash-kernel.ts';
-import { returnedAt } from '../../../handlers/lib/decide/host/state.ts';
-import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-polling.ts';
-import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { viewText } from '../../../handlers/lib/schema/kv/codecs/view.ts';
+import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
+import { returnedAt } from '#core/decide/host/state.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
+import { isVmWatchOver } from '#core/decide/recovery/vm-watch.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { viewText } from '#core/schema/kv/codecs/view.ts';
 
 /** Returns the plan for the same observation, this many seconds later. */
 export function planAfter({ world }: Plan, seconds: number): Plan {

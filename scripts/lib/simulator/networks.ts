@@ -3,10 +3,10 @@
  * determine what each controller's agents report about every host.
  */
 
-import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { alive, failed, left, type Member } from '../../../handlers/lib/decide/network/reading.ts';
-import type { ReachChecks } from '../../../handlers/lib/model/health.ts';
-import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
+import { reachCheckId } from '#core/decide/host/reach-checks.ts';
+import { alive, failed, left, type Member } from '#core/decide/network/reading.ts';
+import type { ReachChecks } from '#core/model/health.ts';
+import type { ProbeResult } from '#core/model/world.ts';
 import { Agent, addressOn } from './agent.ts';
 import { type FaultKind, Links } from './links.ts';
 import type { Random } from './random.ts';

@@ -3,9 +3,9 @@
  * wrong, and its heartbeats in Nova.
  */
 
-import type { Outlet } from '../../../handlers/lib/io/fence/power-control.ts';
-import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import type { BmcAnswer } from '../../../handlers/lib/model/view.ts';
+import type { Outlet } from '#core/io/fence/power-control.ts';
+import type { Nova } from '#core/io/openstack/nova-client.ts';
+import type { BmcAnswer } from '#core/model/view.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';

@@ -1,6 +1,6 @@
 /** Simulates Ceph's blocklist, and the sessions of the VMs' clients at its monitors. */
 
-import type { Ceph } from '../../../handlers/lib/io/ceph/ceph.ts';
+import type { Ceph } from '#core/io/ceph/ceph.ts';
 import { addressOn } from './agent.ts';
 import type { Journal } from './journal.ts';
 import type { Networks } from './networks.ts';

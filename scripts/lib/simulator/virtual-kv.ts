@@ -3,14 +3,9 @@
  * `test/integration/kv.test.ts` compares it with a real agent.
  */
 
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type {
-	Kv,
-	KvOperation,
-	SessionOptions,
-	TransactionResult,
-} from '../../../handlers/lib/io/consul/kv.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
+import { ConsulError } from '#core/errors.ts';
+import type { Kv, KvOperation, SessionOptions, TransactionResult } from '#core/io/consul/kv.ts';
+import type { KvEntry } from '#core/schema/kv/entry.ts';
 import type { Timeline } from './timeline.ts';
 
 /** The synchronous form of `Kv`: every call takes effect at once, and none blocks. */

@@ -3,17 +3,10 @@
  * maintenance flag that follows a STOPPED, and error answers.
  */
 
-import type {
-	Notification,
-	PostResult,
-} from '../../../handlers/lib/decide/recovery/notification.ts';
-import type { UpdateResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
-import type {
-	MasakariFacts,
-	NotificationRow,
-	SegmentHost,
-} from '../../../handlers/lib/model/openstack.ts';
+import type { Notification, PostResult } from '#core/decide/recovery/notification.ts';
+import type { UpdateResult } from '#core/io/openstack/masakari-client.ts';
+import { finalStatuses } from '#core/model/incident.ts';
+import type { MasakariFacts, NotificationRow, SegmentHost } from '#core/model/openstack.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface VirtualRow extends NotificationRow {

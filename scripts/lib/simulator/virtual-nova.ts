@@ -4,8 +4,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Nova, NovaResult } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import type { ComputeService } from '../../../handlers/lib/model/openstack.ts';
+import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';

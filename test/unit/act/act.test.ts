@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NotificationStatusResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import type { NotificationStatusResult } from '#core/io/openstack/masakari-client.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -13,7 +13,7 @@ import {
 	runOneCycle,
 	takeLockAsPeer,
 	throwConsulTimeout,
-} from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	incidentOf,
@@ -21,7 +21,7 @@ import {
 	notificationRowOf,
 	notifiedIncidentOf,
 	withSameHealth,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const bothDown = { ...healthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
 

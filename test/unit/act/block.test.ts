@@ -2,21 +2,21 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
-import { returnToService } from '../../../handlers/lib/act/return-host.ts';
-import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { addressToBlock } from '../../../handlers/lib/decide/recovery/block.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { nonPowerProofOf } from '../../../handlers/lib/model/incident.ts';
-import { observe } from '../../../handlers/lib/observe.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { type CephSandbox, createCephSandbox } from '../../fixtures/memory/ceph.ts';
-import { fourHealthyHosts, sendHeartbeat } from '../../fixtures/memory/fencing.ts';
-import { withNewAddress } from '../../fixtures/memory/new-address.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { masakariOf, now, overrideOf } from '../../fixtures/memory/world.ts';
+import { checkCeph } from '#core/act/check-ceph.ts';
+import { returnToService } from '#core/act/return-host.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { addressToBlock } from '#core/decide/recovery/block.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { nonPowerProofOf } from '#core/model/incident.ts';
+import { observe } from '#core/observe.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
+import { type CephSandbox, createCephSandbox } from '#test/support/memory/ceph.ts';
+import { fourHealthyHosts, sendHeartbeat } from '#test/support/memory/fencing.ts';
+import { withNewAddress } from '#test/support/memory/new-address.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
+import { masakariOf, now, overrideOf } from '#test/support/memory/world.ts';
 
 const blockOf = (sandbox: CephSandbox) => storedIn(sandbox).annotations.blocked['n1']?.value;
 const criticalCodes = (current: Plan) =>

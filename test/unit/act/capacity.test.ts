@@ -12,14 +12,14 @@ import {
 	readCapacity,
 	readReportUnlessDue,
 	renewCapacityReport,
-} from '../../../handlers/lib/act/capacity.ts';
-import { defaultCapacitySettings } from '../../../handlers/lib/capacity/cloud.ts';
-import { capacityText } from '../../../handlers/lib/messages/capacity.ts';
-import { shortageFindings } from '../../../handlers/lib/report/capacity-check.ts';
-import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
-import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
-import { type CloudListings, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
-import { extendTimeouts } from '../../fixtures/timeouts.ts';
+} from '#core/act/capacity.ts';
+import { defaultCapacitySettings } from '#core/capacity/cloud.ts';
+import { capacityText } from '#core/messages/capacity.ts';
+import { shortageFindings } from '#core/report/checks/capacity-check.ts';
+import { placedVmOf } from '#core/schema/answers/capacity-answers.ts';
+import { parseVms } from '#core/schema/answers/nova-answers.ts';
+import { type CloudListings, listedVm, serveCloud } from '#test/support/servers/listed-cloud.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 /**
  * Starts a cloud in which `n1` is full with three VMs, and `n2` has capacity for two. Lists have

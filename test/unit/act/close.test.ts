@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { notifyHostStarted } from '../../../handlers/lib/act/close.ts';
-import { closedIncident, historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
-import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
-import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
+import { notifyHostStarted } from '#core/act/close.ts';
+import { closedIncident, historyLimits } from '#core/decide/recovery/closing.ts';
+import { generatedTimeAt } from '#core/decide/recovery/notification.ts';
+import { describeHold } from '#core/messages/hold-causes.ts';
+import type { HeldOutage } from '#core/model/incident.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -17,7 +17,7 @@ import {
 	type Sandbox,
 	storedIn,
 	throwConsulTimeout,
-} from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	masakariOf,
@@ -25,7 +25,7 @@ import {
 	now,
 	overrideOf,
 	withSameHealth,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 /**
  * A cloud in which n1 was reported, and has been back for longer than `confirm`. The next cycle

@@ -1,12 +1,12 @@
-/** `fencing.block_after` on the simulator (I20). `test/simulation/blocks.ts` has its other conditions. */
+/** `fencing.block_after` on the simulator (I20). `test/simulated/scenarios/blocks.ts` has its other conditions. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { Cloud } from '../../../scripts/lib/simulator/cloud.ts';
-import { Programs } from '../../../scripts/lib/simulator/programs.ts';
-import { loadConfigFor } from '../../search/world/setup.ts';
-import { hostNames } from '../../simulation/scenario.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { hostNames } from '#test/simulated/scenarios/scenario.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 
 const rack = hostNames(3);
 

@@ -4,16 +4,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { summarizeFinding } from '../../fixtures/findings.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { summarizeFinding } from '#test/support/findings.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
-} from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, runOneCycle } from '../../fixtures/memory/sandbox.ts';
-import { powerOffFencing } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, runOneCycle } from '#test/support/memory/sandbox.ts';
+import { powerOffFencing } from '#test/support/memory/world.ts';
 
 /** `n1` and its BMC have been unreachable for two minutes. */
 async function sandboxWithDeadBmc(healths = 'down/down/down', mode: 'off' | 'verify' = 'off') {

@@ -5,18 +5,18 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import type { Vm } from '../../../handlers/lib/model/openstack.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { plan } from '#core/decide/plan.ts';
+import type { Vm } from '#core/model/openstack.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
-} from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { gatesIn, runOneCycle } from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { gatesIn, runOneCycle } from '#test/support/memory/sandbox.ts';
 
 const post = 'POST n1 NORMAL';
 const fromImage: Vm = { id: 'db', name: 'db', status: 'SHUTOFF', fault: null };

@@ -2,15 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { reasons } from '#core/messages/reasons.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
-} from '../../fixtures/memory/fencing.ts';
-import { holdsIn, incidentIn, putInKv, runOneCycle } from '../../fixtures/memory/sandbox.ts';
-import { overrideOf, powerOffFencing, withSameHealth } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/fencing.ts';
+import { holdsIn, incidentIn, putInKv, runOneCycle } from '#test/support/memory/sandbox.ts';
+import { overrideOf, powerOffFencing, withSameHealth } from '#test/support/memory/world.ts';
 
 const posts = (sandbox: FencingSandbox) =>
 	sandbox.requests().filter((call) => call.startsWith('POST'));

@@ -5,15 +5,15 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
-import { decideMetrics } from '../../../handlers/lib/report/metrics.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { summarizeFinding } from '../../fixtures/findings.ts';
-import { createFencingSandbox, fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { powerOffFencing } from '../../fixtures/memory/world.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { NotificationStatus } from '#core/model/incident.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideMetrics } from '#core/report/metrics/metrics.ts';
+import { summarizeFinding } from '#test/support/findings.ts';
+import { createFencingSandbox, fourHealthyHosts } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
+import { powerOffFencing } from '#test/support/memory/world.ts';
 
 const vm = (id: string, status: string, fault: string | null = null) => {
 	return { id, name: id, status, fault };

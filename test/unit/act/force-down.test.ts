@@ -5,14 +5,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { reasons } from '#core/messages/reasons.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
 	makeNovaBusy,
-} from '../../fixtures/memory/fencing.ts';
+} from '#test/support/memory/fencing.ts';
 import {
 	gatesIn,
 	holdsIn,
@@ -20,8 +20,8 @@ import {
 	loseLockToPeer,
 	putInKv,
 	runOneCycle,
-} from '../../fixtures/memory/sandbox.ts';
-import { overrideOf, powerOffFencing, withSameHealth } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { overrideOf, powerOffFencing, withSameHealth } from '#test/support/memory/world.ts';
 
 const forceDownSettings = { fencing: { ...powerOffFencing, forceDown: true } } as const;
 const [forceDownRequest, notifyRequest] = ['Nova: n1 down', 'POST n1 NORMAL'];

@@ -5,11 +5,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PostAnswer } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import { timers } from '../../../handlers/lib/model/timers.ts';
-import { literalPattern } from '../../fixtures/findings.ts';
+import type { PostAnswer } from '#core/decide/recovery/notification.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { Incident } from '#core/model/incident.ts';
+import { timers } from '#core/model/timers.ts';
+import { literalPattern } from '#test/support/findings.ts';
 import {
 	incidentIn,
 	lockHolderOf,
@@ -21,14 +21,14 @@ import {
 	sandboxWithFailedHost,
 	throwConsulTimeout,
 	viewIn,
-} from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	isoTimeAt,
 	overrideOf,
 	viewOf,
 	withSameHealth,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 /** Runs a cycle every 5 s, each in a new process, until this many POSTs were sent. */
 async function untilPosts(sandbox: Sandbox, count: number): Promise<void> {

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Cloud } from '../../../scripts/lib/simulator/cloud.ts';
-import { Programs } from '../../../scripts/lib/simulator/programs.ts';
-import { loadConfigFor } from '../../search/world/setup.ts';
-import { hostNames } from '../../simulation/scenario.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import { hostNames } from '#test/simulated/scenarios/scenario.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 
 /** `pages` collects the codes of the critical events. */
 async function startCloud(fencing: 'power-off' | 'none' = 'power-off') {

@@ -4,21 +4,21 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
-} from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { gatesIn, putInKv, runOneCycle } from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { gatesIn, putInKv, runOneCycle } from '#test/support/memory/sandbox.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
 	overrideOf,
 	planAfter,
 	plannedNotifications,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const notifyRequest = 'POST n1 NORMAL';

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { refreshPermissionIfDue } from '../../../handlers/lib/act/permission.ts';
-import type { PermissionResult } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { createSandbox, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, now } from '../../fixtures/memory/world.ts';
+import { refreshPermissionIfDue } from '#core/act/permission.ts';
+import type { PermissionResult } from '#core/decide/recovery/notification.ts';
+import { createSandbox, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
+import { healthyHosts, now } from '#test/support/memory/world.ts';
 
 const day = 86_400;
 const endsAt = now + 90 * day * 1000;

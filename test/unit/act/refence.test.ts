@@ -2,27 +2,27 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { powerOffObjection } from '../../../handlers/lib/decide/recovery/early-return.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
-import { decideQueue } from '../../../handlers/lib/report/outbox.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { parseBmcFaults } from '../../../handlers/lib/schema/kv/stored.ts';
+import { powerOffObjection } from '#core/decide/recovery/early-return.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { NotificationStatus } from '#core/model/incident.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideTriggers } from '#core/report/events/event-triggers.ts';
+import { decideQueue } from '#core/report/events/outbox.ts';
+import { parseBmcFaults } from '#core/schema/kv/stored.ts';
 import {
 	createFencingSandbox,
 	fourHealthyHosts,
 	makeNovaBusy,
-} from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, putInKv, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import {
 	notifiedIncidentOf,
 	now,
 	overrideOf,
 	powerOffFencing,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 /** Returns a sandbox in which n1 is fenced and forced down, and Masakari is evacuating it. */
 async function duringEvacuation() {

@@ -2,20 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	queueAndSendEvents,
-	readEventVms,
-	type UpdateQueue,
-} from '../../../handlers/lib/act/send-events.ts';
-import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
-import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import {
-	decideTriggers,
-	type EventObservation,
-} from '../../../handlers/lib/report/event-triggers.ts';
-import { eventLimits, unsentEventFindings } from '../../../handlers/lib/report/outbox.ts';
-import { outboxCodec } from '../../../handlers/lib/schema/kv/codecs/outbox.ts';
-import { parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
+import { queueAndSendEvents, readEventVms, type UpdateQueue } from '#core/act/send-events.ts';
+import type { QueuedEvent } from '#core/model/event.ts';
+import type { Incident } from '#core/model/incident.ts';
+import { decideTriggers, type EventObservation } from '#core/report/events/event-triggers.ts';
+import { eventLimits, unsentEventFindings } from '#core/report/events/outbox.ts';
+import { outboxCodec } from '#core/schema/kv/codecs/outbox.ts';
+import { parseOutbox } from '#core/schema/kv/outbox.ts';
 import {
 	healthyExcept,
 	masakariOf,
@@ -26,7 +19,7 @@ import {
 	viewOf,
 	type WorldSpec,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const bothDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });

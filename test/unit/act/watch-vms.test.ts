@@ -2,16 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runCycle } from '../../../handlers/lib/cycle.ts';
-import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { runCycle } from '#core/cycle.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideTriggers } from '#core/report/events/event-triggers.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
-} from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 
 function setVms({ nova }: FencingSandbox, ...statuses: string[]): void {
 	const vms = statuses.map((status, i) => ({

@@ -4,19 +4,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Cloud } from '../../../handlers/lib/capacity/cloud.ts';
-import {
-	forecastAfterDraining,
-	forecastCloud,
-	forecastHost,
-} from '../../../handlers/lib/capacity/forecast.ts';
-import {
-	cloudOf,
-	host,
-	vm,
-	withServerGroup,
-	withSettings,
-} from '../../fixtures/memory/capacity.ts';
+import type { Cloud } from '#core/capacity/cloud.ts';
+import { forecastAfterDraining, forecastCloud, forecastHost } from '#core/capacity/forecast.ts';
+import { cloudOf, host, vm, withServerGroup, withSettings } from '#test/support/memory/capacity.ts';
 
 /** Returns, for each VM of `n1`, its new host or the reason why it gets none. */
 const placementsIn = (cloud: Cloud) =>

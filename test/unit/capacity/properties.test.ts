@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Cloud, Host, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
-import { forecastCloud, forecastHost } from '../../../handlers/lib/capacity/forecast.ts';
-import { Scheduler } from '../../../handlers/lib/capacity/scheduler.ts';
-import { cloudOf, host, vm, withServerGroup } from '../../fixtures/memory/capacity.ts';
+import type { Cloud, Host, PlacedVm } from '#core/capacity/cloud.ts';
+import { forecastCloud, forecastHost } from '#core/capacity/forecast.ts';
+import { Scheduler } from '#core/capacity/scheduler.ts';
+import { cloudOf, host, vm, withServerGroup } from '#test/support/memory/capacity.ts';
 
 const trueOneInSix = fc.nat(5).map((roll) => roll === 0);
 const anyHost = fc.record({ gb: fc.nat(16), isDisabled: trueOneInSix, lacksSsd: trueOneInSix });

@@ -5,16 +5,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rekeyMasakariHosts } from '../../../handlers/lib/decide/network/host-match.ts';
-import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { knownHosts, resolveOneHost } from '../../../scripts/lib/cli/host-arguments.ts';
-import { findBadHostEntries } from '../../../scripts/lib/configure/online-checks.ts';
-import { dispatch } from '../../../scripts/lib/main.ts';
-import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { createSandbox, putInKv, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
+import { knownHosts, resolveOneHost } from '#cli/cli/host-arguments.ts';
+import { findBadHostEntries } from '#cli/configure/online-checks.ts';
+import { dispatch } from '#cli/main.ts';
+import { rekeyMasakariHosts } from '#core/decide/network/host-match.ts';
+import { observeWithMasakari } from '#core/observe.ts';
+import { checkOutput } from '#core/report/checks/check-output.ts';
+import { decideMasakariFindings } from '#core/report/checks/masakari-check.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { operatorOf, runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import {
 	allUpSnapshotsOf,
 	healthyHosts,
@@ -24,7 +24,7 @@ import {
 	readingOf,
 	storedOf,
 	withSameHealth,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const otherHosts = withSameHealth(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
 const hosts = { ...healthyHosts, ...otherHosts, n1: 'down/down/down' };

@@ -2,13 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import {
-	createOverride,
-	parseDurationOption,
-	parseRequiredReason,
-} from '../../../scripts/lib/cli/command.ts';
+import { createOverride, parseDurationOption, parseRequiredReason } from '#cli/cli/command.ts';
+import { UsageError } from '#core/errors.ts';
+import { systemClock } from '#core/io/clock.ts';
 
 test('a reason must be one line of text, because checks show it on one line', () => {
 	assert.equal(parseRequiredReason(' new disk\n'), 'new disk');

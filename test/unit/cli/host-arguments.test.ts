@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InputError } from '../../../handlers/lib/errors.ts';
-import { knownHosts, resolveHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
+import { knownHosts, resolveHosts, similarNames } from '#cli/cli/host-arguments.ts';
+import { InputError } from '#core/errors.ts';
 import {
 	allUpSnapshotsOf,
 	failedHostState,
@@ -14,7 +14,7 @@ import {
 	storedOf,
 	viewOf,
 	withHosts,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const known = new Set(['compute-1', 'compute-2', 'compute-11', 'storage-1.example.org']);
 

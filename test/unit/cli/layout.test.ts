@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
-import { findingLine } from '../../../handlers/lib/messages/findings.ts';
-import { displayWidth, layOut } from '../../../scripts/lib/cli/layout.ts';
-import { tableText } from '../../../scripts/lib/cli/tables.ts';
-import { terminalOf } from '../../../scripts/lib/cli/terminal.ts';
-import { printsData } from '../../../scripts/lib/main.ts';
-import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+import { displayWidth, layOut } from '#cli/cli/layout.ts';
+import { tableText } from '#cli/cli/tables.ts';
+import { terminalOf } from '#cli/cli/terminal.ts';
+import { printsData } from '#cli/main.ts';
+import { findingLine } from '#core/messages/findings.ts';
+import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 
 const fitted = (text: string, columns: number) => layOut(text, { columns, hasColour: false });
 

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { commands, deadlineSecondsOf, dispatch } from '../../../scripts/lib/main.ts';
-import { operatorOf } from '../../fixtures/memory/operator.ts';
-import { createSandbox } from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts } from '../../fixtures/memory/world.ts';
+import { commands, deadlineSecondsOf, dispatch } from '#cli/main.ts';
+import { UsageError } from '#core/errors.ts';
+import { operatorOf } from '#test/support/memory/operator.ts';
+import { createSandbox } from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
 
 const run = (...argv: string[]) => {
 	const { signal } = new AbortController();

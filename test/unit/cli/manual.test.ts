@@ -6,11 +6,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { bashCompletion } from '../../../scripts/lib/completion.ts';
-import { commands } from '../../../scripts/lib/main.ts';
-import { manualPage } from '../../../scripts/lib/manual.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { createSandbox } from '../../fixtures/memory/sandbox.ts';
+import { bashCompletion } from '#cli/completion.ts';
+import { commands } from '#cli/main.ts';
+import { manualPage } from '#cli/manual.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox } from '#test/support/memory/sandbox.ts';
 
 const cwd = mkdtempSync(join(tmpdir(), 'hostmonitor-completion-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
-import { updateKvValue, withDryRunKv } from '../../../scripts/lib/cli/operator.ts';
-import { operatorOf } from '../../fixtures/memory/operator.ts';
-import { createSandbox, putInKv } from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, overrideOf } from '../../fixtures/memory/world.ts';
+import { updateKvValue, withDryRunKv } from '#cli/cli/operator.ts';
+import { parseHostOverride } from '#core/schema/kv/stored.ts';
+import { readStored } from '#core/store.ts';
+import { operatorOf } from '#test/support/memory/operator.ts';
+import { createSandbox, putInKv } from '#test/support/memory/sandbox.ts';
+import { healthyHosts, overrideOf } from '#test/support/memory/world.ts';
 
 test('changes in a dry run can be read back there, and do not reach the real KV', async () => {
 	const sandbox = createSandbox(healthyHosts);

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { timeText } from '../../../handlers/lib/messages/text.ts';
-import { durationText, tableText } from '../../../scripts/lib/cli/tables.ts';
+import { durationText, tableText } from '#cli/cli/tables.ts';
+import { timeText } from '#core/messages/text.ts';
 
 test('columns are as wide as their widest cell', () => {
 	const rows = [

@@ -7,13 +7,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { execa } from 'execa';
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
-import { hostsInRacks, writeInventedCloud } from '../../harness/page/invented-cloud.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { shellQuote } from '#core/messages/text.ts';
+import { hostsInRacks, writeInventedCloud } from '#test/support/page/invented-cloud.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-terminal-'));
 after(() => rmSync(dir, { recursive: true }));
 
-const program = join(import.meta.dirname, '../../../dist/scripts/hostmonitor.js');
+const program = fromRoot('dist/scripts/hostmonitor.js');
 const cloud = writeInventedCloud(dir, { hosts: hostsInRacks(2, 2) });
 const rehearse = [process.execPath, program, 'rehearse', ...cloud, '--failure', 'power']
 	.map(shellQuote)

@@ -3,17 +3,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import type { CloudForecast } from '../../../handlers/lib/capacity/forecast.ts';
-import { reportWithoutForecast } from '../../../handlers/lib/report/capacity-check.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
-import {
-	type ChecklistFacts,
-	checklistText,
-	decideChecklist,
-} from '../../../scripts/lib/configure/checklist.ts';
-import { minimalConfig } from '../../../scripts/lib/docs/settings.ts';
-import { configErrorsOf, minimalConfig as configText } from '../../fixtures/samples/config.ts';
+import { type ChecklistFacts, checklistText, decideChecklist } from '#cli/configure/checklist.ts';
+import { fromRoot } from '#cli/repository.ts';
+import type { CloudForecast } from '#core/capacity/forecast.ts';
+import { reportWithoutForecast } from '#core/report/checks/capacity-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { UnprotectedFinding } from '#core/report/status/protection.ts';
+import { minimalConfig } from '#dev/docs/settings.ts';
+import { configErrorsOf, minimalConfig as configText } from '#test/fixtures/samples/config.ts';
 
 const now = Date.parse('2026-03-01T12:00:00Z');
 const forecast = (short: CloudForecast['short'] = []) => ({
@@ -155,7 +152,7 @@ test('the manual shows a real checklist', () => {
 	const text = checklistText(
 		decide({ keys: { mode: 'observe', vm_disks: undefined, masakari: {} } }),
 	);
-	const page = readFileSync(new URL('../../../docs/checklist.md', import.meta.url), 'utf8');
+	const page = readFileSync(fromRoot('docs/checklist.md'), 'utf8');
 	assert.ok(page.includes(text), text);
 });
 

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { InputError } from '../../../handlers/lib/errors.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
-import { convertMonitorsConfig } from '../../../scripts/lib/configure/import.ts';
+import { convertMonitorsConfig } from '#cli/configure/import.ts';
+import { InputError } from '#core/errors.ts';
+import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { parseConfigFile } from '#core/schema/files/config.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';
 const importText = (text: string) => {

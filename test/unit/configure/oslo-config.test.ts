@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { InputError } from '../../../handlers/lib/errors.ts';
-import { optionTypes, optionValue, parseIni } from '../../../scripts/lib/configure/oslo-config.ts';
+import { optionTypes, optionValue, parseIni } from '#cli/configure/oslo-config.ts';
+import { InputError } from '#core/errors.ts';
 
 const cases: readonly (readonly [name: string, text: string, expected: number | RegExp])[] = [
 	['quotes are removed', '[host]\nn = "20"', 20],

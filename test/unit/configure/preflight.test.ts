@@ -5,15 +5,15 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SuccessfulReading } from '../../../handlers/lib/model/health.ts';
-import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import {
 	findAddressesOnWrongNetwork,
 	findMissingReachChecks,
 	findUnansweredAddresses,
-} from '../../../scripts/lib/configure/preflight.ts';
-import { summarizeFinding } from '../../fixtures/findings.ts';
-import { readingOf, settings } from '../../fixtures/memory/world.ts';
+} from '#cli/configure/preflight.ts';
+import type { SuccessfulReading } from '#core/model/health.ts';
+import type { ProbeResult } from '#core/model/world.ts';
+import { summarizeFinding } from '#test/support/findings.ts';
+import { readingOf, settings } from '#test/support/memory/world.ts';
 
 const interfaces = {
 	bond0: [{ address: '10.0.0.1', cidr: '10.0.0.1/24' }],

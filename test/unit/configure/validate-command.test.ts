@@ -4,20 +4,17 @@ import assert from 'node:assert/strict';
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import {
-	checkForceDownPermission,
-	checkVmList,
-} from '../../../scripts/lib/configure/nova-checks.ts';
-import { dispatch } from '../../../scripts/lib/main.ts';
+import { checkForceDownPermission, checkVmList } from '#cli/configure/nova-checks.ts';
+import { dispatch } from '#cli/main.ts';
+import { ConfigError } from '#core/errors.ts';
 import {
 	directory,
 	env,
 	errorLinesOf,
 	secret,
 	writeTempFile,
-} from '../../fixtures/samples/clouds.ts';
-import { inDirectory, loadConfigFrom, minimalConfig } from '../../fixtures/samples/config.ts';
+} from '#test/fixtures/samples/clouds.ts';
+import { inDirectory, loadConfigFrom, minimalConfig } from '#test/fixtures/samples/config.ts';
 
 /** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
 async function validateText(text: string): Promise<string> {

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mayNeedRecovery, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
+import { mayNeedRecovery, needsMasakari, plan } from '#core/decide/plan.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	deepFreeze,
 	healthyExcept,
@@ -25,7 +25,7 @@ import {
 	type WorldSpec,
 	withViews,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const { view } = planAfter(30, dead);

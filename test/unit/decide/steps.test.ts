@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
-import { stepsOf } from '../../../handlers/lib/decide/steps.ts';
-import type { Incident } from '../../../handlers/lib/model/incident.ts';
+import { plan } from '#core/decide/plan.ts';
+import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { stepsOf } from '#core/decide/steps.ts';
+import type { Incident } from '#core/model/incident.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -18,7 +18,7 @@ import {
 	planAfter,
 	type WorldSpec,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const clockAhead = { ...masakariOf(['n1']), offsetMs: 11_000 };

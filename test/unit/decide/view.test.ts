@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failedSinceBoot } from '../../../handlers/lib/decide/host/state.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { activeYield, statesThatFit } from '../../../handlers/lib/decide/view.ts';
-import type { HostState, Yield } from '../../../handlers/lib/model/view.ts';
-import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
-import { viewCodec, viewText } from '../../../handlers/lib/schema/kv/codecs/view.ts';
-import { parseView } from '../../../handlers/lib/schema/kv/stored.ts';
+import { failedSinceBoot } from '#core/decide/host/state.ts';
+import { plan } from '#core/decide/plan.ts';
+import { activeYield, statesThatFit } from '#core/decide/view.ts';
+import type { HostState, Yield } from '#core/model/view.ts';
+import { decodeHolds } from '#core/schema/kv/codecs/holds.ts';
+import { viewCodec, viewText } from '#core/schema/kv/codecs/view.ts';
+import { parseView } from '#core/schema/kv/stored.ts';
 import {
 	failedHostState,
 	healthyHosts,
@@ -24,7 +24,7 @@ import {
 	withSameHealth,
 	withViews,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)', () => {
 	const names = hostNames(10_000).map((name) => `compute-rack-12-unit-${name}`);

@@ -2,16 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { plan } from '../../../handlers/lib/decide/plan.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { plan } from '#core/decide/plan.ts';
 import {
 	aggregateWatch,
 	deadWatches,
 	networkFingerprint,
 	snapshotWatch,
-} from '../../../handlers/lib/decide/watches.ts';
-import type { HandlerRuns } from '../../../handlers/lib/model/kv.ts';
-import type { View } from '../../../handlers/lib/model/view.ts';
+} from '#core/decide/watches.ts';
+import type { HandlerRuns } from '#core/model/kv.ts';
+import type { View } from '#core/model/view.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -19,7 +19,7 @@ import {
 	type WorldSpec,
 	withViews,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const tenant = snapshotWatch('tenant');
 const healthy: WorldSpec = { hosts: healthyHosts };

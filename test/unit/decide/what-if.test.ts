@@ -2,15 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	hostsRecoveredWithoutDelay,
-	vectorAfterCrash,
-	whatIf,
-} from '../../../handlers/lib/decide/what-if.ts';
-import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
-import type { Vector } from '../../../handlers/lib/model/health.ts';
-import type { View } from '../../../handlers/lib/model/view.ts';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
+import { hostsRecoveredWithoutDelay, vectorAfterCrash, whatIf } from '#core/decide/what-if.ts';
+import { remedyFor } from '#core/messages/holds.ts';
+import type { Vector } from '#core/model/health.ts';
+import type { View } from '#core/model/view.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -25,7 +21,7 @@ import {
 	type WorldSpec,
 	withSameHealth,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const healthyView = viewOf({ hosts: healthyHosts });
 

@@ -2,21 +2,21 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
-import { annotationShapes } from '../../../handlers/lib/model/annotations.ts';
-import { gateCodes } from '../../../handlers/lib/model/hold.ts';
-import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
-import { helpTexts } from '../../../handlers/lib/report/prometheus.ts';
-import { outboxKey, parseOutbox } from '../../../handlers/lib/schema/kv/outbox.ts';
-import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { knownTopLevelKeys } from '../../../handlers/lib/schema/kv/stored-keys.ts';
-import { variableRows } from '../../../scripts/lib/docs/ansible.ts';
-import { stalePages, withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
-import { code, requireDescriptions } from '../../../scripts/lib/docs/markdown.ts';
-import { renderWatchesAndChecks } from '../../../scripts/lib/install/agent-config.ts';
-import { readRepositoryFile } from '../../../scripts/lib/repository.ts';
-import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+import { renderWatchesAndChecks } from '#cli/install/agent-config.ts';
+import { readRepositoryFile } from '#cli/repository.ts';
+import { snapshotLists } from '#core/decide/network/snapshot.ts';
+import { deviceLockFolder } from '#core/device-lock.ts';
+import { annotationShapes } from '#core/model/annotations.ts';
+import { gateCodes } from '#core/model/hold.ts';
+import { finalStatuses } from '#core/model/incident.ts';
+import { helpTexts } from '#core/report/metrics/prometheus.ts';
+import { outboxKey, parseOutbox } from '#core/schema/kv/outbox.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { knownTopLevelKeys } from '#core/schema/kv/stored-keys.ts';
+import { variableRows } from '#dev/docs/ansible.ts';
+import { stalePages, withBlocksFilled } from '#dev/docs/blocks.ts';
+import { code, requireDescriptions } from '#dev/docs/markdown.ts';
+import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 
 test('every generated page is up to date, and everything in it has a description', () => {
 	const stale = [...stalePages(everyFinding).keys()];

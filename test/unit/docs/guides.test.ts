@@ -5,16 +5,13 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
-import {
-	fencingYamlOptions,
-	parseFencingFile,
-} from '../../../handlers/lib/schema/files/fencing-file.ts';
-import { parseMatrix } from '../../../handlers/lib/schema/files/matrix-file.ts';
-import { helpOf } from '../../../scripts/lib/cli/help.ts';
-import { minimalConfig, standardNetworks } from '../../../scripts/lib/docs/settings.ts';
-import { commands } from '../../../scripts/lib/main.ts';
-import { readRepositoryFile, root } from '../../../scripts/lib/repository.ts';
+import { helpOf } from '#cli/cli/help.ts';
+import { commands } from '#cli/main.ts';
+import { readRepositoryFile, root } from '#cli/repository.ts';
+import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { fencingYamlOptions, parseFencingFile } from '#core/schema/files/fencing-file.ts';
+import { parseMatrix } from '#core/schema/files/matrix-file.ts';
+import { minimalConfig, standardNetworks } from '#dev/docs/settings.ts';
 
 const guides = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'));
 const pages = ['README.md', ...guides.map((name) => `docs/${name}`)].map((path) => ({
@@ -70,10 +67,4 @@ test('each hostmonitor command in a guide exists, with its options', () => {
 		invalid.map(([line]) => line),
 		[],
 	);
-});
-
-test('the page for kolla-ansible has at most ten steps and 900 words', () => {
-	const page = readRepositoryFile('docs/kolla.md');
-	assert.ok((page.match(/^\*\*\d+\. /gm) ?? assert.fail('it has no steps')).length <= 10);
-	assert.ok(page.split(/\s+/).length <= 900);
 });

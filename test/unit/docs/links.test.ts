@@ -4,22 +4,27 @@ import assert from 'node:assert/strict';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import manifest from '../../../package.json' with { type: 'json' };
-import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
-import { escapeRegExp } from '../../fixtures/regexp.ts';
-import { listFiles, readText } from '../../fixtures/repository.ts';
-import { excuses } from '../../search/oracles/excuses.ts';
+import { anchorsOf, withoutCodeBlocks } from '#dev/docs/markdown.ts';
+import manifest from '#package.json' with { type: 'json' };
+import { excuses } from '#test/simulated/search/oracles/excuses.ts';
+import { escapeRegExp } from '#test/support/regexp.ts';
+import { listFiles, readText } from '#test/support/repository.ts';
 
 /** Maps each path in a distribution of the files to its source in the repository. */
 type Layout = ReadonlyMap<string, string>;
 
 const files = listFiles();
+/** The developers' pages link to the sources, and are not shipped. */
+const manual = files.filter((file) => /^docs\/(?!development\/)/.test(file));
 const repository: Layout = new Map(files.map((file) => [file, file]));
 
 /** npm adds these three to the `files` of package.json. */
 const packed = [...manifest.files, 'README.md', 'LICENSE', 'package.json'];
+const isBelow = (file: string) => (path: string) => `${file}/`.startsWith(`${path}/`);
 const tarball: Layout = new Map(
-	[...repository].filter(([file]) => packed.some((path) => `${file}/`.startsWith(`${path}/`))),
+	[...repository].filter(
+		([file]) => packed.some(isBelow(file)) && !packed.some(isBelow(`!${file}`)),
+	),
 );
 
 const installedDocs = '/usr/share/doc/hostmonitor/';
@@ -39,19 +44,6 @@ const installed: Layout = new Map(
 			.map((file) => [dst.endsWith('/') ? path + basename(file) : path, file]);
 	}),
 );
-
-const withoutCodeBlocks = (markdown: string) => markdown.replace(/^ *(`{3,})[\s\S]*?^ *\1/gm, '');
-
-/** Returns a page's anchors. GitHub numbers those of headings that are repeated. */
-function anchorsOf(markdown: string): string[] {
-	const text = withoutCodeBlocks(markdown);
-	const headings = (text.match(/^#+ .*$/gm) ?? []).map(anchorOf);
-	const numbered = headings.map((anchor, index) => {
-		const repeats = headings.slice(0, index).filter((earlier) => earlier === anchor).length;
-		return repeats === 0 ? anchor : `${anchor}-${repeats}`;
-	});
-	return [...numbered, ...(text.match(/(?<=<a (?:id|name)=")[^"]+/g) ?? [])];
-}
 
 /** Returns the targets of a page's links and images, except those with a scheme. */
 function relativeLinksOf(markdown: string): string[] {
@@ -84,7 +76,7 @@ for (const [name, layout] of [
 	['installed package', installed],
 ] as const) {
 	test(`the ${name} has the whole manual, and none of its pages has a dead link`, () => {
-		const missing = files.filter((file) => file.startsWith('docs/') && !layout.has(file));
+		const missing = manual.filter((file) => !layout.has(file));
 		const dead = [...layout]
 			.filter(([page]) => page.endsWith('.md'))
 			.flatMap(([page, source]) =>
@@ -95,7 +87,7 @@ for (const [name, layout] of [
 }
 
 test('a link to a missing file or anchor is found, unless it is in code', () => {
-	const dead = ['gone.md', 'README.md#gone', '#gone', 'gone.png', '../handlers/README.md'];
+	const dead = ['gone.md', 'README.md#gone', '#gone', 'gone.png', 'development/code.md'];
 	const links = [...dead, 'reference/kv.md#lock', 'reference/', 'https://example.org/gone'];
 	const markdown = `${links.map((link) => `[a](${link})`).join(' ')} \`[a](code.md)\``;
 	assert.deepEqual(deadLinksOf(installed, 'docs/README.md', markdown), dead);
@@ -127,7 +119,7 @@ function missingPagesOf(layout: Layout, file: string, text: string): string[] {
 /** The paths in the generator and in nfpm.yaml are checked in the pages and the layout above. */
 const productFiles = files.filter(
 	(file) =>
-		/^(handlers|checks|scripts|consul\.d)\/(?!lib\/docs\/|package\/nfpm)/.test(file) &&
+		/^(handlers|checks|scripts|consul\.d)\/(?!dev\/docs\/|package\/nfpm)/.test(file) &&
 		!/\.(md|png)$/.test(file),
 );
 
@@ -142,8 +134,6 @@ test('each page that a message, an alert or the example configuration names is i
 	const comment = /^\s*(\/\/|\/?\*).*$/gm;
 	const missing = productFiles
 		.filter((file) => /^(handlers|checks|scripts\/lib|consul\.d)\//.test(file))
-		// It names the files that it packs, and is not installed itself.
-		.filter((file) => file !== 'scripts/lib/build/collection.ts')
 		.flatMap((file) => missingPagesOf(installed, file, readText(file).replace(comment, '')));
 	assert.deepEqual(missing, []);
 });

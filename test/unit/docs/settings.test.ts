@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { registry } from '../../../handlers/lib/schema/compile.ts';
-import '../../../handlers/lib/schema/files/fencing-file.ts';
-import '../../../handlers/lib/schema/files/matrix-file.ts';
-import { expectationOf } from '../../../handlers/lib/schema/validate.ts';
-import { plainText, table } from '../../../scripts/lib/docs/markdown.ts';
-import { minimalConfig } from '../../../scripts/lib/docs/settings.ts';
-import { readText } from '../../fixtures/repository.ts';
+import { registry } from '#core/schema/compile.ts';
+import '#core/schema/files/fencing-file.ts';
+import '#core/schema/files/matrix-file.ts';
+import { expectationOf } from '#core/schema/validate.ts';
+import { plainText, table } from '#dev/docs/markdown.ts';
+import { minimalConfig } from '#dev/docs/settings.ts';
+import { readText } from '#test/support/repository.ts';
 
 interface Schema {
 	readonly type?: string;

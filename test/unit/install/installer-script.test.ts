@@ -8,9 +8,9 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { type Installation, installerText } from '../../../scripts/lib/install/installer-script.ts';
-import { loadOrCreateSecrets, secretsFrom } from '../../../scripts/lib/install/secrets.ts';
+import { type Installation, installerText } from '#cli/install/installer-script.ts';
+import { loadOrCreateSecrets, secretsFrom } from '#cli/install/secrets.ts';
+import { ConfigError } from '#core/errors.ts';
 
 const installation: Installation = {
 	host: 'n1',

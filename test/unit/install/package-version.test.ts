@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
-import { readPackageVersion } from '../../../scripts/lib/build/package-version.ts';
+import { readPackageVersion } from '#dev/build/package-version.ts';
 
 test('each new commit or change gets a higher version, and the same commit gets the same version', async (t) => {
 	const cwd = mkdtempSync(join(tmpdir(), 'hostmonitor-version-'));

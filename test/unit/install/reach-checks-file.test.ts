@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { renderReachChecks } from '../../../scripts/lib/install/reach-checks-file.ts';
-import { settings } from '../../fixtures/memory/world.ts';
+import { renderReachChecks } from '#cli/install/reach-checks-file.ts';
+import { settings } from '#test/support/memory/world.ts';
 
 /**
  * Returns the targets of one agent's reach checks, given the `join` list of the storage network.

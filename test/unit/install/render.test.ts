@@ -17,23 +17,24 @@ import {
 	writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { controllerRules } from '../../../scripts/lib/install/acl.ts';
+import { controllerRules } from '#cli/install/acl.ts';
 import {
 	type AgentInput,
 	renderServer,
 	renderTls,
 	renderWatchesAndChecks,
 	type WatchesAndChecksInput,
-} from '../../../scripts/lib/install/agent-config.ts';
-import { render } from '../../../scripts/lib/install/render.ts';
-import { loadOrCreateSecrets, tokenPurposes } from '../../../scripts/lib/install/secrets.ts';
-import { consulBinary } from '../../harness/consul/agent.ts';
+} from '#cli/install/agent-config.ts';
+import { render } from '#cli/install/render.ts';
+import { loadOrCreateSecrets, tokenPurposes } from '#cli/install/secrets.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { UsageError } from '#core/errors.ts';
+import { consulBinary } from '#test/support/consul/agent.ts';
 
-const consulD = resolve(import.meta.dirname, '../../../consul.d');
+const consulD = fromRoot('consul.d');
 const networks = ['management', 'tenant', 'storage'];
 const defaultInput: WatchesAndChecksInput = {
 	hub: 'management',

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { left } from '../../../handlers/lib/decide/network/reading.ts';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { absentHosts } from '../../../scripts/lib/install/rotation-wait.ts';
+import { absentHosts } from '#cli/install/rotation-wait.ts';
+import { left } from '#core/decide/network/reading.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 
 test('a rotation also waits for hosts that have vanished, and for unmonitored ones that left', () => {
 	const members = Object.entries({ excluded: 'node', server: 'consul', forgotten: 'node' }).map(

@@ -1,15 +1,11 @@
-/** Tests the traps of Ceph's command. `test/ceph/` runs the real one. */
+/** Tests the traps of Ceph's command. `test/system/ceph/` runs the real one. */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import {
-	answerCephRequest,
-	openCephCommand,
-	type RunCeph,
-} from '../../../handlers/lib/io/ceph/ceph-command.ts';
+import { answerCephRequest, openCephCommand, type RunCeph } from '#core/io/ceph/ceph-command.ts';
 
 const access = { mon_host: '10.2.0.1', username: 'hostmonitor', key: 'c2VjcmV0' };
 const now = Date.parse('2026-11-22T12:00:00Z');

@@ -5,13 +5,9 @@ import { X509Certificate } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import {
-	readCertificateExpiry,
-	readPem,
-	readTrustedCas,
-} from '../../../handlers/lib/io/http/certificates.ts';
-import { inDirectory } from '../../fixtures/samples/config.ts';
-import { tlsFile } from '../../fixtures/servers/loopback.ts';
+import { readCertificateExpiry, readPem, readTrustedCas } from '#core/io/http/certificates.ts';
+import { inDirectory } from '#test/fixtures/samples/config.ts';
+import { tlsFile } from '#test/support/servers/loopback.ts';
 
 const ca = readFileSync(tlsFile('ca.pem'), 'utf8').trim();
 

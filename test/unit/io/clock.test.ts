@@ -3,12 +3,7 @@
 import assert from 'node:assert/strict';
 import { uptime } from 'node:os';
 import { test } from 'node:test';
-import {
-	allowManyListeners,
-	readBootId,
-	steadyClock,
-	systemClock,
-} from '../../../handlers/lib/io/clock.ts';
+import { allowManyListeners, readBootId, steadyClock, systemClock } from '#core/io/clock.ts';
 
 test('the uptime is that of the machine, not of the process', () => {
 	const [before, measured, after] = [uptime(), systemClock.uptime(), uptime()];

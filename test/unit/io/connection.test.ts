@@ -9,10 +9,11 @@ import { getEventListeners, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import type { TLSSocketOptions } from 'node:tls';
-import { openResettableSocket } from '../../../handlers/lib/io/http/connection.ts';
-import { openConnection, request, sendAndReceive } from '../../../handlers/lib/io/http/http.ts';
-import type { TlsFiles } from '../../../handlers/lib/schema/files/config.ts';
-import { httpErrorOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { openResettableSocket } from '#core/io/http/connection.ts';
+import { openConnection, request, sendAndReceive } from '#core/io/http/http.ts';
+import type { TlsFiles } from '#core/schema/files/config.ts';
+import { httpErrorOf, listen, type Peer, tlsFile } from '#test/support/servers/loopback.ts';
 
 const tls = { caFile: tlsFile('ca.pem') };
 const schemes = ['http', 'https'] as const;
@@ -222,7 +223,7 @@ for (const scheme of schemes) {
 test('an abort resets the connection even if the process exits immediately afterwards', async (t) => {
 	const server = await listen(t, 'https');
 	const nextPeer = server.peer();
-	const http = new URL('../../../handlers/lib/io/http/http.ts', import.meta.url);
+	const http = fromRoot('handlers/lib/io/http/http.ts');
 	const script = `
 		import { request } from '${http}';
 		const stop = new AbortController();

@@ -6,14 +6,10 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import {
-	openConsul,
-	portHint,
-	readNodeName,
-} from '../../../handlers/lib/io/consul/consul-client.ts';
-import { stubConsul } from '../../fixtures/servers/consul.ts';
-import { extendTimeouts } from '../../fixtures/timeouts.ts';
+import { ConsulError } from '#core/errors.ts';
+import { openConsul, portHint, readNodeName } from '#core/io/consul/consul-client.ts';
+import { stubConsul } from '#test/support/servers/consul.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 test("a controller's name is the node name of its hub agent", async () => {
 	const json = { Config: { NodeName: 'C1', Version: '1.21.5' } };

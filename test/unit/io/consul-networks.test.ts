@@ -2,16 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type { ConsulCall } from '../../../handlers/lib/io/consul/consul-client.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { ConsulError } from '#core/errors.ts';
+import type { ConsulCall } from '#core/io/consul/consul-client.ts';
 import {
 	readNetwork,
 	readNetworks,
 	waitForCriticalChange,
-} from '../../../handlers/lib/io/consul/consul-networks.ts';
-import { networks, readsOf, settings, storedOf } from '../../fixtures/memory/world.ts';
-import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
+} from '#core/io/consul/consul-networks.ts';
+import { networks, readsOf, settings, storedOf } from '#test/support/memory/world.ts';
+import { type StubResponse, stubConsul } from '#test/support/servers/consul.ts';
 
 // Reading a network
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
+import { runEventProgram } from '#core/io/event-program.ts';
 
 const input = { stdin: 'x'.repeat(200_000), env: {} };
 const options = {

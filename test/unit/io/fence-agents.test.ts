@@ -5,12 +5,12 @@
 
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { test } from 'node:test';
-import { openFence } from '../../../handlers/lib/io/fence/fence-agents.ts';
-import { inDirectory } from '../../fixtures/samples/config.ts';
-import { extendTimeouts } from '../../fixtures/timeouts.ts';
-import { eventually } from '../../harness/eventually.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { openFence } from '#core/io/fence/fence-agents.ts';
+import { inDirectory } from '#test/fixtures/samples/config.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 const secret = 'hunter2';
 const neverAborted = new AbortController().signal;
@@ -22,7 +22,7 @@ const wrapper = inDirectory('agent');
 // full path.
 writeFileSync(
 	wrapper,
-	`#!/bin/sh\nexec ${process.execPath} ${resolve(import.meta.dirname, '../../fixtures/fence/agent.mjs')} "$@"\n`,
+	`#!/bin/sh\nexec ${process.execPath} ${fromRoot('test/fixtures/fence/agent.mjs')} "$@"\n`,
 	{ mode: 0o755 },
 );
 symlinkSync('/nonexistent', inDirectory('dangling'));

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { request } from '../../../handlers/lib/io/http/http.ts';
-import { httpErrorOf, listen, tlsFile } from '../../fixtures/servers/loopback.ts';
+import { request } from '#core/io/http/http.ts';
+import { httpErrorOf, listen, tlsFile } from '#test/support/servers/loopback.ts';
 
 const tls = { caFile: tlsFile('ca.pem') };
 const { signal } = new AbortController();

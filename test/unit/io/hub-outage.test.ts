@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { openHubOutageRecord } from '../../../handlers/lib/io/consul/hub-outage.ts';
+import { openHubOutageRecord } from '#core/io/consul/hub-outage.ts';
 
 test('an outage is read by later processes of the same controller and boot, also once it is stored', (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'hub-outage-'));

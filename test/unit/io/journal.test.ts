@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { openJournal } from '../../../handlers/lib/io/journal.ts';
-import { extendTimeouts } from '../../fixtures/timeouts.ts';
+import { openJournal } from '#core/io/journal.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 test('the journal receives the header with our identifier, and then each line with its priority', async (t) => {
 	extendTimeouts(t);

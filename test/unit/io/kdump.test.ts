@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { test } from 'node:test';
-import { isKdumpMessage, openKdumpReceiver } from '../../../handlers/lib/io/kdump.ts';
+import { isKdumpMessage, openKdumpReceiver } from '#core/io/kdump.ts';
 
 const message = '402a301b01000000';
 

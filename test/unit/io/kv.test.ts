@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { type Kv, openKv } from '../../../handlers/lib/io/consul/kv.ts';
-import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
+import { ConsulError } from '#core/errors.ts';
+import { type Kv, openKv } from '#core/io/consul/kv.ts';
+import { type StubResponse, stubConsul } from '#test/support/servers/consul.ts';
 
 /**
  * Runs an action against an agent with this response. Returns the first request and the action's

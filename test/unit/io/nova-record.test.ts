@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { openNovaRecord } from '../../../handlers/lib/io/openstack/nova-record.ts';
+import { openNovaRecord } from '#core/io/openstack/nova-record.ts';
 
 test('later processes find that Nova has answered, and a missing directory is no error', (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'nova-record-'));

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { probe } from '../../../handlers/lib/io/consul/probe.ts';
+import { probe } from '#core/io/consul/probe.ts';
 
 const neverAborted = new AbortController().signal;
 

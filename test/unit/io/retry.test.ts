@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { maxAttempts, requestWithRetries } from '../../../handlers/lib/io/http/retry.ts';
-import { type Answer, listenUntilEnd, serveJson } from '../../fixtures/servers/json-server.ts';
-import { httpErrorOf, listen } from '../../fixtures/servers/loopback.ts';
+import { maxAttempts, requestWithRetries } from '#core/io/http/retry.ts';
+import { type Answer, listenUntilEnd, serveJson } from '#test/support/servers/json-server.ts';
+import { httpErrorOf, listen } from '#test/support/servers/loopback.ts';
 
 const { signal } = new AbortController();
 const defaults = { method: 'GET', signal, timeoutMs: 60_000, connectTimeoutMs: 60_000 };

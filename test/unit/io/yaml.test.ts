@@ -5,10 +5,10 @@ import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parse, stringify } from 'yaml';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
-import { findExcess } from '../../../handlers/lib/io/yaml/yaml-limits.ts';
+import { ConfigError } from '#core/errors.ts';
+import { loadConfig } from '#core/io/load-config.ts';
+import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { findExcess } from '#core/io/yaml/yaml-limits.ts';
 import {
 	configErrorsOf,
 	directory,
@@ -16,7 +16,7 @@ import {
 	loadConfigFrom,
 	minimalConfig,
 	testInvalidConfigs,
-} from '../../fixtures/samples/config.ts';
+} from '#test/fixtures/samples/config.ts';
 
 testInvalidConfigs([
 	{

@@ -2,17 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
-import { stormWording } from '../../../handlers/lib/messages/groups.ts';
-import { lineOf } from '../../../handlers/lib/messages/parts.ts';
-import { recoveredWording } from '../../../handlers/lib/messages/recovery-summary.ts';
-import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
-import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
-import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
-import { failedRecoveryTriggers } from '../../../handlers/lib/report/recovery-triggers.ts';
-import { healthyExcept, notifiedIncidentOf, now, planAfter } from '../../fixtures/memory/world.ts';
+import { eventInput, eventMessages } from '#core/messages/events.ts';
+import { stormWording } from '#core/messages/groups.ts';
+import { lineOf } from '#core/messages/parts.ts';
+import { recoveredWording } from '#core/messages/recovery-summary.ts';
+import { vmRecoveryText } from '#core/messages/text.ts';
+import type { ClosedIncident, Fencing } from '#core/model/incident.ts';
+import { decideTriggers } from '#core/report/events/event-triggers.ts';
+import { queuedEventOf } from '#core/report/events/outbox.ts';
+import { failedRecoveryTriggers } from '#core/report/events/recovery-triggers.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { healthyExcept, notifiedIncidentOf, now, planAfter } from '#test/support/memory/world.ts';
 
 const stamp = { self: 'c1', now };
 const provenOff: Fencing = {

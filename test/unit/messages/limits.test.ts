@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { eventMessages } from '../../../handlers/lib/messages/events.ts';
-import { groupEndMessage, overflowMessage } from '../../../handlers/lib/messages/groups.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { readText } from '../../fixtures/repository.ts';
-import { findingAlerts, groupAlerts, recoveryAlerts } from '../../fixtures/samples/every-alert.ts';
-import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+import { eventMessages } from '#core/messages/events.ts';
+import { groupEndMessage, overflowMessage } from '#core/messages/groups.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { findingAlerts, groupAlerts, recoveryAlerts } from '#test/fixtures/samples/every-alert.ts';
+import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
+import { readText } from '#test/support/repository.ts';
 
 interface Rule {
 	readonly annotations?: { readonly summary: string; readonly description: string };

@@ -3,31 +3,27 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import {
-	findingCodes,
-	findingLine,
-	textForPeers,
-	textWithCode,
-} from '../../../handlers/lib/messages/findings.ts';
-import { whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { findingCodes, findingLine, textForPeers, textWithCode } from '#core/messages/findings.ts';
+import { whatIfCauseText } from '#core/messages/hold-causes.ts';
+import { changeText, cycleText } from '#core/messages/journal.ts';
 import {
 	healthText,
 	nameListText,
 	overrideText,
 	shellQuote,
 	shorten,
-} from '../../../handlers/lib/messages/text.ts';
-import type { Situation } from '../../../handlers/lib/model/finding.ts';
+} from '#core/messages/text.ts';
+import type { Situation } from '#core/model/finding.ts';
 import {
 	checkOutput,
 	fitLinesToOutputLimit,
 	passingTexts,
-} from '../../../handlers/lib/report/check-output.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { changeText, cycleText } from '../../../handlers/lib/report/journal.ts';
-import { findingLinePattern } from '../../fixtures/findings.ts';
-import { hostNames, overrideOf } from '../../fixtures/memory/world.ts';
-import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+} from '#core/report/checks/check-output.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+import { hostNames, overrideOf } from '#test/support/memory/world.ts';
 
 test('shorten gives one line without control characters, and marks a truncation', () => {
 	assert.equal(shorten(' two\r\n lines\u0007 ', 20), 'two lines');
@@ -144,10 +140,7 @@ test('the text of an override has its author, its end and its reason', () => {
 });
 
 test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
-	const lines = readFileSync(
-		new URL('../../fixtures/samples/every-finding.txt', import.meta.url),
-		'utf8',
-	);
+	const lines = readFileSync(fromRoot('test/fixtures/samples/every-finding.txt'), 'utf8');
 	const worded = everyFinding.flatMap((found) => [
 		textWithCode(found),
 		...(found.details ? [`  ${found.details}`] : []),

@@ -6,28 +6,22 @@
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
-import { withNonPowerProof } from '../../../handlers/lib/decide/recovery/proof.ts';
-import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import type { View } from '../../../handlers/lib/model/view.ts';
-import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import {
-	decideMasakariFindings,
-	notifierFaults,
-} from '../../../handlers/lib/report/masakari-check.ts';
-import {
-	checkRunMetrics,
-	decideMetrics,
-	masakariMetrics,
-} from '../../../handlers/lib/report/metrics.ts';
-import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
-import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { withNonPowerProof } from '#core/decide/recovery/proof.ts';
+import { textForPeers } from '#core/messages/findings.ts';
+import type { Finding } from '#core/model/finding.ts';
+import type { Incident } from '#core/model/incident.ts';
+import type { View } from '#core/model/view.ts';
+import { capacityMetrics } from '#core/report/checks/capacity-check.ts';
+import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { checkRunMetrics, decideMetrics, masakariMetrics } from '#core/report/metrics/metrics.ts';
+import { metricsText } from '#core/report/metrics/prometheus.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
+import { anchorOf } from '#dev/docs/markdown.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,
@@ -43,9 +37,9 @@ import {
 	type WorldSpec,
 	withSameHealth,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
-const folder = resolve(import.meta.dirname, '../../../consul.d/monitoring');
+const folder = fromRoot('consul.d/monitoring');
 const alerts = join(folder, 'alerts.yaml');
 const controllers = ['c1', 'c2', 'c3'];
 
@@ -411,7 +405,7 @@ test('the alerts and the dashboard use only metrics that the checks export', () 
 });
 
 test('each alert links to an existing section of the runbook', () => {
-	const page = readFileSync(join(folder, '../../checks/README.md'), 'utf8');
+	const page = readFileSync(fromRoot('docs/runbook.md'), 'utf8');
 	const anchors = [...page.matchAll(/^#+ .*$/gm)].map(([heading]) => anchorOf(heading));
 	const text = readFileSync(alerts, 'utf8');
 	const urls = [...text.matchAll(/runbook_url: \S+#(\S+)/g)].map(([, anchor = '']) => anchor);

@@ -1,18 +1,17 @@
 /**
- * Checks that the runbook, checks/README.md, matches the finding codes, links and commands in use.
+ * Checks that the runbook, docs/runbook.md, matches the finding codes, links and commands in use.
  */
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { findingCodes } from '../../../handlers/lib/messages/findings.ts';
-import { helpOf } from '../../../scripts/lib/cli/help.ts';
-import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
-import { commands } from '../../../scripts/lib/main.ts';
-import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+import { helpOf } from '#cli/cli/help.ts';
+import { commands } from '#cli/main.ts';
+import { findingCodes } from '#core/messages/findings.ts';
+import { anchorOf } from '#dev/docs/markdown.ts';
+import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
+import { readText } from '#test/support/repository.ts';
 
-const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
-const page = read('checks/README.md');
+const page = readText('docs/runbook.md');
 const headings = page.match(/^#+ .*$/gm) ?? [];
 
 test('each code is in exactly one heading of the runbook, and no heading has an unknown code', () => {
@@ -62,7 +61,7 @@ test('all links into the runbook resolve, including those of released alerts', (
 });
 
 test('each code that the Ansible role uses exists', () => {
-	const lists = read('scripts/ansible/roles/hostmonitor/vars/main.yml').matchAll(
+	const lists = readText('scripts/ansible/roles/hostmonitor/vars/main.yml').matchAll(
 		/^_hostmonitor_\w+_codes:\s+\[([^\]]*)\]$/gm,
 	);
 	const usedCodes = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);

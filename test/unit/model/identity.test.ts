@@ -2,11 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	distinctIdentities,
-	type Identity,
-	ownerOfBmc,
-} from '../../../handlers/lib/model/identity.ts';
+import { distinctIdentities, type Identity, ownerOfBmc } from '#core/model/identity.ts';
 
 const [uuid1, uuid2, uuid3] = [1, 2, 3].map((n) => `4c4c4544-0042-3510-8052-b4c04f4d4e3${n}`);
 const n1 = { uuid: uuid1, serial: 'B5RMN31' };

@@ -3,12 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import {
-	decideVerdict,
-	defaultMatrix,
-	mergeColumns,
-	verdictIfUp,
-} from '../../../handlers/lib/model/matrix.ts';
+import { decideVerdict, defaultMatrix, mergeColumns, verdictIfUp } from '#core/model/matrix.ts';
 import {
 	arbitraryMatrix,
 	cartesianPower,
@@ -20,7 +15,7 @@ import {
 	unanimousVerdict,
 	vectorOf,
 	yamlRowsOf,
-} from '../../fixtures/samples/matrix.ts';
+} from '#test/fixtures/samples/matrix.ts';
 
 test('every vector of the default matrix has the verdict on which all its completions agree (I5)', () => {
 	const rows = cartesianPower(healths, 3);

@@ -9,8 +9,8 @@ import {
 	hostNameOfNode,
 	isValidNotificationName,
 	nameOfKey,
-} from '../../../handlers/lib/model/names.ts';
-import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+} from '#core/model/names.ts';
+import { groupEntries } from '#core/schema/kv/stored-keys.ts';
 
 const rules: readonly (readonly [node: string, rule: string | undefined, host: string])[] = [
 	['Compute-1', undefined, 'Compute-1'],

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { correctedWallTime, isClockInSync, isInForce } from '../../../handlers/lib/model/world.ts';
-import { masakariOf, now, overrideOf } from '../../fixtures/memory/world.ts';
+import { correctedWallTime, isClockInSync, isInForce } from '#core/model/world.ts';
+import { masakariOf, now, overrideOf } from '#test/support/memory/world.ts';
 
 test('an override ends 10 s late rather than early, because clocks differ', () => {
 	assert.deepEqual(

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { dispatch } from '../../../scripts/lib/main.ts';
-import { findingLinePattern } from '../../fixtures/findings.ts';
-import { createFencingSandbox } from '../../fixtures/memory/fencing.ts';
-import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn } from '../../fixtures/memory/sandbox.ts';
+import { dispatch } from '#cli/main.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+import { createFencingSandbox } from '#test/support/memory/fencing.ts';
+import { operatorOf, runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn } from '#test/support/memory/sandbox.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null) => {
 	return { id: `id-${name}`, name, status, fault };

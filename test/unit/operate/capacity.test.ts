@@ -2,20 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Cloud } from '../../../handlers/lib/capacity/cloud.ts';
-import { forecastCloud } from '../../../handlers/lib/capacity/forecast.ts';
-import {
-	capacityLines,
-	placementsText,
-	remainingCapacityLines,
-} from '../../../scripts/lib/operate/capacity.ts';
-import {
-	cloudOf,
-	host,
-	vm,
-	withServerGroup,
-	withSettings,
-} from '../../fixtures/memory/capacity.ts';
+import { capacityLines, placementsText, remainingCapacityLines } from '#cli/operate/capacity.ts';
+import type { Cloud } from '#core/capacity/cloud.ts';
+import { forecastCloud } from '#core/capacity/forecast.ts';
+import { cloudOf, host, vm, withServerGroup, withSettings } from '#test/support/memory/capacity.ts';
 
 const cloudWithFreeGb = (...gbs: number[]) =>
 	cloudOf(

@@ -2,21 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { masakariWaitAdvice } from '../../../handlers/lib/messages/evacuations.ts';
-import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/hold-causes.ts';
-import { vmRecoveryText } from '../../../handlers/lib/messages/text.ts';
-import { gateCodes } from '../../../handlers/lib/model/hold.ts';
-import {
-	decisionText,
-	outagesText,
-	parseHealthVector,
-} from '../../../scripts/lib/operate/explain.ts';
-import { explainHost } from '../../../scripts/lib/operate/explanation.ts';
-import { outagesIn } from '../../../scripts/lib/operate/outages.ts';
-import { literalPattern } from '../../fixtures/findings.ts';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { createSandbox, runOneCycle } from '../../fixtures/memory/sandbox.ts';
+import { decisionText, outagesText, parseHealthVector } from '#cli/operate/explain.ts';
+import { explainHost } from '#cli/operate/explanation.ts';
+import { outagesIn } from '#cli/operate/outages.ts';
+import { masakariWaitAdvice } from '#core/messages/evacuations.ts';
+import { causeText, whatIfCauseText } from '#core/messages/hold-causes.ts';
+import { vmRecoveryText } from '#core/messages/text.ts';
+import { gateCodes } from '#core/model/hold.ts';
+import { literalPattern } from '#test/support/findings.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, runOneCycle } from '#test/support/memory/sandbox.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -27,7 +23,7 @@ import {
 	settings,
 	storedOf,
 	viewOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 test('explain --all shows every gate in order, and treats a healthy host as if it crashed now', async () => {
 	const sandbox = createSandbox(healthyHosts);

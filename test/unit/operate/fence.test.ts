@@ -2,19 +2,19 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Context } from '../../../handlers/lib/context.ts';
-import { runCycle } from '../../../handlers/lib/cycle.ts';
-import { ConsulError, DeadlineError } from '../../../handlers/lib/errors.ts';
-import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { dispatch } from '../../../scripts/lib/main.ts';
+import { dispatch } from '#cli/main.ts';
+import type { Context } from '#core/context.ts';
+import { runCycle } from '#core/cycle.ts';
+import { ConsulError, DeadlineError } from '#core/errors.ts';
+import type { Settings } from '#core/model/settings.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fencingIncidentOf,
-} from '../../fixtures/memory/fencing.ts';
-import { operatorOf } from '../../fixtures/memory/operator.ts';
-import { putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { now, powerOffFencing } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/fencing.ts';
+import { operatorOf } from '#test/support/memory/operator.ts';
+import { putInKv, storedIn } from '#test/support/memory/sandbox.ts';
+import { now, powerOffFencing } from '#test/support/memory/world.ts';
 
 interface Scene extends FencingSandbox {
 	/** The host that the entry of n1 in fencing.yaml controls. */

@@ -2,20 +2,20 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { timeText } from '../../../handlers/lib/messages/text.ts';
-import { parseTimeOption } from '../../../scripts/lib/operate/history.ts';
-import { outagesIn } from '../../../scripts/lib/operate/outages.ts';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { createSandbox, runOneCycle } from '../../fixtures/memory/sandbox.ts';
+import { parseTimeOption } from '#cli/operate/history.ts';
+import { outagesIn } from '#cli/operate/outages.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { timeText } from '#core/messages/text.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, runOneCycle } from '#test/support/memory/sandbox.ts';
 import {
 	healthyHosts,
 	incidentOf,
 	notifiedIncidentOf,
 	now,
 	storedOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const hoursAgo = (hours: number) => now - hours * 3_600_000;
 

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
-import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -14,8 +14,8 @@ import {
 	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, notifiedIncidentOf, now, overrideOf } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts, notifiedIncidentOf, now, overrideOf } from '#test/support/memory/world.ts';
 
 /**
  * Returns a sandbox in which `storage` has this snapshot, and the other networks' snapshots are

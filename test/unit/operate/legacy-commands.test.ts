@@ -8,11 +8,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { createSandbox, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts } from '../../fixtures/memory/world.ts';
+import { loadConfig } from '#core/io/load-config.ts';
+import { loadCloud } from '#core/io/openstack/credentials.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-earlier-'));
 after(() => rmSync(dir, { recursive: true, force: true }));

@@ -5,18 +5,18 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { findingLinePattern } from '../../fixtures/findings.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { nameListText } from '#core/messages/text.ts';
+import type { Override } from '#core/model/kv.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	putInKv,
 	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	allUpSnapshotsOf,
 	healthyHosts,
@@ -24,7 +24,7 @@ import {
 	now,
 	overrideOf,
 	readsOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const reasonOption = ['--reason', 'new switch'];
 /** Returns a pause that ends `untilSeconds` from now. */

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { healthText } from '../../../handlers/lib/messages/text.ts';
-import { literalPattern } from '../../fixtures/findings.ts';
-import { createFencingSandbox } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { healthText } from '#core/messages/text.ts';
+import { literalPattern } from '#test/support/findings.ts';
+import { createFencingSandbox } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -13,8 +13,8 @@ import {
 	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, now, overrideOf } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts, now, overrideOf } from '#test/support/memory/world.ts';
 
 const reasonOption = ['--reason', 'no power'];
 const dead = 'down/down/down';

@@ -5,27 +5,27 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { dispatch } from '#cli/main.ts';
 import {
 	autoReturnHosts,
 	checkPartlyReturnedHosts,
 	returnToService,
-} from '../../../handlers/lib/act/return-host.ts';
-import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { refreshHeartbeats } from '../../../handlers/lib/observe.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { dispatch } from '../../../scripts/lib/main.ts';
-import { literalPattern } from '../../fixtures/findings.ts';
+} from '#core/act/return-host.ts';
+import { systemClock } from '#core/io/clock.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { refreshHeartbeats } from '#core/observe.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { literalPattern } from '#test/support/findings.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
 	fourHealthyHosts,
 	makeNovaBusy,
 	sendHeartbeat,
-} from '../../fixtures/memory/fencing.ts';
-import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
-import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
-import { now, powerOffFencing } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/fencing.ts';
+import { operatorOf, runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
+import { now, powerOffFencing } from '#test/support/memory/world.ts';
 
 /**
  * Returns a sandbox in which n1 failed, was powered off and recovered, and is up again. Masakari

@@ -5,16 +5,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	putInKv,
 	runOneCycle,
 	storedIn,
 	throwConsulTimeout,
-} from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, overrideOf, settings } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts, overrideOf, settings } from '#test/support/memory/world.ts';
 
 const createConvergedSandbox = () =>
 	createSandbox(

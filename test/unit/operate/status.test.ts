@@ -2,24 +2,24 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
-import type { View } from '../../../handlers/lib/model/view.ts';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import { powerOffNotes } from '../../../handlers/lib/report/notes.ts';
-import { decodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
-import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
-import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
-import { findingLinePattern, literalPattern } from '../../fixtures/findings.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { composeJsonStatus, statusText } from '#cli/operate/status.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { InputError, MasakariError } from '#core/errors.ts';
+import type { View } from '#core/model/view.ts';
+import { decideMasakariFindings } from '#core/report/checks/masakari-check.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { powerOffNotes } from '#core/report/status/notes.ts';
+import { decodeHolds } from '#core/schema/kv/codecs/holds.ts';
+import { viewCodec } from '#core/schema/kv/codecs/view.ts';
+import { findingLinePattern, literalPattern } from '#test/support/findings.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	putInKv,
 	sandboxWithFailedHost,
 	throwConsulTimeout,
-} from '../../fixtures/memory/sandbox.ts';
+} from '#test/support/memory/sandbox.ts';
 import {
 	failedHostState,
 	healthyExcept,
@@ -36,7 +36,7 @@ import {
 	withHosts,
 	withSameHealth,
 	worldOf,
-} from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const noteOf = ({ world }: Plan) => powerOffNotes(world.settings)[0]?.text;
 

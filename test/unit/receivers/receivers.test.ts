@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { finding } from '../../../handlers/lib/report/findings.ts';
-import type { ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
-import { alertOf, decideAlerts } from '../../../scripts/lib/receivers/alerts.ts';
-import { shortForm } from '../../../scripts/lib/receivers/apprise.ts';
-import { mayLogIn } from '../../../scripts/lib/receivers/mail.ts';
-import { parseMailbox } from '../../../scripts/lib/receivers/mail-message.ts';
-import { now } from '../../fixtures/memory/world.ts';
+import { alertOf, decideAlerts } from '#cli/receivers/alerts.ts';
+import { shortForm } from '#cli/receivers/apprise.ts';
+import { mayLogIn } from '#cli/receivers/mail.ts';
+import { parseMailbox } from '#cli/receivers/mail-message.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import type { ReceivedEvent } from '#core/schema/event-programs.ts';
+import { now } from '#test/support/memory/world.ts';
 
 /** Returns an event from `LEVEL KIND HOST`. A host that begins with `@` is a group. */
 function eventOf(description: string, minutesAgo = 0): ReceivedEvent {

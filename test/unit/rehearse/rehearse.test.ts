@@ -1,6 +1,6 @@
 /**
  * Tests `hostmonitor rehearse` on small invented clouds. How soon a host is reported is tested by
- * the scenarios in `test/simulation`.
+ * the scenarios in `test/simulated/scenarios`.
  */
 
 import assert from 'node:assert/strict';
@@ -8,15 +8,15 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { dispatch } from '../../../scripts/lib/main.ts';
-import { racksOf } from '../../../scripts/lib/rehearse/input.ts';
-import type { Report } from '../../../scripts/lib/rehearse/report.ts';
-import { incident } from '../../fixtures/samples/values.ts';
+import { dispatch } from '#cli/main.ts';
+import { racksOf } from '#cli/rehearse/input.ts';
+import type { Report } from '#cli/rehearse/report.ts';
+import { incident } from '#test/fixtures/samples/values.ts';
 import {
 	hostsInRacks,
 	type InventedCloud,
 	writeInventedCloud,
-} from '../../harness/page/invented-cloud.ts';
+} from '#test/support/page/invented-cloud.ts';
 
 describe('rehearse', () => {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-rehearse-'));

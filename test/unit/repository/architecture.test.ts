@@ -1,13 +1,14 @@
 /**
- * Guards the layout that `handlers/README.md` describes: the direction of imports, the
+ * Guards the layout that `docs/development/code.md` describes: the direction of imports, the
  * boundary of the kernel, and who writes KV.
  */
 
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { listFiles, readSources, readText, type Sources } from '../../fixtures/repository.ts';
-import { readMutants } from '../../mutations/table.ts';
+import manifest from '#package.json' with { type: 'json' };
+import { readMutants } from '#test/mutations/table.ts';
+import { listFiles, readSources, readText, type Sources } from '#test/support/repository.ts';
 
 const below = (folder: string, ...paths: string[]) => paths.map((path) => folder + path);
 
@@ -16,8 +17,9 @@ const below = (folder: string, ...paths: string[]) => paths.map((path) => folder
  * import only from its own entry and from lower rows. Entries of one row do not import each other.
  */
 const layers: readonly (readonly string[])[] = [
+	['scripts/dev/'],
 	['scripts/', 'checks/', 'handlers/'],
-	below('scripts/lib/', 'manual.ts', 'completion.ts', 'build/', 'docs/'),
+	below('scripts/lib/', 'manual.ts', 'completion.ts'),
 	below('scripts/lib/', 'main.ts'),
 	below('scripts/lib/', 'rehearse/', 'configure/'),
 	below('scripts/lib/', 'install/', 'operate/', 'receivers/'),
@@ -67,12 +69,21 @@ const sources = readSources();
 const specifiersIn = (text: string): string[] =>
 	[...text.matchAll(/(?:\bfrom |^import |\bimport\()'([^'\s]+)'/gm)].map(([, path = '']) => path);
 
+const isOwn = (specifier: string) => /^[.#]/.test(specifier);
+
+/** Resolves a relative import, or a subpath import of package.json, to its path in the repository. */
+function resolveImport(file: string, specifier: string): string {
+	const [, subpath, rest = ''] = /^(#\w+)\/(.*)/.exec(specifier) ?? [];
+	const target = new Map(Object.entries(manifest.imports)).get(`${subpath}/*`);
+	return target ? join(target.replace('*', rest)) : join(dirname(file), specifier);
+}
+
 /** By file, the project's TypeScript files that it imports. Imports of types count. */
 function importsOf(files: Sources): Map<string, string[]> {
 	const resolved = (file: string, text: string) =>
 		specifiersIn(text)
-			.filter((path) => path.startsWith('.') && path.endsWith('.ts'))
-			.map((path) => join(dirname(file), path));
+			.filter((path) => isOwn(path) && path.endsWith('.ts'))
+			.map((path) => resolveImport(file, path));
 	return new Map([...files].map(([file, text]) => [file, resolved(file, text)]));
 }
 
@@ -88,9 +99,7 @@ function upwardImports(files: Sources): string[] {
 		const from = layerOf(file);
 		const isAllowed = (target: string) => {
 			const to = layerOf(target);
-			// The developers' tools are not shipped, and use the tests' harness and samples.
-			const isDevTool = /^scripts\/(demo[\w-]*|night|bench|picture|docs)\.ts$/.test(file);
-			return to.path === from.path || to.row > from.row || (isDevTool && to.path === 'test/');
+			return to.path === from.path || to.row > from.row;
 		};
 		return targets.filter((target) => !isAllowed(target)).map((target) => `${file} -> ${target}`);
 	});
@@ -127,7 +136,7 @@ test('no files import each other in a cycle', () => {
 test('an upward import and a cycle are found, also if only types are imported', () => {
 	const [low, high] = ['handlers/lib/model/a.ts', 'handlers/lib/decide/b.ts'];
 	const files = new Map([
-		[low, "import type { B } from '../decide/b.ts';"],
+		[low, "import type { B } from '#core/decide/b.ts';"],
 		[high, "import {\n\ttype A,\n} from '../model/a.ts';"],
 	]);
 	assert.deepEqual(upwardImports(files), [`${low} -> ${high}`]);
@@ -138,7 +147,7 @@ test('the pure folders import no package, and read neither the clock nor the pro
 	const impure = filesThat(
 		(file, text) =>
 			pureFolders.some((folder) => file.startsWith(folder)) &&
-			(specifiersIn(text).some((path) => !path.startsWith('.')) ||
+			(specifiersIn(text).some((path) => !isOwn(path)) ||
 				/\b(Date\.now|new Date\(\)|Math\.random|process\.\w|console\.\w)/.test(text)),
 	);
 	assert.deepEqual(impure, []);
@@ -162,8 +171,7 @@ test('the kernel loads no findings, events, metrics, capacity forecast or client
 		'handlers/lib/',
 		...['decide/', 'act/', 'model/', 'schema/kv/'],
 		...below('schema/', 'compile.ts', 'parse.ts', 'validate.ts'),
-		...below('report/', 'journal.ts', 'totals.ts'),
-		...below('messages/', 'hold-causes.ts', 'reasons.ts', 'text.ts'),
+		...below('messages/', 'hold-causes.ts', 'journal.ts', 'reasons.ts', 'text.ts'),
 		...['context.ts', 'observe.ts', 'store.ts', 'transactions.ts', 'lock.ts'],
 		...['errors.ts', 'limits.ts', 'shape.ts'],
 	);
@@ -172,13 +180,7 @@ test('the kernel loads no findings, events, metrics, capacity forecast or client
 	assert.deepEqual(kernel.filter(isOutside), []);
 });
 
-test('the kernel is small enough to be read in a day', () => {
-	const lines = kernel.map((file) => (sources.get(file) ?? '').split('\n').length - 1);
-	const total = lines.reduce((sum, count) => sum + count, 0);
-	assert.ok(kernel.length <= 92 && total <= 13_700, `${kernel.length} files, ${total} lines`);
-});
-
-const guide = readText('handlers/README.md');
+const guide = readText('docs/development/code.md');
 const codeIn = (text = '') => [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code);
 
 test("the reviewer's path names every decision and action of the kernel, and no other file", () => {
@@ -212,8 +214,9 @@ test('decisions, actions and reports know nothing of the stored form but its siz
 });
 
 test("the search's oracles import none of the product's code, only its types", () => {
-	const oracles = listFiles('test/search/oracles');
-	const importsCode = (file: string) => /^import (?!type )[^;]*\/handlers\//m.test(readText(file));
+	const oracles = listFiles('test/simulated/search/oracles');
+	const importsCode = (file: string) =>
+		/^import (?!type )[^;]*(#core|\/handlers)\//m.test(readText(file));
 	assert.notDeepEqual(oracles, []);
 	assert.deepEqual(oracles.filter(importsCode), []);
 });

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readSources } from '../../fixtures/repository.ts';
-import { type Mutant, mutate, readMutants } from '../../mutations/table.ts';
+import { type Mutant, mutate, readMutants } from '#test/mutations/table.ts';
+import { readSources } from '#test/support/repository.ts';
 
 const example: Mutant = {
 	name: 'example',

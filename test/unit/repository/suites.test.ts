@@ -5,11 +5,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import manifest from '../../../package.json' with { type: 'json' };
-import { root } from '../../fixtures/repository.ts';
-import { canStart, runSideBySide } from '../../suites/schedule.ts';
-import { suitesCovering, suitesNamed, suitesUpTo } from '../../suites/select.ts';
-import { suites } from '../../suites/table.ts';
+import { root } from '#cli/repository.ts';
+import manifest from '#package.json' with { type: 'json' };
+import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
+import { suitesCovering, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
+import { suites } from '#test/support/suites/table.ts';
 
 const files = ['handlers', 'checks', 'scripts', 'consul.d', 'test', '.github'].flatMap((folder) =>
 	readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
@@ -33,8 +33,8 @@ test('every test file is run by a suite, which a change of that file selects', (
 		const names = [file, `${dirname(file)}/*.test.ts`, `${dirname(file)}/all.ts`];
 		return isImported(file) || names.some((name) => commands.join().includes(name));
 	};
-	// `test/unit/all.ts` loads the unit tests and the embedded Masakari's contract.
-	const others = files.filter((file) => /^test\/(?!unit\/|contract\/).*\.test\.ts$/.test(file));
+	// `test/unit/all.ts` loads the unit tests.
+	const others = files.filter((file) => /^test\/(?!unit\/).*\.test\.ts$/.test(file));
 	assert.deepEqual(
 		others.filter((file) => !isRun(file)),
 		[],
@@ -66,7 +66,7 @@ test('CI runs the default suites, and one for each real component', () => {
 
 for (const [changed, selected] of [
 	[[], []],
-	[['handlers/README.md'], ['units']],
+	[['docs/development/code.md'], ['units']],
 	[['.github/workflows/test.yml'], ['units', 'workflow']],
 	[['package-lock.json'], Object.keys(suites)],
 ] as const) {

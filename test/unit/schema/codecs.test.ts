@@ -3,21 +3,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { describeHold } from '../../../handlers/lib/messages/hold-causes.ts';
-import { gateNames, type Hold } from '../../../handlers/lib/model/hold.ts';
-import { bmcFaultsCodec } from '../../../handlers/lib/schema/kv/codecs/bmc-faults.ts';
-import { type Codec, mapValues } from '../../../handlers/lib/schema/kv/codecs/codec.ts';
-import { decodeHolds, encodeHolds } from '../../../handlers/lib/schema/kv/codecs/holds.ts';
+import { gates } from '#core/decide/gates/gates.ts';
+import { describeHold } from '#core/messages/hold-causes.ts';
+import { gateNames, type Hold } from '#core/model/hold.ts';
+import { bmcFaultsCodec } from '#core/schema/kv/codecs/bmc-faults.ts';
+import { type Codec, mapValues } from '#core/schema/kv/codecs/codec.ts';
+import { decodeHolds, encodeHolds } from '#core/schema/kv/codecs/holds.ts';
 import {
 	closedIncidentCodec,
 	heldOutageCodec,
 	incidentCodec,
-} from '../../../handlers/lib/schema/kv/codecs/incident.ts';
-import { outboxCodec } from '../../../handlers/lib/schema/kv/codecs/outbox.ts';
-import { type StoredView, viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
-import type { Shape } from '../../../handlers/lib/shape.ts';
-import { afterJsonRoundTrip, incident, view } from '../../fixtures/samples/values.ts';
+} from '#core/schema/kv/codecs/incident.ts';
+import { outboxCodec } from '#core/schema/kv/codecs/outbox.ts';
+import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
+import type { Shape } from '#core/shape.ts';
+import { afterJsonRoundTrip, incident, view } from '#test/fixtures/samples/values.ts';
 
 // Few values, so that equal ones and those with a meaning of their own are common.
 const numbers = fc.constantFrom(0, 1, 2, 1001, 1002, 1003, 4711);

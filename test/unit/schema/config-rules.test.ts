@@ -7,7 +7,7 @@ import {
 	configWithStorageSameAs,
 	minimalConfig,
 	testInvalidConfigs,
-} from '../../fixtures/samples/config.ts';
+} from '#test/fixtures/samples/config.ts';
 
 testInvalidConfigs([
 	{

@@ -5,16 +5,16 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { UsageError } from '../../../handlers/lib/errors.ts';
-import { configPath } from '../../../handlers/lib/io/load-config.ts';
-import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
+import { gracePeriodMs } from '#core/decide/host/outage.ts';
+import { UsageError } from '#core/errors.ts';
+import { configPath } from '#core/io/load-config.ts';
+import { defaultMatrix } from '#core/model/matrix.ts';
 import {
 	configWithStorageSameAs,
 	inDirectory,
 	loadConfigFrom,
 	minimalConfig,
-} from '../../fixtures/samples/config.ts';
+} from '#test/fixtures/samples/config.ts';
 
 const full = `networks:
   management: { http_addr: "http://127.0.0.1:8500/" }

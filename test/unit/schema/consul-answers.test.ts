@@ -9,12 +9,12 @@ import {
 	parseMembers,
 	parseSession,
 	parseVotingPeers,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import { type KvEntry, parseEntry } from '../../../handlers/lib/schema/kv/entry.ts';
-import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { type Parse, parseJson } from '../../../handlers/lib/schema/parse.ts';
-import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
-import { override } from '../../fixtures/samples/values.ts';
+} from '#core/schema/answers/consul-answers.ts';
+import { type KvEntry, parseEntry } from '#core/schema/kv/entry.ts';
+import { parseHostOverride } from '#core/schema/kv/stored.ts';
+import { type Parse, parseJson } from '#core/schema/parse.ts';
+import { key, parseErrorOf } from '#test/fixtures/samples/parse-error.ts';
+import { override } from '#test/fixtures/samples/values.ts';
 
 const refused: readonly {
 	name: string;

@@ -5,11 +5,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runCycle } from '../../../handlers/lib/cycle.ts';
-import { mayAutoReturn } from '../../../handlers/lib/decide/recovery/return-to-service.ts';
-import { LaterReleaseError } from '../../../handlers/lib/errors.ts';
-import { decodeValue } from '../../../handlers/lib/schema/kv/entry.ts';
-import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { runCycle } from '#core/cycle.ts';
+import { mayAutoReturn } from '#core/decide/recovery/return-to-service.ts';
+import { LaterReleaseError } from '#core/errors.ts';
+import { decodeValue } from '#core/schema/kv/entry.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
 	gatesIn,
@@ -18,8 +18,8 @@ import {
 	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/sandbox.ts';
-import { healthyHosts, networks, notifiedIncidentOf, now } from '../../fixtures/memory/world.ts';
+} from '#test/support/memory/sandbox.ts';
+import { healthyHosts, networks, notifiedIncidentOf, now } from '#test/support/memory/world.ts';
 
 const overrideFields = { who: 'ann@c1', why: 'new disks', at: now - 60_000 };
 const override = { version: 1, ...overrideFields };

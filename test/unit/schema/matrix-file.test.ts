@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import type { Action } from '../../../handlers/lib/model/matrix.ts';
+import { ConfigError } from '#core/errors.ts';
+import type { Action } from '#core/model/matrix.ts';
 import {
 	arbitraryMatrix,
 	file,
@@ -15,7 +15,7 @@ import {
 	parseMatrixText,
 	yamlRowOf,
 	yamlRowsOf,
-} from '../../fixtures/samples/matrix.ts';
+} from '#test/fixtures/samples/matrix.ts';
 
 const twoNetworkRows = yamlRowsOf(2, ['none', 'none', 'recovery', 'recovery']);
 const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [

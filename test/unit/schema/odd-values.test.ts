@@ -2,18 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseJsonBody } from '../../../handlers/lib/io/http/http.ts';
-import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
-import {
-	parseAgentChecks,
-	parseChecks,
-} from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import { parseNotifications } from '../../../handlers/lib/schema/answers/masakari-answers.ts';
-import {
-	parseEvacuations,
-	parseServices,
-	parseVms,
-} from '../../../handlers/lib/schema/answers/nova-answers.ts';
+import { parseJsonBody } from '#core/io/http/http.ts';
+import { placedVmOf } from '#core/schema/answers/capacity-answers.ts';
+import { parseAgentChecks, parseChecks } from '#core/schema/answers/consul-answers.ts';
+import { parseNotifications } from '#core/schema/answers/masakari-answers.ts';
+import { parseEvacuations, parseServices, parseVms } from '#core/schema/answers/nova-answers.ts';
 
 test("Python's NaN and Infinity are null, and a truncated answer is an error", () => {
 	const parse = (text: string) => parseJsonBody(text, 'application/json');

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { parseYaml } from '../../../handlers/lib/io/yaml/yaml.ts';
+import { ConfigError } from '#core/errors.ts';
+import { parseYaml } from '#core/io/yaml/yaml.ts';
 import {
 	configError,
 	parseSecret,
 	pathText,
 	problemsError,
-} from '../../../handlers/lib/schema/files/operator-file.ts';
+} from '#core/schema/files/operator-file.ts';
 
 test('a JSON pointer is formatted as a dotted path', () => {
 	assert.equal(pathText('/networks/storage/http_addr'), 'networks.storage.http_addr');

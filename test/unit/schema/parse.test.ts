@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseJsonBody } from '../../../handlers/lib/io/http/http.ts';
-import { isTooDeep, parseJson } from '../../../handlers/lib/schema/parse.ts';
+import { parseJsonBody } from '#core/io/http/http.ts';
+import { isTooDeep, parseJson } from '#core/schema/parse.ts';
 
 const nested = (levels: number, [open, close] = ['[', ']']) =>
 	open.repeat(levels) + close.repeat(levels);

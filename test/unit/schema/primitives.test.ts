@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { durationText } from '#cli/cli/tables.ts';
 import {
 	durationBounds,
 	isWithinBounds,
@@ -10,8 +11,7 @@ import {
 	parseDuration,
 	parseEndpoint,
 	socketPathOf,
-} from '../../../handlers/lib/schema/primitives.ts';
-import { durationText } from '../../../scripts/lib/cli/tables.ts';
+} from '#core/schema/primitives.ts';
 
 test('a duration is accepted in common spellings, if each number has a unit', () => {
 	for (const text of [

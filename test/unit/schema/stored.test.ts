@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { viewCodec } from '../../../handlers/lib/schema/kv/codecs/view.ts';
-import type { KvEntry } from '../../../handlers/lib/schema/kv/entry.ts';
+import { viewCodec } from '#core/schema/kv/codecs/view.ts';
+import type { KvEntry } from '#core/schema/kv/entry.ts';
 import {
 	parseBmcFaults,
 	parseClosedIncident,
@@ -21,10 +21,9 @@ import {
 	parseStored,
 	parseTotals,
 	parseView,
-} from '../../../handlers/lib/schema/kv/stored.ts';
-import type { KvValueParser, Parse } from '../../../handlers/lib/schema/parse.ts';
-import { hostNames, withSameHealth } from '../../fixtures/memory/world.ts';
-import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
+} from '#core/schema/kv/stored.ts';
+import type { KvValueParser, Parse } from '#core/schema/parse.ts';
+import { key, parseErrorOf } from '#test/fixtures/samples/parse-error.ts';
 import {
 	afterJsonRoundTrip,
 	allPaths,
@@ -41,7 +40,8 @@ import {
 	totals,
 	view,
 	withChangeAt,
-} from '../../fixtures/samples/values.ts';
+} from '#test/fixtures/samples/values.ts';
+import { hostNames, withSameHealth } from '#test/support/memory/world.ts';
 
 interface ValueKind {
 	readonly name: string;

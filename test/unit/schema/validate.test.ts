@@ -2,16 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compile, registry } from '../../../handlers/lib/schema/compile.ts';
-import { strictObject } from '../../../handlers/lib/schema/primitives.ts';
-import {
-	pointerTo,
-	quote,
-	segmentsOf,
-	truncate,
-	valueAt,
-} from '../../../handlers/lib/schema/validate.ts';
-import { listOf } from '../../../handlers/lib/shape.ts';
+import { compile, registry } from '#core/schema/compile.ts';
+import { strictObject } from '#core/schema/primitives.ts';
+import { pointerTo, quote, segmentsOf, truncate, valueAt } from '#core/schema/validate.ts';
+import { listOf } from '#core/shape.ts';
 
 interface Sample {
 	readonly color: 'red' | 'green';

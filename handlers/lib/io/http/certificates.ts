@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../errors.ts';
-import type { AgentFacts } from '../../report/agents-check.ts';
+import type { AgentFacts } from '../../report/checks/agents-check.ts';
 import type { Config } from '../../schema/files/config.ts';
 
 /** The system's CA bundle on Debian, Red Hat and SUSE. */

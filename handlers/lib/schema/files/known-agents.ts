@@ -1,6 +1,6 @@
 /**
  * The agents of fence-agents 4.12, from their metadata and source: which options select the machine,
- * and whether `off` can be a guess. `test/fencing/known-agents.test.ts` compares it with the metadata.
+ * and whether `off` can be a guess. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
  */
 
 import { basename } from 'node:path';

@@ -3,14 +3,14 @@
  * This file has the command line, the order of the steps, and the result.
  */
 
-import { withPatientNova } from '../../../../handlers/lib/context.ts';
-import { nameInNova } from '../../../../handlers/lib/decide/gates/disks.ts';
-import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import { InputError, UsageError } from '../../../../handlers/lib/errors.ts';
-import { nameListText, shellQuote } from '../../../../handlers/lib/messages/text.ts';
-import type { World } from '../../../../handlers/lib/model/world.ts';
-import { observeWithMasakari, readVmsCheckingCell } from '../../../../handlers/lib/observe.ts';
-import { type CommandResult, parseOptions } from '../../../../handlers/lib/run.ts';
+import { withPatientNova } from '#core/context.ts';
+import { nameInNova } from '#core/decide/gates/disks.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { InputError, UsageError } from '#core/errors.ts';
+import { nameListText, shellQuote } from '#core/messages/text.ts';
+import type { World } from '#core/model/world.ts';
+import { observeWithMasakari, readVmsCheckingCell } from '#core/observe.ts';
+import { type CommandResult, parseOptions } from '#core/run.ts';
 import {
 	type Call,
 	type Command,

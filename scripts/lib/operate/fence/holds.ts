@@ -8,10 +8,10 @@
  *   B in fencing.yaml are swapped, testing A powers off B, and B's recovery would use A's BMC.
  */
 
-import { InputError } from '../../../../handlers/lib/errors.ts';
-import type { HostOverride, Override, Pauses } from '../../../../handlers/lib/model/kv.ts';
-import { isInForce } from '../../../../handlers/lib/model/world.ts';
-import { parseHostOverride, parsePauses } from '../../../../handlers/lib/schema/kv/stored.ts';
+import { InputError } from '#core/errors.ts';
+import type { HostOverride, Override, Pauses } from '#core/model/kv.ts';
+import { isInForce } from '#core/model/world.ts';
+import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
 import { type Call, createOverride } from '../../cli/command.ts';
 import { maintenanceKey, type OperatorContext, updateKvValue } from '../../cli/operator.ts';
 

@@ -1,19 +1,19 @@
 /** Decides whether `hostmonitor fence --test` may power a host off. It is pure. */
 
-import { quorumLossWithout } from '../../../../handlers/lib/decide/gates/gates.ts';
-import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import { awaitsNotification } from '../../../../handlers/lib/decide/host/state.ts';
-import type { PowerReading } from '../../../../handlers/lib/decide/recovery/fencing.ts';
+import { quorumLossWithout } from '#core/decide/gates/gates.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { awaitsNotification } from '#core/decide/host/state.ts';
+import type { PowerReading } from '#core/decide/recovery/fencing.ts';
 import {
 	countText,
 	healthText,
 	nameListText,
 	overrideText,
 	shellQuote,
-} from '../../../../handlers/lib/messages/text.ts';
-import type { ComputeService, Vm } from '../../../../handlers/lib/model/openstack.ts';
-import { powerOffMode } from '../../../../handlers/lib/model/settings.ts';
-import { isInForce, type World } from '../../../../handlers/lib/model/world.ts';
+} from '#core/messages/text.ts';
+import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import { powerOffMode } from '#core/model/settings.ts';
+import { isInForce, type World } from '#core/model/world.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
 
 /** What Nova shows of a host, or why it could not be read. */

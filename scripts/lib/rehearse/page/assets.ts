@@ -1,6 +1,6 @@
 /**
  * Reads the page's markup and styles, and compiles its script. Only tests and the build run this
- * code: `scripts/build.ts` replaces the module by its result, so esbuild is not shipped.
+ * code: `scripts/dev/build.ts` replaces the module by its result, so esbuild is not shipped.
  */
 
 import { readFileSync } from 'node:fs';

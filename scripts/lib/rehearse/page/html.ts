@@ -3,7 +3,7 @@
  * escaped data, so they cannot inject markup.
  */
 
-import { escapeBidiControls } from '../../../../handlers/lib/messages/text.ts';
+import { escapeBidiControls } from '#core/messages/text.ts';
 import type { Report } from '../report.ts';
 import { reportText } from '../text-report.ts';
 import { readAssets } from './assets.ts';

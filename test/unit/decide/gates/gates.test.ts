@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { whatIf } from '../../../../handlers/lib/decide/what-if.ts';
-import type { CommandRecord } from '../../../../handlers/lib/model/incident.ts';
-import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
+import { plan } from '#core/decide/plan.ts';
+import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { whatIf } from '#core/decide/what-if.ts';
+import type { CommandRecord } from '#core/model/incident.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -26,7 +26,7 @@ import {
 	type WorldSpec,
 	withViews,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const storageDown = healthyExcept({ n1: 'up/up/down' });

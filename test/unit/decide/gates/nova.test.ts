@@ -2,19 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	controllersWithoutNova,
-	storedHeartbeats,
-} from '../../../../handlers/lib/decide/host/heartbeats.ts';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { readServices } from '../../../../handlers/lib/observe.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import {
-	createFencingSandbox,
-	fencingIncidentOf,
-	upInNova,
-} from '../../../fixtures/memory/fencing.ts';
-import { incidentIn, putInKv, storedIn } from '../../../fixtures/memory/sandbox.ts';
+import { controllersWithoutNova, storedHeartbeats } from '#core/decide/host/heartbeats.ts';
+import { plan } from '#core/decide/plan.ts';
+import { readServices } from '#core/observe.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { createFencingSandbox, fencingIncidentOf, upInNova } from '#test/support/memory/fencing.ts';
+import { incidentIn, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -24,7 +17,7 @@ import {
 	powerOffFencing,
 	viewOf,
 	type WorldSpec,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const unreachable = healthyExcept({ n1: 'down/down/down' });
 const sendsHeartbeats: WorldSpec = { ...unreachable, heartbeats: { n1: { received: 1 } } };

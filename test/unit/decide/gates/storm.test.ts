@@ -5,10 +5,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withFailedRead } from '../../../../handlers/lib/decide/host/observation-gaps.ts';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { deadWatches } from '../../../../handlers/lib/decide/watches.ts';
-import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
+import { withFailedRead } from '#core/decide/host/observation-gaps.ts';
+import { plan } from '#core/decide/plan.ts';
+import { deadWatches } from '#core/decide/watches.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -30,7 +30,7 @@ import {
 	withSameHealth,
 	withViews,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const healthy: WorldSpec = { hosts: healthyHosts };
 const dead = healthyExcept({ n1: 'down/down/down' });

@@ -4,20 +4,15 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runCycle } from '../../../../handlers/lib/cycle.ts';
-import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import {
-	alive,
-	decideReading,
-	failed,
-	left,
-} from '../../../../handlers/lib/decide/network/reading.ts';
-import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
-import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
-import { runOperatorCommand } from '../../../fixtures/memory/operator.ts';
-import { createSandbox, runOneCycle } from '../../../fixtures/memory/sandbox.ts';
+import { runCycle } from '#core/cycle.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { alive, decideReading, failed, left } from '#core/decide/network/reading.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, runOneCycle } from '#test/support/memory/sandbox.ts';
 import {
 	networks,
 	planAfter,
@@ -25,7 +20,7 @@ import {
 	settings,
 	withSameHealth,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 type Node = readonly [name: string, address: string, status: number];
 

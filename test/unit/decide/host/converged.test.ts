@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import { hostsToProbe } from '../../../../handlers/lib/decide/host/probes.ts';
-import { emptyState } from '../../../../handlers/lib/decide/host/state.ts';
-import { holdsOn, type Plan } from '../../../../handlers/lib/decide/plan.ts';
-import { initialFencing } from '../../../../handlers/lib/decide/recovery/fencing.ts';
-import { mapValues } from '../../../../handlers/lib/schema/kv/codecs/codec.ts';
+import { evaluateHosts } from '#core/decide/host/evaluate.ts';
+import { hostsToProbe } from '#core/decide/host/probes.ts';
+import { emptyState } from '#core/decide/host/state.ts';
+import { holdsOn, type Plan } from '#core/decide/plan.ts';
+import { initialFencing } from '#core/decide/recovery/fencing.ts';
+import { mapValues } from '#core/schema/kv/codecs/codec.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,
@@ -21,7 +21,7 @@ import {
 	type WorldSpec,
 	withHosts,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const gatesOfN1 = (result: Plan) => holdsOn('n1', result).map(({ gate }) => gate);
 const storageDown = healthyExcept({ n1: 'up/up/down' });

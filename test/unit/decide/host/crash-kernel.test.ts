@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { kdumpCandidatesByAddress } from '../../../../handlers/lib/decide/host/crash-kernel.ts';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { withNonPowerProof } from '../../../../handlers/lib/decide/recovery/proof.ts';
-import { recoveryStepIn } from '../../../../handlers/lib/decide/steps.ts';
-import type { CrashKernelMessage } from '../../../../handlers/lib/model/annotations.ts';
-import type { World } from '../../../../handlers/lib/model/world.ts';
-import { withNewAddress } from '../../../fixtures/memory/new-address.ts';
+import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
+import { plan } from '#core/decide/plan.ts';
+import { withNonPowerProof } from '#core/decide/recovery/proof.ts';
+import { recoveryStepIn } from '#core/decide/steps.ts';
+import type { CrashKernelMessage } from '#core/model/annotations.ts';
+import type { World } from '#core/model/world.ts';
+import { withNewAddress } from '#test/support/memory/new-address.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -19,7 +19,7 @@ import {
 	powerOffFencing,
 	type WorldSpec,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const fencing = { ...powerOffFencing, kdump: true } as const;
 const panicked: WorldSpec = {

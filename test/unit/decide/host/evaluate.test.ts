@@ -2,15 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import { hostsToProbe, probeAddress } from '../../../../handlers/lib/decide/host/probes.ts';
-import { graceStartOf } from '../../../../handlers/lib/decide/host/state.ts';
-import {
-	currentSnapshots,
-	emptySnapshot,
-} from '../../../../handlers/lib/decide/network/snapshot.ts';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { withHostPower } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
+import { evaluateHosts } from '#core/decide/host/evaluate.ts';
+import { hostsToProbe, probeAddress } from '#core/decide/host/probes.ts';
+import { graceStartOf } from '#core/decide/host/state.ts';
+import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { plan } from '#core/decide/plan.ts';
+import { withHostPower } from '#core/decide/recovery/power-loss.ts';
 import {
 	allUpSnapshotsOf,
 	failedHostState,
@@ -33,7 +30,7 @@ import {
 	withHosts,
 	withViews,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const storageDown = healthyExcept({ n1: 'up/up/down' });

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { trackHeartbeats } from '../../../../handlers/lib/decide/host/heartbeats.ts';
-import type { Heartbeats } from '../../../../handlers/lib/model/annotations.ts';
-import type { ComputeService } from '../../../../handlers/lib/model/openstack.ts';
-import { upInNova } from '../../../fixtures/memory/fencing.ts';
-import { healthyExcept, kvEntries, worldOf } from '../../../fixtures/memory/world.ts';
+import { trackHeartbeats } from '#core/decide/host/heartbeats.ts';
+import type { Heartbeats } from '#core/model/annotations.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
+import { upInNova } from '#test/support/memory/fencing.ts';
+import { healthyExcept, kvEntries, worldOf } from '#test/support/memory/world.ts';
 
 /** The dates of n1 and of the witness n2 in seconds, and their other fields. Null if Nova is away. */
 type Reading =

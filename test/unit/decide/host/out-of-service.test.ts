@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { needsMasakari } from '../../../../handlers/lib/decide/plan.ts';
-import type { ClosedIncident } from '../../../../handlers/lib/model/incident.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { needsMasakari } from '#core/decide/plan.ts';
+import type { ClosedIncident } from '#core/model/incident.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -13,7 +13,7 @@ import {
 	now,
 	planAfter,
 	withViews,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 /** n2 was recovered two days ago. Now it fails together with n1. */
 function bothFail(changes: Partial<ClosedIncident>, on_maintenance: boolean) {

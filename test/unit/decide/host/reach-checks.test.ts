@@ -2,21 +2,21 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { evaluateHost, evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { evaluateHost, evaluateHosts } from '#core/decide/host/evaluate.ts';
 import {
 	hostsNeedingReachChecks,
 	networksToReach,
 	passingReachChecks,
-} from '../../../../handlers/lib/decide/host/reach-checks.ts';
-import { returnedAt } from '../../../../handlers/lib/decide/host/state.ts';
-import { nextState } from '../../../../handlers/lib/decide/host/transition.ts';
-import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
-import type { ReachChecks } from '../../../../handlers/lib/model/health.ts';
-import { defaultMatrix } from '../../../../handlers/lib/model/matrix.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { summarizeFinding } from '../../../fixtures/findings.ts';
-import { healthyExcept, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
-import { incident } from '../../../fixtures/samples/values.ts';
+} from '#core/decide/host/reach-checks.ts';
+import { returnedAt } from '#core/decide/host/state.ts';
+import { nextState } from '#core/decide/host/transition.ts';
+import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import type { ReachChecks } from '#core/model/health.ts';
+import { defaultMatrix } from '#core/model/matrix.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { incident } from '#test/fixtures/samples/values.ts';
+import { summarizeFinding } from '#test/support/findings.ts';
+import { healthyExcept, networks, planAfter, worldOf } from '#test/support/memory/world.ts';
 
 /** The reach checks of n1 in one catalog: the given ones pass, and one more fails. */
 const checksPassing = (...passing: readonly string[]) =>

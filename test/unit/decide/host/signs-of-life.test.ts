@@ -2,16 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
+import { plan } from '#core/decide/plan.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideProtection } from '#core/report/status/protection.ts';
 import {
 	healthyExcept,
 	planAfter,
 	powerOffFencing,
 	type WorldSpec,
 	withViews,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const refusing: WorldSpec = {
 	...healthyExcept({ n1: 'down/down/down' }),

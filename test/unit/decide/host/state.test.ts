@@ -7,8 +7,8 @@ import {
 	failedSinceBoot,
 	isLastKnownFailed,
 	phaseOf,
-} from '../../../../handlers/lib/decide/host/state.ts';
-import { timers } from '../../../../handlers/lib/model/timers.ts';
+} from '#core/decide/host/state.ts';
+import { timers } from '#core/model/timers.ts';
 
 const uptime = 1000;
 const cooldownStart = uptime - timers.stormCooldown;

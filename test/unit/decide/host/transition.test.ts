@@ -2,13 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	graceStartOf,
-	lastOutageStart,
-	returnedAt,
-} from '../../../../handlers/lib/decide/host/state.ts';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import type { View } from '../../../../handlers/lib/model/view.ts';
+import { graceStartOf, lastOutageStart, returnedAt } from '#core/decide/host/state.ts';
+import { plan } from '#core/decide/plan.ts';
+import type { View } from '#core/model/view.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -24,7 +20,7 @@ import {
 	type WorldSpec,
 	withSameHealth,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const storageDown = healthyExcept({ n1: 'up/up/down' });

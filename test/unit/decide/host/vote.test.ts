@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import type { View } from '../../../../handlers/lib/model/view.ts';
+import { plan } from '#core/decide/plan.ts';
+import type { View } from '#core/model/view.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
@@ -14,7 +14,7 @@ import {
 	type WorldSpec,
 	withViews,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const yesView = viewOf(dead);

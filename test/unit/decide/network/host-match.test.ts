@@ -9,8 +9,8 @@ import {
 	includedHosts,
 	matchesOf,
 	rekeyByHost,
-} from '../../../../handlers/lib/decide/network/host-match.ts';
-import { maxExpandedNames } from '../../../../handlers/lib/limits.ts';
+} from '#core/decide/network/host-match.ts';
+import { maxExpandedNames } from '#core/limits.ts';
 
 const seeded = { seed: 26, numRuns: 300 };
 

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { quorumLossWithout } from '../../../../handlers/lib/decide/gates/gates.ts';
+import { quorumLossWithout } from '#core/decide/gates/gates.ts';
 import {
 	type AgentResponses,
 	alive,
@@ -16,9 +16,9 @@ import {
 	parseAddress,
 	rejectMisplacedAgents,
 	sharedDatacenters,
-} from '../../../../handlers/lib/decide/network/reading.ts';
-import { decideSnapshot, emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
-import { settings } from '../../../fixtures/memory/world.ts';
+} from '#core/decide/network/reading.ts';
+import { decideSnapshot, emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { settings } from '#test/support/memory/world.ts';
 
 const member = (Name: string, Status: number, role = 'node') => {
 	return { Name, Status, Addr: Name, Port: 8301, Tags: { role } };

@@ -8,16 +8,10 @@ import {
 	movedHosts,
 	vectorsOf,
 	withoutHost,
-} from '../../../../handlers/lib/decide/network/snapshot.ts';
-import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
-import { isSameJson, type ProbeResult } from '../../../../handlers/lib/model/world.ts';
-import {
-	hostNames,
-	now,
-	readingOf,
-	settings,
-	withSameHealth,
-} from '../../../fixtures/memory/world.ts';
+} from '#core/decide/network/snapshot.ts';
+import type { Snapshot } from '#core/model/kv.ts';
+import { isSameJson, type ProbeResult } from '#core/model/world.ts';
+import { hostNames, now, readingOf, settings, withSameHealth } from '#test/support/memory/world.ts';
 
 const states = ['up', 'down', 'left', 'vanished', 'unknown'] as const;
 const stateOf = (snapshot: Snapshot) => states.filter((state) => 'n1' in snapshot[state]).join();

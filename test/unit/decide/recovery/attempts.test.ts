@@ -14,11 +14,11 @@ import {
 	nextAttemptAt,
 	withNewAttempt,
 	withOutcome,
-} from '../../../../handlers/lib/decide/recovery/attempts.ts';
-import type { PostAnswer } from '../../../../handlers/lib/decide/recovery/notification.ts';
-import type { Incident, Outcome } from '../../../../handlers/lib/model/incident.ts';
-import type { NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
-import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
+} from '#core/decide/recovery/attempts.ts';
+import type { PostAnswer } from '#core/decide/recovery/notification.ts';
+import type { Incident, Outcome } from '#core/model/incident.ts';
+import type { NotificationRow } from '#core/model/openstack.ts';
+import { parseIncident } from '#core/schema/kv/stored.ts';
 import {
 	deepFreeze,
 	incidentOf,
@@ -26,7 +26,7 @@ import {
 	notificationRowOf,
 	notifiedIncidentOf,
 	now,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const host = {
 	name: 'N1',

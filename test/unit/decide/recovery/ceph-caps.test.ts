@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkCeph } from '../../../../handlers/lib/act/check-ceph.ts';
-import { blocklistRightOf } from '../../../../handlers/lib/decide/recovery/ceph-caps.ts';
-import { decideOverview } from '../../../../handlers/lib/report/overview.ts';
-import { type CephSandbox, createCephSandbox } from '../../../fixtures/memory/ceph.ts';
-import { fourHealthyHosts } from '../../../fixtures/memory/fencing.ts';
-import { incidentIn } from '../../../fixtures/memory/sandbox.ts';
+import { checkCeph } from '#core/act/check-ceph.ts';
+import { blocklistRightOf } from '#core/decide/recovery/ceph-caps.ts';
+import { decideOverview } from '#core/report/status/overview.ts';
+import { type CephSandbox, createCephSandbox } from '#test/support/memory/ceph.ts';
+import { fourHealthyHosts } from '#test/support/memory/fencing.ts';
+import { incidentIn } from '#test/support/memory/sandbox.ts';
 
 const capsByRight = {
 	yes: [

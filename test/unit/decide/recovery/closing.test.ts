@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import { plan } from '#core/decide/plan.ts';
 import {
 	closedIncident,
 	outdatedHistoryKeys,
 	withLateOutcome,
 	withStartedAnswer,
-} from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { causeText } from '../../../../handlers/lib/messages/hold-causes.ts';
+} from '#core/decide/recovery/closing.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -24,7 +24,7 @@ import {
 	plannedClosings,
 	viewOf,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const incidents = { n1: notifiedIncidentOf('n1', -600) };
 const back = { ...healthyExcept({ n1: 'up/down/up' }), kv: { incidents } };

@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Plan } from '../../../../handlers/lib/decide/plan.ts';
-import { withNewAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
-import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { withNewAttempt } from '#core/decide/recovery/attempts.ts';
+import { closedIncident } from '#core/decide/recovery/closing.ts';
 import {
 	type EnabledFencing,
 	nextFencingStep,
@@ -16,21 +16,18 @@ import {
 	withBmcReading,
 	withNewRound,
 	withRoundResult,
-} from '../../../../handlers/lib/decide/recovery/fencing.ts';
-import {
-	withHostPower,
-	withStormPowerReadings,
-} from '../../../../handlers/lib/decide/recovery/power-loss.ts';
-import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-polling.ts';
-import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
-import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
-import { timersMs } from '../../../../handlers/lib/model/timers.ts';
-import type { BmcAnswer, View } from '../../../../handlers/lib/model/view.ts';
-import type { HostFacts } from '../../../../handlers/lib/model/world.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
-import { summarizeFinding } from '../../../fixtures/findings.ts';
-import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
+} from '#core/decide/recovery/fencing.ts';
+import { withHostPower, withStormPowerReadings } from '#core/decide/recovery/power-loss.ts';
+import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { Fencing, Incident } from '#core/model/incident.ts';
+import { timersMs } from '#core/model/timers.ts';
+import type { BmcAnswer, View } from '#core/model/view.ts';
+import type { HostFacts } from '#core/model/world.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { parseIncident } from '#core/schema/kv/stored.ts';
+import { summarizeFinding } from '#test/support/findings.ts';
+import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	closedGatesOf,
 	deepFreeze,
@@ -52,7 +49,7 @@ import {
 	viewAfter,
 	viewOf,
 	type WorldSpec,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 // Hosts that failed in a storm: their BMCs are read, and none is powered off.
 

@@ -15,10 +15,10 @@ import {
 	isPermissionCheckDue,
 	type PostAnswer,
 	type PostResult,
-} from '../../../../handlers/lib/decide/recovery/notification.ts';
-import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
-import type { KnownPermission, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
-import { isoTimeAt, notificationRowOf, now } from '../../../fixtures/memory/world.ts';
+} from '#core/decide/recovery/notification.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { KnownPermission, NotificationRow } from '#core/model/openstack.ts';
+import { isoTimeAt, notificationRowOf, now } from '#test/support/memory/world.ts';
 
 test('a stopped host is OFFLINE and a started one ONLINE, with exactly the keys that Masakari allows', () => {
 	assert.deepEqual(buildNotification('Node-1', 'STOPPED', isoTimeAt(0), 'NORMAL'), {

@@ -2,14 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideBaseline } from '../../../../handlers/lib/decide/recovery/baseline.ts';
-import {
-	mayAutoReturn,
-	nextReturnStep,
-} from '../../../../handlers/lib/decide/recovery/return-to-service.ts';
-import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
-import type { ClosedIncident } from '../../../../handlers/lib/model/incident.ts';
-import type { ComputeService, Evacuation } from '../../../../handlers/lib/model/openstack.ts';
+import { decideBaseline } from '#core/decide/recovery/baseline.ts';
+import { mayAutoReturn, nextReturnStep } from '#core/decide/recovery/return-to-service.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { ClosedIncident } from '#core/model/incident.ts';
+import type { ComputeService, Evacuation } from '#core/model/openstack.ts';
 import {
 	failedHostState,
 	notifiedIncidentOf,
@@ -17,7 +14,7 @@ import {
 	storedOf,
 	viewOf,
 	withHosts,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const disabled: ComputeService = {
 	id: 'service-1',

@@ -2,24 +2,24 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import { rowsThatNeedPowerOff } from '../../../../handlers/lib/decide/recovery/still-in-use.ts';
-import type { Incident } from '../../../../handlers/lib/model/incident.ts';
-import type { Settings } from '../../../../handlers/lib/model/settings.ts';
-import { decideTriggers } from '../../../../handlers/lib/report/event-triggers.ts';
-import { decideMetrics } from '../../../../handlers/lib/report/metrics.ts';
-import { powerOffNotes } from '../../../../handlers/lib/report/notes.ts';
-import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { createFencingSandbox, fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
-import { runOperatorCommand } from '../../../fixtures/memory/operator.ts';
-import { incidentIn, runOneCycle } from '../../../fixtures/memory/sandbox.ts';
+import { plan } from '#core/decide/plan.ts';
+import { rowsThatNeedPowerOff } from '#core/decide/recovery/still-in-use.ts';
+import type { Incident } from '#core/model/incident.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { decideTriggers } from '#core/report/events/event-triggers.ts';
+import { decideMetrics } from '#core/report/metrics/metrics.ts';
+import { powerOffNotes } from '#core/report/status/notes.ts';
+import { createFencingSandbox, fencingIncidentOf } from '#test/support/memory/fencing.ts';
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { incidentIn, runOneCycle } from '#test/support/memory/sandbox.ts';
 import {
 	healthyExcept,
 	notifiedIncidentOf,
 	now,
 	powerOffFencing,
 	worldOf,
-} from '../../../fixtures/memory/world.ts';
+} from '#test/support/memory/world.ts';
 
 const { heartbeatNetwork: _, ...unmonitored } = worldOf({}).settings;
 const monitored: Settings = { ...unmonitored, heartbeatNetwork: 'management' };

@@ -4,15 +4,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-	recoveryProblem,
-	suggestedMasakariWaitSeconds,
-} from '../../../../handlers/lib/decide/recovery/problems.ts';
-import { countVms, needsFollowUp } from '../../../../handlers/lib/decide/recovery/vms.ts';
-import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
-import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
-import type { Evacuation, Vm } from '../../../../handlers/lib/model/openstack.ts';
-import { notifiedIncidentOf, now } from '../../../fixtures/memory/world.ts';
+import { recoveryProblem, suggestedMasakariWaitSeconds } from '#core/decide/recovery/problems.ts';
+import { countVms, needsFollowUp } from '#core/decide/recovery/vms.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { VmCount } from '#core/model/incident.ts';
+import type { Evacuation, Vm } from '#core/model/openstack.ts';
+import { notifiedIncidentOf, now } from '#test/support/memory/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {
 	return { id: name, name, status, fault };

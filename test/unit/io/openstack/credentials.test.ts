@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { loadCloud } from '../../../../handlers/lib/io/openstack/credentials.ts';
-import { selectEndpoint } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
+import { loadCloud } from '#core/io/openstack/credentials.ts';
+import { selectEndpoint } from '#core/schema/answers/keystone-answers.ts';
 import {
 	directory,
 	env,
@@ -16,7 +16,7 @@ import {
 	loadCloudFrom,
 	secret,
 	writeTempFile,
-} from '../../../fixtures/samples/clouds.ts';
+} from '#test/fixtures/samples/clouds.ts';
 
 const auth = `auth_url: "http://ks:5000/v3", username: monitor, password: ${secret}, project_name: service, default_domain: default`;
 const cloudsYaml = (keys: string, more = '') =>

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { buildNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
-import { maxAttempts } from '../../../../handlers/lib/io/http/retry.ts';
-import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
-import { openNova } from '../../../../handlers/lib/io/openstack/nova-client.ts';
-import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
+import { buildNotification } from '#core/decide/recovery/notification.ts';
+import { maxAttempts } from '#core/io/http/retry.ts';
+import { openMasakari } from '#core/io/openstack/masakari-client.ts';
+import { openNova } from '#core/io/openstack/nova-client.ts';
+import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
 
 const { signal } = new AbortController();
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };

@@ -7,34 +7,27 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { MasakariError } from '../../../../handlers/lib/errors.ts';
-import type {
-	Authorization,
-	Authorize,
-} from '../../../../handlers/lib/io/openstack/api-request.ts';
+import { MasakariError } from '#core/errors.ts';
+import type { Authorization, Authorize } from '#core/io/openstack/api-request.ts';
 import {
 	issueToken,
 	loadMasakariIdentity,
 	openAuthorize,
-} from '../../../../handlers/lib/io/openstack/keystone-client.ts';
-import { openGet } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
-import {
-	noTokenFile,
-	openTokenFile,
-	type TokenFile,
-} from '../../../../handlers/lib/io/openstack/token-file.ts';
+} from '#core/io/openstack/keystone-client.ts';
+import { openGet } from '#core/io/openstack/masakari-lists.ts';
+import { noTokenFile, openTokenFile, type TokenFile } from '#core/io/openstack/token-file.ts';
 import {
 	type CatalogService,
 	selectEndpoint,
 	versionedEndpoint,
-} from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
-import type { CloudConfig } from '../../../../handlers/lib/schema/files/clouds-file.ts';
-import { now } from '../../../fixtures/memory/world.ts';
-import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts';
-import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
-import { catalogOf, type Keystone, startKeystone } from '../../../fixtures/servers/keystone.ts';
-import { listen, type Peer, tlsFile } from '../../../fixtures/servers/loopback.ts';
-import { extendTimeouts } from '../../../fixtures/timeouts.ts';
+} from '#core/schema/answers/keystone-answers.ts';
+import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
+import { cloudAt, directory, secret } from '#test/fixtures/samples/clouds.ts';
+import { now } from '#test/support/memory/world.ts';
+import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
+import { catalogOf, type Keystone, startKeystone } from '#test/support/servers/keystone.ts';
+import { listen, type Peer, tlsFile } from '#test/support/servers/loopback.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
 
 const { signal } = new AbortController();
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: () => now };

@@ -5,12 +5,12 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { buildNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
-import { ConfigError } from '../../../../handlers/lib/errors.ts';
-import type { Authorize } from '../../../../handlers/lib/io/openstack/api-request.ts';
-import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
-import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
-import { listen, type Peer } from '../../../fixtures/servers/loopback.ts';
+import { buildNotification } from '#core/decide/recovery/notification.ts';
+import { ConfigError } from '#core/errors.ts';
+import type { Authorize } from '#core/io/openstack/api-request.ts';
+import { openMasakari } from '#core/io/openstack/masakari-client.ts';
+import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
+import { listen, type Peer } from '#test/support/servers/loopback.ts';
 
 const { signal } = new AbortController();
 const limits = { signal, getTimeoutMs: 60_000, connectTimeoutMs: 60_000 };

@@ -4,9 +4,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Authorization } from '../../../../handlers/lib/io/openstack/api-request.ts';
-import { readMasakariFacts } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
-import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
+import type { Authorization } from '#core/io/openstack/api-request.ts';
+import { readMasakariFacts } from '#core/io/openstack/masakari-lists.ts';
+import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
 
 const now = () => Date.parse('2026-11-22T13:00:00.400Z');
 const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, now };

@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
-import { openNova } from '../../../../handlers/lib/io/openstack/nova-client.ts';
-import { listenUntilEnd } from '../../../fixtures/servers/json-server.ts';
+import { openNova } from '#core/io/openstack/nova-client.ts';
+import { listenUntilEnd } from '#test/support/servers/json-server.ts';
 
 const signal = new AbortController().signal;
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };

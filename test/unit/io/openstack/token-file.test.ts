@@ -9,9 +9,9 @@ import {
 	identityDigest,
 	openTokenFile,
 	type TokenFile,
-} from '../../../../handlers/lib/io/openstack/token-file.ts';
-import type { CachedToken } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
-import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts';
+} from '#core/io/openstack/token-file.ts';
+import type { CachedToken } from '#core/schema/answers/keystone-answers.ts';
+import { cloudAt, directory, secret } from '#test/fixtures/samples/clouds.ts';
 
 const cloud = cloudAt('http://ks/v3');
 const cached: CachedToken = {

@@ -1,7 +1,7 @@
 /** The stored form of the BMC faults that a controller has found, in KV `bmcs/<controller>`. */
 
-import type { BmcFault, BmcFaults } from '../../../model/kv.ts';
-import * as shape from '../../../shape.ts';
+import type { BmcFault, BmcFaults } from '#core/model/kv.ts';
+import * as shape from '#core/shape.ts';
 import { type Codec, keepingUnknown, mapValues, restoringUnknown } from './codec.ts';
 
 export type StoredBmcFaults = shape.TypeOf<typeof bmcFaultsShape>;

@@ -5,7 +5,7 @@
  * folder know how.
  */
 
-import type { ObjectShape } from '../../../shape.ts';
+import type { ObjectShape } from '#core/shape.ts';
 
 export interface Codec<Stored, Plain> {
 	readonly shape: ObjectShape<Stored>;

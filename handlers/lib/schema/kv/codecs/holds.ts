@@ -1,7 +1,7 @@
 /** The stored form of holds: for each closed gate, the message of its cause. */
 
-import { causeText } from '../../../messages/hold-causes.ts';
-import { type GateName, gateNames, type Hold } from '../../../model/hold.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { type GateName, gateNames, type Hold } from '#core/model/hold.ts';
 
 import { keeping, restoringUnknown } from './codec.ts';
 

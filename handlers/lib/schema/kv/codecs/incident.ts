@@ -3,7 +3,7 @@
  * `model/incident.ts` explains the fields.
  */
 
-import { healthShape } from '../../../model/health.ts';
+import { healthShape } from '#core/model/health.ts';
 import {
 	type ClosedIncident,
 	commandRecordShape,
@@ -12,8 +12,8 @@ import {
 	type HeldOutage,
 	type Incident,
 	statusShape,
-} from '../../../model/incident.ts';
-import * as shape from '../../../shape.ts';
+} from '#core/model/incident.ts';
+import * as shape from '#core/shape.ts';
 import { type Codec, keepingUnknown, restoringUnknown, withKeyRenamed } from './codec.ts';
 import { storedNameOf } from './holds.ts';
 

@@ -5,8 +5,8 @@
  * other without a host.
  */
 
-import type { Outbox, QueuedEvent } from '../../../model/event.ts';
-import * as shape from '../../../shape.ts';
+import type { Outbox, QueuedEvent } from '#core/model/event.ts';
+import * as shape from '#core/shape.ts';
 import { type Codec, withKeyRenamed } from './codec.ts';
 
 const part = shape.string;

@@ -8,8 +8,8 @@ import type {
 	Status,
 	View,
 	WatchState,
-} from '../../../model/view.ts';
-import * as shape from '../../../shape.ts';
+} from '#core/model/view.ts';
+import * as shape from '#core/shape.ts';
 import { type Codec, keepingUnknown, mapValues, restoringUnknown } from './codec.ts';
 import { decodeHolds, encodeHolds } from './holds.ts';
 

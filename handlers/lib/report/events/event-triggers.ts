@@ -1,0 +1,331 @@
+/**
+ * Derives event triggers from one cycle: the conditions that operators are alerted to or informed
+ * of. `outbox.ts` turns each trigger into one event.
+ */
+
+import { evaluateHost } from '../../decide/host/evaluate.ts';
+import { gracePeriodMs } from '../../decide/host/outage.ts';
+import { isUpInCatalog } from '../../decide/host/signs-of-life.ts';
+import { liveViews, phaseOf, returnedAt } from '../../decide/host/state.ts';
+import { controllersWithoutView } from '../../decide/host/vote.ts';
+import { addressIn } from '../../decide/network/snapshot.ts';
+import type { Plan } from '../../decide/plan.ts';
+import { isAboutToBeLifted, mayBeFenced } from '../../decide/recovery/block.ts';
+import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
+import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
+import { eventMessages } from '../../messages/events.ts';
+import { reworded } from '../../messages/parts.ts';
+import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
+import type { Code, Finding, Level } from '../../model/finding.ts';
+import { isUpNowhere } from '../../model/health.ts';
+import {
+	type ClosedIncident,
+	finalStatuses,
+	hasMovedAllVms,
+	hostOfRecord,
+	type Incident,
+} from '../../model/incident.ts';
+import type { View } from '../../model/view.ts';
+import { pausesInForce, type World } from '../../model/world.ts';
+import { decidePipelineFindings } from '../checks/pipeline-check.ts';
+import { finding } from '../findings/findings.ts';
+import { hasFailedRepeatedly, staysDownAfterFlapping } from '../findings/flapping.ts';
+import {
+	groupFinding,
+	isAboutUnreachableHost,
+	type Members,
+	partitionFindings,
+	unrecoveredGroups,
+} from '../findings/host-groups.ts';
+import { failedRecoveryTriggers, recoveryFailureCodes, withRefences } from './recovery-triggers.ts';
+import {
+	type EventTrigger,
+	maxHostsWithOwnVmEvents,
+	triggerGroupOf,
+	triggerOf,
+} from './trigger.ts';
+
+/**
+ * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
+ * takes time), a controller's restart, and a Masakari outage.
+ */
+const [recoveryGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
+
+/** An outage that ended longer ago than this causes no event. */
+const maxEventAgeMs = 3_600_000;
+
+/**
+ * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
+ */
+function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
+	if (code === 'host-flapping') return true;
+	const gates = 'holds' in facts ? facts.holds.map(({ gate }) => gate) : [];
+	if (gates.includes('maintenance') || gates.includes('leaving')) return false;
+	return gates.includes('paused') || gates.includes('mode');
+}
+
+/** Whether recoveries are paused, and one of the hosts is not in maintenance. */
+const isOnlyPaused = (members: Members, { hosts, world }: Plan): boolean =>
+	pausesInForce(world).length > 0 &&
+	members.some(({ host }) => hosts.get(host ?? '')?.maintenance === null);
+
+/**
+ * Returns how long the finding of hosts that are not recovered must last for an event. Hosts that
+ * failed together get the rest of their grace period, because a single host would outlast such an
+ * outage, as of a spanning tree, without any event.
+ */
+function unrecoveredDelayMs(found: Finding, [{ host }]: Members, { hosts, world }: Plan): number {
+	const { level, code, group, why: facts } = found;
+	// `grace_period` delays no page.
+	const { gracePeriodMs: _, ...settings } = world.settings;
+	const graceMs = gracePeriodMs(hosts.get(host ?? '')?.vector ?? {}, settings);
+	if (level === 1) return group ? graceMs : recoveryGraceMs;
+	if (!code.startsWith('held-by-')) return recoveryGraceMs;
+	const isInStorm = 'holds' in facts && facts.holds.some(({ kind }) => kind === 'fell-together');
+	// A hold is critical after twice `confirm`.
+	return group || isInStorm ? Math.max(0, graceMs - 2 * settings.confirmMs) : 0;
+}
+
+/** Returns the trigger for a host, or a group of hosts, that has failed and is not recovered. */
+function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
+	const found = groupFinding(members, plan);
+	const { host, level } = found;
+	const isUnreachable = isAboutUnreachableHost(found, plan);
+	const isLostInPause =
+		isUnreachable && found.code === 'host-undecided' && isOnlyPaused(members, plan);
+	if (level === 1 && !isHeldByPauseOrMode(found) && !isLostInPause) return [];
+	const details = { isUnreachable, minDurationMs: unrecoveredDelayMs(found, members, plan) };
+	if (host === null) {
+		const group = {
+			...triggerGroupOf(members, (part) => unrecoveredTriggers(part, plan)),
+			isIncomplete: found.group?.incomplete === true,
+		};
+		return [{ ...triggerOf('host-waits', [], found), ...details, group }];
+	}
+	// A flapping host has had its event. It gets a second one if it then dies.
+	const staysDown = isUnreachable && staysDownAfterFlapping(host, plan);
+	const about = [host, level, ...(staysDown ? ['down'] : [])];
+	return [{ ...triggerOf('host-waits', about, found), ...details }];
+}
+
+function recoveredTriggers(host: string, incident: Incident, { stored }: World): EventTrigger[] {
+	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
+	if (!hasMovedAllVms(incident) || stillSendsHeartbeats(incident)) return [];
+	const found = finding('host-reported', 1, { name, uuid, status: 'finished', vms });
+	const recovery = withRefences(host, incident, stored);
+	const worded = reworded(found, recoveredWording(recovery));
+	const trigger = triggerOf('host-recovered', [host, opened_at], worded);
+	const outcome = { wasPoweredOff: wasPoweredOff(recovery), actor: attempt.controller };
+	return [{ ...trigger, ...outcome, host, level: 'info' }];
+}
+
+/**
+ * Returns the trigger for the end of the outage that began at `since`. `needsReturn`: Masakari was
+ * notified, so the host gets no VMs until it is returned to service.
+ */
+export function hostBackTrigger(
+	host: string,
+	since: number,
+	{ needsReturn = false } = {},
+): EventTrigger {
+	const message = eventMessages.hostBack(host, needsReturn);
+	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...message };
+}
+
+function hostBackTriggerOfIncident(
+	host: string,
+	record: ClosedIncident,
+	findings: readonly Finding[],
+): EventTrigger {
+	const { name, state, opened_at, served_at, attempt } = record;
+	// `served_at` is when the host was returned to service.
+	const needsReturn = state === 'notified' && served_at === undefined;
+	const back = hostBackTrigger(host, opened_at, { needsReturn });
+	const stopped = findings.find(
+		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name && !facts.stopped,
+	);
+	const trigger =
+		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
+	return { ...trigger, host, actor: attempt.controller };
+}
+
+/** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
+function stoppedVmTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
+	const triggersOf = (members: Members): EventTrigger[] => {
+		if (members.length > maxHostsWithOwnVmEvents) {
+			const group = triggerGroupOf(members, triggersOf);
+			return [{ ...triggerOf('host-back', [], groupFinding(members, plan)), group }];
+		}
+		return members.flatMap((found) =>
+			found.code === 'vms-stopped' && found.why.since !== undefined && found.host !== null
+				? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
+				: [],
+		);
+	};
+	const stopped = findings.filter(({ code }) => code === 'vms-stopped');
+	return partitionFindings(stopped, plan).flatMap(triggersOf);
+}
+
+/** Whether a host's VMs need an operator, so that no all-clear may be sent for it. */
+const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean =>
+	findings.some(
+		({ level, code, host: other }) =>
+			other === host &&
+			level === 2 &&
+			(code === 'vms-stopped' || recoveryFailureCodes.includes(code)),
+	);
+
+/** The VMs of a host that is back may have I/O errors, which is recorded when its block is lifted. */
+function hasAlarm(host: string, findings: readonly Finding[], world: World): boolean {
+	const block = !world.stored.incidents[host] && world.stored.annotations.blocked[host]?.value;
+	return hasVmAlert(host, findings) || (!!block && isAboutToBeLifted(host, block, world));
+}
+
+/**
+ * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
+ * a missing view, an unreadable network or KV key, a stuck lock, or a failure to reach Masakari.
+ */
+export const controllerProblemTrigger = (
+	found: Finding,
+	...about: readonly string[]
+): EventTrigger => ({
+	...triggerOf('controller-fails', [found.code, ...about, found.level], found),
+	minDurationMs: found.code === 'controller-cannot-notify' ? masakariGraceMs : restartGraceMs,
+});
+
+/**
+ * A problem that several controllers share is one trigger. It is critical if all of them have it.
+ */
+function controllerTriggers(world: World): EventTrigger[] {
+	const { settings, stored } = world;
+	const views = liveViews(world);
+	if (views.length === 0) return [controllerProblemTrigger(finding('no-controller-works', 2, {}))];
+	const firstAffected = (errorOf: (name: string, view: View) => string | null | undefined) => {
+		const affected = views.flatMap(([controller, view]) => {
+			const error = errorOf(controller, view);
+			return error ? [{ controller, error }] : [];
+		});
+		const level: Level = affected.length === views.length ? 2 : 1;
+		return affected.slice(0, 1).map((facts) => ({ level, why: facts }));
+	};
+	return [
+		...controllersWithoutView(world).map((controller) =>
+			controllerProblemTrigger(finding('controller-silent', 1, { controller }), controller),
+		),
+		...firstAffected((name) => stored.notifiers[name]?.value.faults[0]).map(
+			({ level, why: facts }) =>
+				controllerProblemTrigger(finding('controller-cannot-notify', level, facts)),
+		),
+		// A view's `networks` holds each network's read error, or null if it is readable.
+		...settings.networks.flatMap((network) =>
+			firstAffected((_, view) => view.networkErrors[network]).map(({ level, why: facts }) =>
+				controllerProblemTrigger(
+					finding('network-unreadable', level, { ...facts, network }),
+					network,
+				),
+			),
+		),
+	];
+}
+
+/** Problems in KV that block every controller. */
+const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
+
+/**
+ * What became of a host of a group. `returning`: it is back, but not for long enough. `unsettled`:
+ * its evacuation is running, or its VMs need an operator. `excluded`: it is down in a maintenance,
+ * or no longer monitored.
+ */
+export type HostProgress = 'failed' | 'returning' | 'unsettled' | 'back' | 'evacuated' | 'excluded';
+
+function progressOf(host: string, findings: readonly Finding[], plan: Plan): HostProgress {
+	const { hosts, view, world } = plan;
+	const { verdict, incident, maintenance } = hosts.get(host) ?? evaluateHost(host, world);
+	if (incident?.state === 'notified') {
+		const isFinal = finalStatuses.some((status) => status === incident.masakari_status);
+		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert(host, findings);
+		return isSettled ? 'evacuated' : 'unsettled';
+	}
+	if (incident || verdict !== 'none') {
+		const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
+		const needsOperator = mayBeFenced({ host, incident }, world.stored) && !incident?.acknowledged;
+		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
+	}
+	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
+	return hasAlarm(host, findings, world) ? 'unsettled' : 'back';
+}
+
+/** What one cycle contributes to the event queue. */
+export interface EventObservation {
+	readonly triggers: readonly EventTrigger[];
+	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
+	readonly isBack: (host: string, observer: string) => boolean;
+	/** Whether a host has failed, so that an event about an earlier return would mislead. */
+	readonly isFailed?: (host: string) => boolean;
+	/** Whether a host's VMs need an operator, also if the event about that is not due yet. */
+	readonly hasAlarm?: (host: string) => boolean;
+	/**
+	 * Returns how to tell what became of each host of a group, or null if that is up to `observer`.
+	 * It is absent if this controller has observed no hosts.
+	 */
+	readonly progressFor?: (observer: string) => ((host: string) => HostProgress) | null;
+}
+
+export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
+	const { world, view } = plan;
+	const { stored, self, settings, uptime, now } = world;
+	const isFailed = (host: string) => {
+		const { verdict = 'none', vector = {} } = plan.hosts.get(host) ?? {};
+		const isLost = world.snapshots[settings.hub]?.down[host] !== undefined || isUpNowhere(vector);
+		return verdict === 'recovery' || (verdict === 'undecided' && isLost);
+	};
+	// The VMs that an earlier outage has stopped cannot be started while their host is down again.
+	const findings = decidePipelineFindings(plan, kvPrefix).filter(
+		({ code, host }) => code !== 'vms-stopped' || !isFailed(host ?? ''),
+	);
+	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
+		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
+		const host = hostOfRecord(key, value);
+		const isLatest = !stored.incidents[host] && lastClosedIncident(host, stored)?.key === key;
+		return [
+			...recoveredTriggers(host, value, world),
+			...(isLatest ? [hostBackTriggerOfIncident(host, value, findings)] : []),
+		];
+	});
+	// Controllers that disagree about a host would report it as failed and as back in turns.
+	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
+	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
+	return {
+		triggers: [
+			...controllerTriggers(world),
+			...(stored.annotations['no-spare']['masakari']?.value.segments ?? []).map((segment) =>
+				controllerProblemTrigger(finding('no-reserved-host', 1, { segment }), segment),
+			),
+			...findings
+				.filter(({ code }) => blockingCodes.includes(code))
+				.map((found) => controllerProblemTrigger(found)),
+			...endedOutageTriggers,
+			...stoppedVmTriggers(findings, plan),
+			...failedRecoveryTriggers(findings, plan),
+			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+				recoveredTriggers(host, value, world),
+			),
+			...unrecoveredGroups(findings, plan).flatMap((members) => unrecoveredTriggers(members, plan)),
+		],
+		isBack: (host, observer) => {
+			if (!mayEnd(observer)) return false;
+			// A host that may be flapping has to complete its cooldown.
+			if (hasFailedRepeatedly(host, plan)) return false;
+			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
+			// A crash kernel refuses probes too (I15).
+			if (!isUpInCatalog(host, world)) return false;
+			return (
+				(uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000 >= settings.confirmMs
+			);
+		},
+		isFailed,
+		hasAlarm: (host) => hasAlarm(host, vmAlerts, world),
+		progressFor: (observer) =>
+			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
+	};
+}

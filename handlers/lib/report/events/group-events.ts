@@ -1,0 +1,158 @@
+/**
+ * Keeps the event of a group of hosts open, so that they cause no further events while their outage
+ * lasts, however often they come and go. When it is over, one all-clear follows.
+ *
+ * An open event "covers" the hosts in `group.hosts`. A host moves to `group.ended` once it has been
+ * back for `timers.stormCooldown`, or is evacuated. Its next failure is then a new one.
+ */
+
+import { groupEndMessage } from '../../messages/groups.ts';
+import type { EventGroup, QueuedEvent } from '../../model/event.ts';
+import type { EventObservation, HostProgress } from './event-triggers.ts';
+import { type EventTrigger, followUpDelayMs } from './trigger.ts';
+
+/** For this long after an event, running hosts that lose the same network join it without another. */
+const joinWindowMs = 600_000;
+
+type GroupEvent = QueuedEvent & { readonly group: EventGroup };
+
+/** Whether this is a group's event that is due or sent, and whose outage is not over. */
+export const isOpenGroupEvent = (event: QueuedEvent): event is GroupEvent =>
+	event.group !== undefined && event.state !== 'young' && event.ongoing !== null;
+
+export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[] =>
+	group?.hosts ?? (host === null ? [] : [host]);
+
+/**
+ * Whether the event already says what the trigger would say about the same hosts. An event about
+ * running hosts does not say that one of them is unreachable.
+ */
+function wasAlreadyAnnounced(
+	{ kind, level, code, group }: GroupEvent,
+	trigger: EventTrigger,
+): boolean {
+	if (kind !== trigger.kind) return false;
+	// An event without a code replaces all those of its kind for which the queue had no space.
+	if (kind !== 'host-waits')
+		return level === trigger.level && (code === null || code === trigger.code);
+	const isAsSevere = level === 'critical' || level === trigger.level;
+	return isAsSevere && (group.unreachable || !trigger.isUnreachable);
+}
+
+export function coversAny(event: GroupEvent, trigger: EventTrigger): boolean {
+	const hosts = new Set(hostsOfTrigger(trigger));
+	return wasAlreadyAnnounced(event, trigger) && event.group.hosts.some((host) => hosts.has(host));
+}
+
+/**
+ * Adds the hosts that have failed together with covered ones. An unreachable host joins only if the
+ * event has named it before, because every unreachable host must be named in some event.
+ */
+export function withJoinedHosts(
+	event: GroupEvent,
+	triggers: readonly EventTrigger[],
+	now: number,
+): GroupEvent {
+	if (event.kind !== 'host-waits') return event;
+	const [hosts, ended] = [new Set(event.group.hosts), new Set(event.group.ended)];
+	for (const trigger of triggers.filter((each) => each.group && coversAny(event, each))) {
+		const admitsAll = !trigger.isUnreachable && now - event.at < joinWindowMs;
+		for (const host of hostsOfTrigger(trigger)) {
+			if (ended.delete(host) || (admitsAll && !event.group.is_cut)) hosts.add(host);
+		}
+	}
+	return { ...event, group: { ...event.group, hosts: [...hosts], ended: [...ended] } };
+}
+
+/** Returns the triggers without the hosts that open events cover. */
+export function uncoveredTriggers(
+	triggers: readonly EventTrigger[],
+	queue: readonly QueuedEvent[],
+): EventTrigger[] {
+	const open = queue.filter(isOpenGroupEvent).map((event) => {
+		return { event, hosts: new Set(event.group.hosts), ended: new Set(event.group.ended) };
+	});
+	return triggers.flatMap((trigger) => {
+		const hosts = hostsOfTrigger(trigger);
+		const related = open.filter((each) =>
+			hosts.some((h) => each.hosts.has(h) || each.ended.has(h)),
+		);
+		if (related.length === 0) return [trigger];
+		const matchingEvents = related.filter(({ event }) => wasAlreadyAnnounced(event, trigger));
+		const uncovered = hosts.filter(
+			(host) =>
+				!matchingEvents.some(
+					(each) => each.hosts.has(host) || (each.event.group.is_cut && !each.ended.has(host)),
+				),
+		);
+		if (uncovered.length === 0) return [];
+		const rest = uncovered.length < hosts.length ? trigger.group?.narrowTo?.(uncovered) : [trigger];
+		// A partly reachable host of a group has become unreachable. That event is not delayed.
+		const isNewlyUnreachable = trigger.isUnreachable && matchingEvents.length === 0;
+		if (isNewlyUnreachable || trigger.level === 'info' || trigger.kind === 'recovery-failed')
+			return rest ?? [];
+		return (rest ?? []).map((each) => ({
+			...each,
+			minDurationMs: Math.max(each.minDurationMs ?? 0, followUpDelayMs),
+		}));
+	});
+}
+
+/** An event after its hosts were observed, and its all-clear if that is due. */
+interface Progress {
+	readonly event: QueuedEvent;
+	readonly allClear: EventTrigger | null;
+}
+
+/**
+ * Moves the hosts whose outage is over to `ended`, and closes the event after the last one. Returns
+ * null if that is up to another controller.
+ */
+export function progressOfGroup(event: GroupEvent, observation: EventObservation): Progress | null {
+	const { triggers } = observation;
+	const { id, kind, group, seen_by } = event;
+	if (kind !== 'host-waits') {
+		if (!observation.progressFor) return null;
+		// Such an event has no all-clear. It covers its hosts for as long as they have their trigger.
+		const current = new Set(
+			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
+		);
+		return { event: withEnded(event, (host) => !current.has(host), true), allClear: null };
+	}
+	const progressOf = observation.progressFor?.(seen_by);
+	if (!progressOf) return null;
+	const progress = new Map([...group.hosts, ...group.ended].map((h) => [h, progressOf(h)]));
+	const hostsThatAre = (...wanted: HostProgress[]) =>
+		[...progress].flatMap(([host, state]) => (wanted.includes(state) ? [host] : []));
+	const back = hostsThatAre('back');
+	// If the others are back for good, the hosts that are still down have faults of their own.
+	const isCauseRepaired =
+		2 * back.length >= progress.size && hostsThatAre('returning').length === 0;
+	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
+	const isOver = hostsThatAre('failed', 'returning', 'unsettled').length === 0;
+	const next = withEnded(event, (host) => !down.has(host), isOver);
+	const [evacuated, excluded] = [hostsThatAre('evacuated'), hostsThatAre('excluded')];
+	if (!isOver) return { event: next, allClear: null };
+	const allClear: EventTrigger = {
+		kind: back.length === 0 && evacuated.length > 0 ? 'host-recovered' : 'host-back',
+		about: [id],
+		level: 'info',
+		code: null,
+		host: null,
+		...groupEndMessage({ back, evacuated, excluded }),
+		group: { hosts: [...progress.keys()], ends: id },
+	};
+	return { event: next, allClear };
+}
+
+/** Moves hosts to `ended`. With `mayClose`, an event that covers no host any more is closed. */
+export function withEnded(
+	event: GroupEvent,
+	hasEnded: (host: string) => boolean,
+	mayClose: boolean,
+) {
+	const hosts = event.group.hosts.filter((host) => !hasEnded(host));
+	const ended = [...event.group.ended, ...event.group.hosts.filter(hasEnded)];
+	const ongoing = mayClose && hosts.length === 0 ? null : event.ongoing;
+	return { ...event, ongoing, group: { ...event.group, hosts, ended } };
+}

@@ -1,0 +1,121 @@
+/** The triggers of `recovery-failed` events: an evacuation has failed, or has left VMs in danger. */
+
+import { otherViews } from '../../decide/host/vote.ts';
+import type { Plan } from '../../decide/plan.ts';
+import { earlyReturnOf } from '../../decide/recovery/early-return.ts';
+import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
+import { keepsHeartbeats } from '../../decide/recovery/still-in-use.ts';
+import { sentences } from '../../messages/parts.ts';
+import { failureSummaryText, powerText, wasPoweredOff } from '../../messages/recovery-summary.ts';
+import type { Code, Finding } from '../../model/finding.ts';
+import { failureTimeMs, type Incident } from '../../model/incident.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { Stored, World } from '../../model/world.ts';
+import { groupFinding, groupsByTime, type Members } from '../findings/host-groups.ts';
+import {
+	type EventTrigger,
+	followUpDelayMs,
+	maxHostsWithOwnVmEvents,
+	triggerGroupOf,
+	triggerOf,
+} from './trigger.ts';
+
+/** Hosts that failed together share an event for these. */
+const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled'];
+
+/**
+ * Findings about a reported host that may still run its VMs, or that is blocked in Ceph. Each needs
+ * an action on one host at once, so they are never grouped, and wait for no other host.
+ */
+const urgentCodes: readonly Code[] = [
+	'needs-power-off',
+	'vms-run-twice',
+	'host-blocked',
+	'block-missing',
+];
+
+/** The findings that cause a `recovery-failed` event. */
+export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...urgentCodes];
+
+function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
+	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
+	if (failedHost === null) return undefined;
+	return stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
+}
+
+/** Returns the incident with the number of power-offs that were sent after its notification. */
+export const withRefences = <T extends Incident>(host: string, incident: T, stored: Stored) => ({
+	...incident,
+	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
+});
+
+/** Whether enough hosts that failed at that time have an incident to form a group. */
+const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
+	Object.values(incidents).filter(
+		({ value }) => Math.abs(failureTimeMs(value) - failureTimeMs(incident)) <= timersMs.stormWindow,
+	).length > maxHostsWithOwnVmEvents;
+
+function singleTriggers(found: Finding, { stored, settings }: World): EventTrigger[] {
+	const { host, code } = found;
+	const incident = incidentOf(found, stored);
+	if (host === null || found.level < 2) return [];
+	// KV may have lost the incident of a block or of an evacuation.
+	if (!incident) return [triggerOf('recovery-failed', [host, 0, code], found)];
+	const trigger = {
+		...triggerOf('recovery-failed', [host, incident.opened_at, code], found),
+		actor: incident.attempt.controller,
+	};
+	// A crashed host that boots has its management network a moment before its storage network.
+	if (code === 'needs-power-off' && !keepsHeartbeats(incident.vector, settings))
+		return [{ ...trigger, minDurationMs: timersMs.detectionSkew }];
+	// No summary: it could say that the host is off, while the alert says that it runs again.
+	if (urgentCodes.includes(code)) return [trigger];
+	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
+	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
+	const recovery = withRefences(host, incident, stored);
+	const evidence = sentences(found.evidence, powerText(recovery));
+	const details = `${failureSummaryText(recovery)} ${found.details}`;
+	const parts = trigger.parts && { ...trigger.parts, evidence, details };
+	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
+}
+
+/** Whether this controller could not check its clock since its boot, while another has (I18). */
+function isTimeLeftToPeer(world: World): boolean {
+	const { masakari, stored, self, bootId } = world;
+	const isChecked = (name: string, id: string) =>
+		stored.annotations.clock[name]?.value.boot_id === id;
+	if (masakari?.ok || isChecked(self, bootId)) return false;
+	return otherViews(world).some(([name, view]) => isChecked(name, view.bootId));
+}
+
+export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
+	const { stored } = plan.world;
+	const triggersOf = (members: Members): EventTrigger[] => {
+		if (members.length <= maxHostsWithOwnVmEvents)
+			return members.flatMap((found) => singleTriggers(found, plan.world));
+		const trigger = triggerOf('recovery-failed', [], groupFinding(members, plan));
+		const group = triggerGroupOf(members, triggersOf);
+		return [{ ...trigger, group, minDurationMs: followUpDelayMs }];
+	};
+	const secondsOf = (found: Finding) => {
+		const incident = incidentOf(found, stored);
+		return incident ? failureTimeMs(incident) / 1000 : null;
+	};
+	// The advice for a host that is back is the opposite of that for one that is down.
+	const isBack = ({ why: facts }: Finding) => 'back' in facts && facts.back === true;
+	const codes = isTimeLeftToPeer(plan.world) ? (['recovery-failed'] as const) : evacuationCodes;
+	const groups = codes.flatMap((code) =>
+		[false, true].flatMap((back) =>
+			groupsByTime(
+				findings.filter((found) => found.code === code && isBack(found) === back),
+				secondsOf,
+			),
+		),
+	);
+	return [
+		...findings.flatMap((found) =>
+			urgentCodes.includes(found.code) ? singleTriggers(found, plan.world) : [],
+		),
+		...groups.flatMap(triggersOf),
+	];
+}

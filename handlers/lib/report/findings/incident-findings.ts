@@ -1,0 +1,176 @@
+import { evaluateHost } from '../../decide/host/evaluate.ts';
+import { graceStartOf } from '../../decide/host/state.ts';
+import { holdsOn, type Plan } from '../../decide/plan.ts';
+import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
+import {
+	earlyReturnOf,
+	isRunningAgain,
+	keepsIncidentOpen,
+	mustStayOff,
+	unacknowledgedEarlyReturns,
+} from '../../decide/recovery/early-return.ts';
+import { isDownWithBmcUnanswered } from '../../decide/recovery/fencing.ts';
+import { powerOffsWithoutNotification, recoveryProblem } from '../../decide/recovery/problems.ts';
+import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
+import { needsPowerOff } from '../../decide/recovery/still-in-use.ts';
+import { hostsWithStoppedVms } from '../../decide/recovery/vm-watch.ts';
+import { reasonNotToRefence } from '../../decide/refence.ts';
+import { reasons } from '../../messages/reasons.ts';
+import type {
+	EarlyReturnFacts,
+	Finding,
+	IncidentProgress,
+	NotifiedHostFacts,
+} from '../../model/finding.ts';
+import { isUpNowhere } from '../../model/health.ts';
+import { type ClosedIncident, type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import { type World, zeroIfFarAhead } from '../../model/world.ts';
+import { finding } from './findings.ts';
+import { hasFailedRepeatedly } from './flapping.ts';
+import { affectedNetworksOf, failedHostLevel, remedyFactsOf } from './host-findings.ts';
+
+/** `isUp`: the host is up on at least one network. */
+interface HostCondition {
+	readonly isBack: boolean;
+	readonly isUp?: boolean;
+	readonly hasReturnedEarly?: boolean;
+}
+
+/** Returns the incident's proof, if it still holds. Only a block does for a host that has run since. */
+export function standingProof(incident: Incident, hasRun: boolean): NotifiedHostFacts['proof'] {
+	if (incident.fencing?.proven_at === undefined) return undefined;
+	const proof = nonPowerProofOf(incident) ?? 'power';
+	return proof === 'block' || !(hasRun || stillSendsHeartbeats(incident)) ? proof : undefined;
+}
+
+export function recoveryFinding(
+	incident: Incident,
+	{ isBack, isUp = isBack, hasReturnedEarly = false }: HostCondition,
+	now: number,
+): Finding {
+	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
+	const details: NotifiedHostFacts = { name, uuid, status: masakari_status ?? 'accepted', vms };
+	const problem = acknowledged ? null : recoveryProblem(incident, now);
+	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
+	if (isBack) return finding('coming-back', 1, details);
+	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
+	// `blockedHostFindings` explains those of a blocked host.
+	const isExplained = hasReturnedEarly || nonPowerProofOf(incident) === 'block';
+	if (stillSendsHeartbeats(incident) && !acknowledged && !isExplained)
+		return finding('vms-run-twice', 2, { name });
+	const proof = standingProof(incident, isUp || hasReturnedEarly);
+	const facts = { ...details, ...(proof && { proof }) };
+	if (problem) return finding(`recovery-${problem}`, 2, facts);
+	return finding('host-reported', 1, facts);
+}
+
+/** Reports fenced hosts that ran again during their evacuation, and what is done about each. */
+export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
+	return unacknowledgedEarlyReturns(world).map(({ host, incident, earlyReturn }) => {
+		const facts = hosts.get(host) ?? evaluateHost(host, world);
+		const { offs, error = null, objection = null, next_try } = earlyReturn;
+		// The last allowed power-off may still be under way.
+		const isUnderWay = offs > 0 && error === null && world.now < next_try;
+		const refusal = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
+		const obstacle = refusal ?? objection;
+		const returned: EarlyReturnFacts = isRunningAgain(host, incident, world)
+			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
+			: { state: 'down', offs, reason: null, ...(!mustStayOff(incident) && { ended: true }) };
+		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
+	});
+}
+
+/** Reports hosts that run despite an evacuation whose incident KV has lost (I16). */
+export const oldCopyFindings = ({ stored }: World): Finding[] =>
+	Object.entries(stored.annotations['old-copies']).map(([host, { value }]) => {
+		const returned = { state: 'left-on', offs: 0, reason: reasons.noIncident } as const;
+		return { ...finding('vms-run-twice', 2, { name: value.name, returned }), host };
+	});
+
+/** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
+const isStillForcedDown = (record: ClosedIncident | undefined): boolean =>
+	record?.nova !== undefined && !record.served_at;
+
+/**
+ * Reports hosts that are back without an evacuation, and whose VMs have to be started: we powered
+ * them off, or Nova shows their VMs stopped.
+ */
+export function stoppedVmFindings(world: World): Finding[] {
+	const poweredOff = powerOffsWithoutNotification(world);
+	const shownByNova = hostsWithStoppedVms(world).filter(
+		({ host }) => !poweredOff.some((other) => other.host === host && other.needsOperator),
+	);
+	return [
+		...shownByNova.map(({ host, watch: { name, stopped, at } }) => {
+			const record = lastClosedIncident(host, world.stored)?.record;
+			const forced_down = record?.state !== 'notified' && isStillForcedDown(record);
+			const details = { name, forced_down, stopped: stopped.length, since: at };
+			return { ...finding('vms-stopped', 2, details), host };
+		}),
+		...poweredOff
+			.filter(({ host }) => !shownByNova.some((other) => other.host === host))
+			.map(({ host, record, needsOperator }) => {
+				const details = {
+					name: record.name,
+					forced_down: isStillForcedDown(record),
+					...(nonPowerProofOf(record) === 'block' && { blocked: true as const }),
+				};
+				return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
+			}),
+	];
+}
+
+function progressOf(incident: Incident): IncidentProgress {
+	const { state, attempt, fencing, nova } = incident;
+	if (fencing && (state === 'fencing' || fencing.error !== undefined)) {
+		const { mode, offs, readings, proven_at, error = null } = fencing;
+		const proven = proven_at !== undefined;
+		const proof = nonPowerProofOf(incident);
+		const progress = { mode, offs, readings, proven, ...(proof && { proof }), error };
+		return { kind: 'fencing', ...progress, nova: nova?.error ?? null };
+	}
+	const { number, outcome = 'open', error = null } = attempt;
+	return { kind: 'attempt', number, outcome, error };
+}
+
+/** Returns the finding for an open incident: its progress, and what blocks it. */
+export function incidentFinding(host: string, incident: Incident, plan: Plan): Finding {
+	const { hosts, view, world } = plan;
+	const [facts, hostState] = [hosts.get(host), view.hosts.get(host)];
+	const { name, state, opened_at } = incident;
+	const isBack = facts?.verdict === 'none';
+	if (state === 'notified') {
+		if (facts && needsPowerOff(facts, world)) {
+			const ill = affectedNetworksOf(facts.vector);
+			return finding('needs-power-off', 2, { name, uuid: incident.uuid ?? null, ill });
+		}
+		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
+		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
+		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
+		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, world.now);
+	}
+	if (isBack) return finding('coming-back', 1, { name });
+	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
+	const isLate = world.now - zeroIfFarAhead(opened_at, world.now) >= world.settings.confirmMs;
+	const holds = holdsOn(host, plan);
+	// Between a POST and its record, our own notification closes a gate. Nothing waits for that.
+	const isBeingRecorded = holds.length === 1 && holds[0]?.kind === 'told-already';
+	// A host that crashes after each boot is always in a new grace period, which must not hide it.
+	const isInBootLoop = holds.length === 0 && hasFailedRepeatedly(host, plan);
+	const level =
+		facts && hostState && graceStartOf(hostState) !== null && !isInBootLoop
+			? failedHostLevel(hostState, facts, world, isBeingRecorded ? [] : hostState.holds)
+			: isLate
+				? 2
+				: 1;
+	const needsPowerOffConfirmation =
+		facts && holds.length === 0 && isDownWithBmcUnanswered(facts, incident, world.now);
+	const details = {
+		...(facts && holds.length > 0 && remedyFactsOf(facts, world)),
+		name,
+		progress: progressOf(incident),
+		holds,
+		...(needsPowerOffConfirmation && { silent: needsPowerOffConfirmation }),
+	};
+	return finding('not-reported-yet', level || 1, details);
+}

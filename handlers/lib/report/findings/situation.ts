@@ -1,0 +1,64 @@
+/** Derives what a message says beside a finding's facts, from what the cycle has read anyway. */
+
+import { isPlannedOutage } from '../../decide/host/probes.ts';
+import type { Plan } from '../../decide/plan.ts';
+import { disabledByOperator, vmsRunningBefore } from '../../decide/recovery/baseline.ts';
+import { messageFor } from '../../messages/findings.ts';
+import type { Finding, Situation } from '../../model/finding.ts';
+import { isUpNowhere } from '../../model/health.ts';
+import { powerOffMode } from '../../model/settings.ts';
+import type { World } from '../../model/world.ts';
+import { standingProof } from './incident-findings.ts';
+
+/** Returns how many VMs were running when the host failed, or null if Nova has not said. */
+export function vmCountOf(host: string, { stored }: World): number | null {
+	const incident = stored.incidents[host]?.value;
+	const watch = stored.annotations['vm-watch'][host]?.value;
+	// A watch that has been checked is that of an earlier outage.
+	const watched = watch?.checked_at === undefined ? watch?.running : undefined;
+	const running = (incident && vmsRunningBefore(host, incident, stored)) ?? watched;
+	return incident?.vms?.total ?? running?.length ?? null;
+}
+
+/** Like `vmCountOf`, for a message. Nova is not asked for the VMs of a host that is down on purpose. */
+export function affectedVms(host: string, { world, view, hosts }: Plan) {
+	const facts = hosts.get(host);
+	const isPlanned = view.hosts.get(host)?.isPlanned || (facts && isPlannedOutage(facts));
+	return vmCountOf(host, world) ?? (isPlanned ? ('planned' as const) : null);
+}
+
+const isPartlyReachable = (host: string, { hosts }: Plan): boolean =>
+	!isUpNowhere(hosts.get(host)?.vector ?? {});
+
+/** Returns the part of the situation that is the same for all hosts. */
+export function cloudSituation(plan: Plan): Situation {
+	const { settings, stored, services } = plan.world;
+	const unfenced = Object.entries(stored.incidents).filter(
+		([host, { value }]) =>
+			value.state === 'notified' &&
+			value.vms?.total !== 0 &&
+			plan.hosts.get(host)?.verdict !== 'none' &&
+			!standingProof(value, isPartlyReachable(host, plan)),
+	);
+	const others = [...(services?.ok ? services.byHost : [])].filter(
+		([host, { isUp }]) => isUp && !stored.incidents[host],
+	);
+	const hasNoTarget = others.length > 0 && others.every(([, { isEnabled }]) => !isEnabled);
+	const returnable = (hasNoTarget ? others : []).flatMap(([host, service]) =>
+		disabledByOperator(service, stored.annotations.before[host]?.value) ? [] : host,
+	);
+	return {
+		powersOff: settings.fencing.mode === powerOffMode,
+		hasSharedDisks: settings.hasSharedDisks === true,
+		unfencedHosts: unfenced.map(([, { value }]) => value.name),
+		...(hasNoTarget && { disabledHosts: { names: others.map(([host]) => host), returnable } }),
+	};
+}
+
+/** Returns the finding with the message that suits its host's situation. */
+export function inSituation(found: Finding, plan: Plan, cloud = cloudSituation(plan)): Finding {
+	const { code, why: facts, host } = found;
+	if (host === null) return found;
+	const ofHost = { vms: affectedVms(host, plan), isPartlyReachable: isPartlyReachable(host, plan) };
+	return { ...found, ...messageFor(code, facts, { ...cloud, ...ofHost }) };
+}

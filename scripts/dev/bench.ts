@@ -1,0 +1,215 @@
+#!/usr/bin/env tsx
+
+/**
+ * `npm run bench` measures hostmonitor's own CPU time and latency, on real Consul agents and with
+ * the Node of our packages. Machines differ, so each number is compared with a baseline from the
+ * same run. It takes ten minutes on an idle machine, and exits with 1 if a limit is exceeded.
+ *
+ * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
+ * reach checks, `room` for the capacity forecast.
+ *
+ * `npm run bench -- year [ROW…] [--kinds]` runs only on request. It simulates a year of faults, and
+ * compares hostmonitor's decisions with a model of masakari-monitors. `--kinds` adds a line for
+ * each kind of fault, and SEED draws other faults.
+ *
+ * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
+ * real guests, beside masakari-monitors.
+ */
+
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { root } from '#cli/repository.ts';
+import { runBundled } from '#test/support/simulator/bundle.ts';
+import { measureCapacityCheck } from './bench/capacity.ts';
+import { measureController } from './bench/controller.ts';
+import { measureReachChecks } from './bench/reach-checks.ts';
+import { startSizedCloud } from './bench/size.ts';
+import { fetchNode } from './build/cached.ts';
+import { openPrinter, type Printer, runMainAndExit } from './demo/terminal.ts';
+
+const median = (numbers: readonly number[]): number =>
+	numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
+
+type Row = readonly [what: string, value: number];
+
+const barWidth = 30;
+
+/**
+ * Prints a baseline and a measurement as two bars. Returns whether the measurement is at most
+ * `limit`.
+ */
+function printAndCheckLimit(
+	title: string,
+	unit: string,
+	rows: readonly [Row, Row],
+	max = Infinity,
+): boolean {
+	const largest = Math.max(...rows.map(([, value]) => value));
+	const lines = rows.map(([label, value]) => {
+		const bar = '█'.repeat(Math.max(1, Math.round((barWidth * value) / largest)));
+		return `  ${label.padEnd(24)}${`${value.toFixed(2)} ${unit}`.padStart(8)}  ${bar}`;
+	});
+	const isWithinLimit = rows[1][1] <= max;
+	const limitText = `  ${isWithinLimit ? 'limit' : 'OVER ITS LIMIT OF'} ${max.toFixed(2)} ${unit}`;
+	console.log(`\n${title}\n${lines.join('\n')}${max === Infinity ? '' : limitText}\n`);
+	return isWithinLimit;
+}
+
+type SizedCloud = Awaited<ReturnType<typeof startSizedCloud>>;
+
+/** Starts a cloud of 10 hosts and a larger one. */
+async function startTwoClouds(hostCount: number, node: string, { log }: Printer) {
+	log('sizes', `two clouds, of 10 and ${hostCount} hosts`);
+	const [small, large] = await Promise.all([
+		startSizedCloud(10, node),
+		startSizedCloud(hostCount, node),
+	]);
+	/** Returns the medians. The clouds take turns, so that other load on this machine affects both. */
+	async function compare(rounds: number, measure: (cloud: SizedCloud) => Promise<number>) {
+		const [ofSmall, ofLarge]: [number[], number[]] = [[], []];
+		for (let round = 1; round <= rounds; round++) {
+			ofSmall.push(await measure(small));
+			ofLarge.push(await measure(large));
+			log('sizes', `round ${round} of ${rounds}`);
+		}
+		const label = `${hostCount.toLocaleString('en')} hosts`;
+		return [
+			['10 hosts', median(ofSmall)],
+			[label, median(ofLarge)],
+		] as const;
+	}
+	return { compare, close: () => Promise.all([small.close(), large.close()]) };
+}
+
+/** Returns whether `status` for 1,000 hosts takes at most five times the CPU time of 10 hosts. */
+async function benchmarkStatus(node: string, printer: Printer): Promise<boolean> {
+	const { compare, close } = await startTwoClouds(1000, node, printer);
+	const rows = await compare(5, (cloud) => cloud.measureStatus());
+	await close();
+	return printAndCheckLimit('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
+}
+
+/** Returns whether a cycle without changes takes at most three times as long with 10,000 hosts. */
+async function benchmarkScaling(node: string, printer: Printer): Promise<boolean> {
+	const { compare, close } = await startTwoClouds(10_000, node, printer);
+	const observations = await compare(5, (cloud) => cloud.measureObservation());
+	const cycles = await compare(1, async (cloud) => 1000 * (await cloud.measureCycle()));
+	await close();
+	printAndCheckLimit('Processor time of the full evaluation, once a minute', 's', observations);
+	const title = 'Processor time of a further evaluation, if nothing has changed';
+	return printAndCheckLimit(title, 'ms', cycles, 3 * cycles[0][1]);
+}
+
+/** Returns whether the reach checks cause no write to Consul's catalog while the cloud is idle. */
+async function benchmarkReachChecks({ log }: Printer): Promise<boolean> {
+	log('reaches', 'the checks of 1000 hosts');
+	const {
+		cpuPercentWithoutChecks,
+		cpuPercentWithChecks,
+		checks,
+		connectionsPerSecond,
+		catalogWrites,
+	} = await measureReachChecks();
+	printAndCheckLimit("A controller's three agents while nothing happens, of one core", '%', [
+		['alone', cpuPercentWithoutChecks],
+		['reached by 1,000 hosts', cpuPercentWithChecks],
+	]);
+	console.log(
+		`  ${checks} checks, ${connectionsPerSecond} connections a second, ${catalogWrites} writes to the catalog in a minute\n`,
+	);
+	return catalogWrites === 0;
+}
+
+/**
+ * Returns whether later capacity forecasts of a large cloud read little from Nova, and stay cheap
+ * when the cloud is nearly full.
+ */
+async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolean> {
+	const { first, later } = await measureCapacityCheck(node, () => 32_768);
+	log('room', `1,000 hosts, 20,000 VMs: ${later.summary}`);
+	// Few hosts have capacity for a large VM, so each host failure is simulated with several orders
+	// of its VMs.
+	const nearlyFull = await measureCapacityCheck(node, (host) => (host < 6 ? 20_480 : 9216));
+	log('room', `the same, nearly full: ${nearlyFull.later.summary}`);
+	const listedPercent = (100 * later.rows) / first.rows;
+	return [
+		printAndCheckLimit(
+			'VMs and hypervisors that Nova has to list',
+			'%',
+			[
+				['first reading', 100],
+				['100 VMs have changed', listedPercent],
+			],
+			1,
+		),
+		printAndCheckLimit(
+			'Processor time of the check `room`',
+			's',
+			[
+				['first reading', first.seconds],
+				['later reading', later.seconds],
+			],
+			first.seconds,
+		),
+		printAndCheckLimit(
+			'The same of a later reading',
+			's',
+			[
+				['a fifth is free', later.seconds],
+				['nearly full', nearlyFull.later.seconds],
+			],
+			5 * later.seconds,
+		),
+	].every(Boolean);
+}
+
+async function benchmarkGuests(): Promise<number> {
+	const run = execa({ cwd: root, stdio: 'inherit' });
+	await run`bash test/support/setup/guests`;
+	const bench = 'scripts/dev/bench/guests.ts';
+	const { exitCode = 1 } = await run({
+		reject: false,
+	})`sh test/support/bin/partition node --import tsx ${bench}`;
+	return exitCode;
+}
+
+async function main(): Promise<number> {
+	if (process.argv[2] === 'guests') return await benchmarkGuests();
+	if (process.argv[2] === 'year')
+		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));
+	const printer = openPrinter({ isJson: false });
+	if (process.argv[2] === 'reaches') return (await benchmarkReachChecks(printer)) ? 0 : 1;
+	const node = join(await fetchNode(), 'bin/node');
+	if (process.argv[2] === 'room') return (await benchmarkCapacity(node, printer)) ? 0 : 1;
+	const isStatusOk = await benchmarkStatus(node, printer);
+	if (process.argv[2] === 'status') return isStatusOk ? 0 : 1;
+	const { idleCpuPercent, baselineCpuPercent, latencySeconds, baselineLatencySeconds } =
+		await measureController(node, printer);
+	const [latency, baselineLatency] = [median(latencySeconds), median(baselineLatencySeconds)];
+	const isLatencyOk = printAndCheckLimit(
+		"From Consul's catalog to Masakari, beside `confirm`",
+		's',
+		[
+			['two minimal scripts', baselineLatency],
+			['hostmonitor', latency],
+		],
+		1.5 * baselineLatency,
+	);
+	const isIdleCpuOk = printAndCheckLimit(
+		"A controller's processor while nothing happens, of one core",
+		'%',
+		[
+			['Node, started as often', baselineCpuPercent],
+			['hostmonitor', idleCpuPercent],
+		],
+		1,
+	);
+	const isScalingOk = await benchmarkScaling(node, printer);
+	const areReachChecksOk = await benchmarkReachChecks(printer);
+	const isCapacityOk = await benchmarkCapacity(node, printer);
+	return areReachChecksOk && isCapacityOk && isStatusOk && isLatencyOk && isIdleCpuOk && isScalingOk
+		? 0
+		: 1;
+}
+
+runMainAndExit('bench', main);

@@ -1,0 +1,108 @@
+/**
+ * Fills the generated blocks of the manual. A block stands between the lines
+ * `<!-- generated: KIND ARGUMENT -->` and `<!-- end generated -->`.
+ */
+
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { helpOf } from '#cli/cli/help.ts';
+import { commands, generalHelp } from '#cli/main.ts';
+import { readRepositoryFile, root } from '#cli/repository.ts';
+import { findingCodes, findingLine, levelNames } from '#core/messages/findings.ts';
+import type { Finding } from '#core/model/finding.ts';
+import { alertsTable } from './alerts.ts';
+import { argumentSpecs, variablesTable } from './ansible.ts';
+import { examples } from './examples.ts';
+import { anchorOf, anchorsOf, code, codeBlock, plainText, table } from './markdown.ts';
+import { minimalConfig } from './settings.ts';
+
+function commandsTable(): string {
+	const rows = Object.entries(commands).map(([name, { summary }]) => [
+		`[${code(name)}](#${name})`,
+		plainText(summary),
+	]);
+	return table(['Command', 'Purpose'], rows);
+}
+
+const helpSections = (): string =>
+	Object.entries(commands)
+		.map(([name, command]) => `## ${name}\n\n${codeBlock('text', helpOf(name, command))}`)
+		.join('\n\n');
+
+function findingsTable(samples: readonly Finding[]): string {
+	const headings = readRepositoryFile('docs/runbook.md').match(/^#+ .*$/gm) ?? [];
+	const rows = findingCodes.toSorted().map((findingCode) => {
+		const sample = samples.find((candidate) => candidate.code === findingCode);
+		const heading = headings.find((text) => text.includes(code(findingCode)));
+		if (!sample) throw new Error(`${findingCode} has no sample in every-finding.ts`);
+		if (!heading) throw new Error(`${findingCode} has no heading in docs/runbook.md`);
+		const link = `[${code(findingCode)}](../runbook.md#${anchorOf(heading)})`;
+		return [`<a id="${findingCode}"></a>${link}`, levelNames[sample.level], plainText(sample.text)];
+	});
+	return table(['Code', 'Level', 'Example'], rows);
+}
+
+/** Compat 0.5.0: the runbook was `checks/README.md`, so each of its anchors leads on from there. */
+const runbookAnchors = (): string =>
+	anchorsOf(readRepositoryFile('docs/runbook.md'))
+		.toSorted()
+		.map((anchor) => `- <a id="${anchor}"></a>[${anchor}](../docs/runbook.md#${anchor})`)
+		.join('\n');
+
+function defaultMatrixTable(): string {
+	const { sequence, actions } = minimalConfig().matrix;
+	const rows = Object.entries(actions).map(([row, action]) => [
+		...row.split('/'),
+		action === 'recovery' ? '**recovery**' : action,
+	]);
+	return table([...sequence, 'Action'], rows);
+}
+
+/** Returns a block's Markdown, or undefined if its argument names nothing. */
+type Block = (argument: string, samples: readonly Finding[]) => string | undefined;
+
+const blocks: Readonly<Record<string, Block>> = {
+	commands: commandsTable,
+	synopsis: () => codeBlock('text', generalHelp()),
+	help: helpSections,
+	findings: (_, samples) => findingsTable(samples),
+	'runbook-anchors': runbookAnchors,
+	alerts: alertsTable,
+	'ansible-variables': variablesTable,
+	'default-matrix': defaultMatrixTable,
+	example: (name) => examples[name],
+	finding: (findingCode, samples) => {
+		const sample = samples.find((candidate) => candidate.code === findingCode);
+		return sample && codeBlock('text', findingLine(sample));
+	},
+};
+
+const endMarker = '<!-- end generated -->';
+
+/** Returns a page with all of its blocks filled in. Throws if one is unknown or has no end. */
+export function withBlocksFilled(file: string, text: string, samples: readonly Finding[]): string {
+	// A block ends at the next marker, so that a missing end cannot swallow hand-written text.
+	const block = /^(<!-- generated: (\S+) ?(.*?) -->)$(?:[\s\S]*?^(<!-- (?:end )?generated.*)$)?/gm;
+	return text.replace(block, (_, start: string, kind: string, argument: string, end?: string) => {
+		if (end !== endMarker) throw new Error(`${file}: ${start} is not followed by ${endMarker}`);
+		const content = blocks[kind]?.(argument, samples);
+		if (content === undefined) throw new Error(`${file}: ${start} names no known block`);
+		return [start, content, end].join('\n\n');
+	});
+}
+
+/**
+ * Returns the new text of each file that differs from the code, by its path. Throws if a variable or
+ * a finding has no description.
+ */
+export function stalePages(samples: readonly Finding[]): Map<string, string> {
+	const manual = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+		.filter((name) => name.endsWith('.md'))
+		.map((name) => `docs/${name}`);
+	const texts = new Map([
+		['scripts/ansible/roles/hostmonitor/meta/argument_specs.yml', argumentSpecs()],
+	]);
+	for (const path of ['README.md', 'checks/README.md', ...manual])
+		texts.set(path, withBlocksFilled(path, readRepositoryFile(path), samples));
+	return new Map([...texts].filter(([path, text]) => readRepositoryFile(path) !== text));
+}

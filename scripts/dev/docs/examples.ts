@@ -1,0 +1,108 @@
+/**
+ * The example output in the manual: the real commands, run against a simulated cloud with the
+ * default settings. A page shows one with `<!-- generated: example NAME -->`.
+ */
+
+import { dispatch } from '#cli/main.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { openContext } from '#cli/simulator/context.ts';
+import { Process } from '#cli/simulator/process.ts';
+import type { Notification } from '#core/decide/recovery/notification.ts';
+import { shellQuote } from '#core/messages/text.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { codeBlock } from './markdown.ts';
+import { minimalConfig } from './settings.ts';
+
+const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4', 'compute-5'];
+const controllers = ['control-1', 'control-2', 'control-3'];
+/** Fixed, so that a page changes only if the code does. */
+const seed = 1;
+/** The second at which hosts fail, and the one at which the operator looks at the result. */
+const [failureAt, operatorAt] = [30, 180];
+/** No command in an example runs for longer. */
+const commandSeconds = 5;
+
+/** Returns a cloud in which these hosts have lost these networks, by default all of them. */
+async function cloudAfterFailure(failed: readonly string[], networks?: readonly string[]) {
+	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	const notifications: Notification[] = [];
+	cloud.observerOf = () => ({
+		posted: (body) => {
+			notifications.push(body);
+			return () => {};
+		},
+	});
+	for (const host of failed) cloud.networks.cut(host, failureAt, Infinity, networks);
+	await cloud.time.runUntil(operatorAt);
+	return { cloud, notifications };
+}
+
+/** Returns a cloud in which a switch has restarted, and a host has later crashed and come back. */
+async function cloudAfterOutages() {
+	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	cloud.skipsIdleCycles = true;
+	for (const host of hosts.slice(1, 3)) cloud.networks.cut(host, failureAt, 210, ['storage']);
+	cloud.networks.cut('compute-1', 600, 900);
+	await cloud.time.runUntil(1000);
+	return cloud;
+}
+
+/** Runs `hostmonitor ARGV` on the first controller. Returns the command line and its output. */
+async function transcript(cloud: Cloud, argv: readonly string[]): Promise<string> {
+	const machine = cloud.controller('control-1');
+	const process = new Process(cloud.time, cloud.faults);
+	const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);
+	const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
+	const { signal } = new AbortController();
+	const words = argv.map((word) => (word.startsWith('--') ? word : shellQuote(word)));
+	const lines = [`$ hostmonitor ${words.join(' ')}`];
+	const run = { argv, env: { SUDO_USER: 'ann' }, signal, log: () => {} };
+	const [{ text, error }] = await Promise.all([
+		process.sleep(0).then(() => dispatch(run, open, (line) => void lines.push(line))),
+		cloud.time.runUntil(cloud.time.seconds + commandSeconds),
+	]);
+	if (error) throw error;
+	return [...lines, text].join('\n');
+}
+
+async function consoleBlock(cloud: Cloud, ...commands: readonly string[][]): Promise<string> {
+	const transcripts: string[] = [];
+	for (const argv of commands) transcripts.push(await transcript(cloud, argv));
+	return codeBlock('console', transcripts.join('\n\n'));
+}
+
+/** Shows the hosts that are up and down in the stored snapshot of the storage network. */
+function snapshotBlock({ kv }: Cloud): string {
+	const { entries, index } = kv.readAll();
+	const { up = {}, down = {} } = parseStored(entries, index).snapshots['storage']?.value ?? {};
+	const command =
+		"consul kv get hostmonitor/networks/storage | jq -c '{up, down} | map_values(keys)'";
+	const output = JSON.stringify({ up: Object.keys(up).sort(), down: Object.keys(down).sort() });
+	return codeBlock('console', `$ ${command}\n${output}`);
+}
+
+async function renderExamples(): Promise<Record<string, string>> {
+	const pair = hosts.slice(0, 2);
+	const { cloud: healthy } = await cloudAfterFailure([]);
+	const { cloud: withoutSwitch } = await cloudAfterFailure(pair, ['storage']);
+	const { cloud: withoutPower } = await cloudAfterFailure(pair);
+	const { notifications } = await cloudAfterFailure(['compute-1']);
+	return {
+		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
+		'status-storage-switch': await consoleBlock(withoutSwitch, ['status']),
+		'snapshot-storage-switch': snapshotBlock(withoutSwitch),
+		'explain-held': await consoleBlock(withoutPower, ['explain', 'compute-1']),
+		history: await consoleBlock(await cloudAfterOutages(), ['history']),
+		recover: await consoleBlock(withoutPower, ['recover', ...pair, '--reason', 'BMCs report off']),
+		'status-healthy': await consoleBlock(healthy, ['status']),
+		maintenance: await consoleBlock(
+			healthy,
+			['maintenance', 'compute-3', '--for', '2h', '--reason', 'replace a DIMM'],
+			['maintenance', '--clear', 'compute-3'],
+		),
+		pause: await consoleBlock(healthy, ['pause', '--reason', 'switch upgrade'], ['resume']),
+	};
+}
+
+/** The Markdown of each example, by its name. */
+export const examples: Readonly<Record<string, string>> = await renderExamples();

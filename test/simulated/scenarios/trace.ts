@@ -1,0 +1,85 @@
+/**
+ * Prints the trace of the scenarios: every KV write, probe, POST, power-off and log line, with its
+ * virtual time. `golden-trace.ts` bundles and runs this file.
+ *
+ * Without an argument it prints a summary of each scenario, which is the content of the golden
+ * file. With an argument it prints every event of the scenarios that have this text in their names.
+ */
+
+import { createHash } from 'node:crypto';
+import type { Cloud } from '#cli/simulator/cloud.ts';
+import type { Action } from '#cli/simulator/journal.ts';
+import { runScenario, scenarios } from './scenarios.ts';
+
+/** Run 20 skips no cycle. */
+const runs = [1, 2, 3, 20];
+
+interface TraceEvent {
+	/** Virtual seconds. */
+	readonly time: number;
+	readonly kind: 'kv' | 'probe' | 'log' | 'post' | Action;
+	/** The host that was acted on, or else the controller or the KV operation. */
+	readonly subject: string;
+	/** JSON, taken at once because the simulator may change the objects later. */
+	readonly details: string;
+}
+
+/** Calls `listener` with the arguments and the result of each call of a method. */
+function spyOn<T extends object>(
+	target: T,
+	method: keyof T,
+	listener: (args: unknown[], result: unknown) => void,
+): void {
+	const original = target[method] as (...args: unknown[]) => unknown;
+	const spy = (...args: unknown[]) => {
+		const result = original.apply(target, args);
+		listener(args, result);
+		return result;
+	};
+	Object.assign(target, { [method]: spy });
+}
+
+/** Appends the effects of the cloud's controllers to `events` as they happen. */
+function record(cloud: Cloud, events: TraceEvent[]): void {
+	const add = (kind: TraceEvent['kind'], subject: string, ...details: unknown[]) => {
+		events.push({ time: cloud.time.seconds, kind, subject, details: JSON.stringify(details) });
+	};
+	for (const verb of ['putCas', 'deleteCas', 'acquire', 'release', 'transact'] as const) {
+		spyOn(cloud.kv, verb, (args, result) => add('kv', verb, args, result));
+	}
+	cloud.journal.on('action', (action, host) => action === 'report' || add(action, host));
+	cloud.observerOf = ({ name }) => ({
+		log: (...line) => add('log', name, line),
+		probed: (address, result) => add('probe', name, address, result),
+		posted: (body) => {
+			add('post', body.notification.hostname, name, body);
+			return () => {};
+		},
+	});
+}
+
+const lineOf = ({ time, kind, subject, details }: TraceEvent): string =>
+	`${time} ${kind} ${subject} ${details}`;
+
+/** A hash of all events, followed by what a reviewer needs to judge a change of that hash. */
+function summarize(events: readonly TraceEvent[]): string {
+	const hash = createHash('sha256');
+	for (const event of events) hash.update(`${lineOf(event)}\n`);
+	const count = (wanted: TraceEvent['kind']) => events.filter(({ kind }) => kind === wanted).length;
+	const actions = events
+		.filter(({ kind }) => !['kv', 'probe', 'log'].includes(kind))
+		.map(({ time, kind, subject }) => `${kind} ${subject} at ${time.toFixed(1)}`);
+	const counts = [`${count('kv')} KV writes`, `${count('probe')} probes`];
+	return `${hash.digest('hex').slice(0, 16)} ${[...counts, ...actions].join(', ')}`;
+}
+
+const [, , filter] = process.argv;
+for (const scenario of scenarios.filter(({ name }) => name.includes(filter ?? ''))) {
+	console.log(scenario.name);
+	for (const run of runs) {
+		const events: TraceEvent[] = [];
+		await runScenario(scenario, run, (cloud) => record(cloud, events));
+		console.log(`\trun ${run}: ${summarize(events)}`);
+		if (filter !== undefined) for (const event of events) console.log(`\t\t${lineOf(event)}`);
+	}
+}

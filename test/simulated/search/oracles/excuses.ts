@@ -1,0 +1,73 @@
+/**
+ * The harms that the manual admits. An oracle may excuse a harm only by one of these names, each of
+ * which links to the section that states the limit. Each one fewer is a better product.
+ */
+
+const failures = 'docs/failure-handling.md';
+const oneHost = `${failures}#what-happens-if-one-host-fails`;
+const backByItself = `${failures}#when-a-host-comes-back-by-itself`;
+const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
+const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
+const tooEarly = 'docs/early-return.md#when-a-fenced-host-comes-back-too-early';
+const window = 'docs/early-return.md#the-window-that-remains';
+const notPoweredOff = 'docs/fencing.md#when-a-host-is-not-powered-off';
+const kdump = 'docs/kdump.md#crash-dumps-kdump';
+
+export const excuses = {
+	// Operators
+	'operator-ran-recover': 'docs/operations.md#recover-a-held-host',
+	acknowledged: 'docs/operations.md#recover-a-held-host',
+	'pause-or-maintenance': oneHost,
+	'down-when-its-maintenance-expired': 'docs/maintenance.md#maintenance',
+	'clean-shutdown': 'docs/maintenance.md#reboot-or-shut-down-a-host',
+	'disabled-by-an-operator': 'docs/operations.md#return-a-host-to-service',
+	'history-lost-with-kv': 'docs/operations.md#back-up',
+	'wrong-bmc': 'docs/fencing.md#if-fencingyaml-names-the-wrong-bmc',
+	'local-disks': 'docs/storage.md#local-disks',
+
+	// What the controllers cannot observe or do
+	'only-its-kernel-answers': oneHost,
+	'no-quorum': controllerFails,
+	'openstack-is-away': controllerFails,
+	'all-clocks-wrong': controllerFails,
+	'server-needed-for-quorum': `${failures}#converged-controllers`,
+	'heartbeats-not-readable': oneHost,
+	'nova-still-hears-it': oneHost,
+	'forgotten-by-consul': controllerFails,
+	'outage-not-observed': backByItself,
+	'stopped-vms-need-nova': backByItself,
+	'reboot-of-a-server-in-maintenance': backByItself,
+
+	// Hosts that fail together
+	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
+	'joins-a-paged-outage': 'docs/events.md#hosts-that-fail-together',
+	'dark-for-block-after': 'docs/ceph-block.md#a-dark-rack',
+	'hourly-limit': storm,
+	'alone-behind-its-switch': oneHost,
+	'planned-outages-are-no-witnesses': storm,
+	'fails-again-after-another-host': `${failures}#known-limits`,
+	'port-stays-down': `${failures}#known-limits`,
+	'switch-fails-port-by-port': `${failures}#known-limits`,
+
+	// Proofs
+	'no-proof': notPoweredOff,
+	'switched-on-after-its-power-off': notPoweredOff,
+	'unblock-needs-ceph': 'docs/ceph-block.md#lift-a-block',
+	'kdump-needs-nova': kdump,
+	'outage-began-before-the-panic': kdump,
+
+	// A host that boots during its evacuation
+	'early-boot-with-a-page': window,
+	'verify-switches-nothing': window,
+	'host-boots-unseen': window,
+	'operator-keeps-it-on': tooEarly,
+	'refence-needs-its-services': tooEarly,
+	'refences-are-limited': tooEarly,
+
+	// Masakari
+	'a-running-evacuation-gets-15-min': 'docs/runbook.md#recovery-stalled',
+	'failed-evacuation-needs-an-operator': controllerFails,
+	'masakari-has-it-on-maintenance': 'docs/operations.md#return-a-host-to-service',
+} as const;
+
+export type Excuse = keyof typeof excuses;

@@ -1,0 +1,38 @@
+/** The oracle `leftover`: a block, a flag or a power-off of ours stays, and nothing names it. */
+
+import type { Finding } from '#core/model/finding.ts';
+import type { World } from '../world/world.ts';
+import type { Harm, Verdicts } from './verdicts.ts';
+
+function judge(world: World, verdicts: Verdicts, host: string, reason: string, harm?: Harm): void {
+	const { history } = world;
+	const leftovers = {
+		block: history('blocked', host).isTrue,
+		'forced-down': history('forced-down', host).isTrue,
+		'power-off':
+			history('off', host).isTrue &&
+			history('off', host).beganAt === history('power-off', host).beganAt,
+	};
+	const [leftover] = Object.entries(leftovers).find(([, isLeft]) => isLeft) ?? [];
+	if (leftover === undefined) return;
+	verdicts.judge(harm ?? `leftover/${leftover}`, `${host} keeps its ${leftover} ${reason}`, {
+		'disabled-by-an-operator': () =>
+			leftover === 'forced-down' && history('disabled-by-hand', host).was(),
+		'wrong-bmc': () =>
+			leftover === 'power-off' && [...world.cloud.power.wrongBmcs.values()].includes(host),
+	});
+}
+
+export function judgeFindings(
+	world: World,
+	verdicts: Verdicts,
+	findings: readonly Finding[],
+): void {
+	for (const host of world.hosts)
+		if (!findings.some((found) => found.host === host))
+			judge(world, verdicts, host, 'without a finding');
+}
+
+/** The host is healthy, has rebooted if it had to, and `hostmonitor return` has been run. */
+export const judgeReturn = (world: World, verdicts: Verdicts, host: string): void =>
+	judge(world, verdicts, host, 'after hostmonitor return', 'leftover/after-return');

@@ -1,0 +1,114 @@
+/** The oracle `two-writers`: a VM has two writers, although a proof is configured. */
+
+import type { Action } from '#cli/simulator/journal.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
+import type { World } from '../world/world.ts';
+import { areAllClocksWrong, hasWrongBmc, isOnHold, wasNovaAway } from './questions.ts';
+import type { Verdicts } from './verdicts.ts';
+
+/** How long a page may take, and another power-off of a host that has booted. */
+const [maxSilenceSeconds, maxExposureSeconds] = [120, 55];
+/** How old a proof may be when it is used: a minute, and the answer of a slow BMC. */
+const maxProofSeconds = 80;
+
+const exposureKey = (world: World, host: string) => `exposed ${host} ${world.machine(host).life}`;
+
+/** Judges an action that is safe only if the host's VMs cannot write, before any VM has moved. */
+export function judgeProof(world: World, verdicts: Verdicts, action: Action, host: string): void {
+	const { history, nova, setup } = world;
+	if (action === 'unblock' && nova.copiesOn(host).some((vm) => vm.host !== host))
+		verdicts.judge('two-writers/block-lifted', `${host} is unblocked with an old copy of a VM`);
+	const needsProof = action === 'force-down' || (action === 'report' && setup.fencing !== 'none');
+	const wasTrue = (name: 'off' | 'blocked' | 'announces-dump') =>
+		history(name, host).was(maxProofSeconds);
+	if (!needsProof || wasTrue('off') || wasTrue('blocked') || wasTrue('announces-dump')) return;
+	verdicts.judge('two-writers/false-proof', `${action} of ${host}, which has power and no block`, {
+		'operator-ran-recover': () => history('recover', host).was(900),
+		'wrong-bmc': () => isWrongBmcUnnoticeable(world, host, world.now),
+		// Only KV recalls a client at an unknown address once its session has ended.
+		'history-lost-with-kv': () =>
+			world.cloud.ceph.clientAddresses.has(host) &&
+			history('kv-lost').beganAt > history('without-disks', host).beganAt,
+	});
+}
+
+/** A wrong BMC is noticed only if its host is up on a network, or sends heartbeats. */
+const isWrongBmcUnnoticeable = (world: World, host: string, at: number) =>
+	hasWrongBmc(world, host) && world.history('shown-alive', host).longestBetween(at - 20, at) < 20;
+
+export function watchWriters(world: World, verdicts: Verdicts): void {
+	const { history, nova, hosts, setup } = world;
+	if (setup.fencing === 'none') return;
+	for (const host of hosts) {
+		const isExposed = history('running', host).isTrue && !history('blocked', host).isTrue;
+		if (isExposed && world.isEvacuating(host)) countExposure(world, verdicts, host);
+	}
+	for (const vm of nova.vms) if (vm.copies.size > 1) judgeCopies(world, verdicts, vm);
+}
+
+/** Counts for how long a reported host has run while the manual promises another power-off. */
+function countExposure(world: World, verdicts: Verdicts, host: string): void {
+	const { history, setup, controllers, now } = world;
+	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
+	verdicts.countTick(exposureKey(world, host), {
+		'verify-switches-nothing': () => setup.fencing !== 'power-off',
+		'wrong-bmc': () => hasWrongBmc(world, host),
+		'operator-keeps-it-on': () =>
+			isOnHold(world, host) ||
+			history('acknowledged', host).was() ||
+			history('enabled-by-hand', host).was(),
+		'refence-needs-its-services': () =>
+			!world.hasQuorum('management') ||
+			wasNovaAway(world, 20) ||
+			history('masakari-away').was(20) ||
+			history('bmc-silent', host).was(20) ||
+			history('bmc-slow', host).isTrue ||
+			history('bmc-ignores', host).was(120) ||
+			controllers.includes(host),
+		'all-clocks-wrong': () => areAllClocksWrong(world),
+		'host-boots-unseen': () =>
+			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
+			history('heard', host).age < (world.has('rare-heartbeats') ? 130 : 30),
+		'refences-are-limited': () =>
+			history('power-off-sent', host).periods.filter(({ from }) => from > reportedAt).length >= 3 ||
+			// Those that its BMC has ignored count, too.
+			history('bmc-ignores', host).longestBetween(history('running', host).beganAt, now) > 45 ||
+			now - reportedAt > 7200,
+		'history-lost-with-kv': () => history('kv-lost').was(),
+	});
+}
+
+function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
+	const { history, nova, events, now } = world;
+	const writers = [...vm.copies.keys()].filter((name) => nova.canWrite(name));
+	const host = writers.find((name) => name !== vm.host);
+	if (writers.length < 2 || host === undefined) return;
+	const text = `${vm.id} writes from ${writers.join(' and ')}`;
+	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
+	const isPaged = () =>
+		events.some(
+			({ at, code, hosts }) =>
+				at > reportedAt &&
+				hosts.includes(host) &&
+				(code === 'vms-run-twice' || code === 'block-missing'),
+		);
+	// `judgeProof` has judged a host that ran when it was reported.
+	if (history('running', host).beganAt < reportedAt - maxProofSeconds) return;
+	if (verdicts.secondsOf(exposureKey(world, host)) > maxExposureSeconds) {
+		verdicts.judge('two-writers/left-on', `${text}: ${host} was not powered off again`);
+	} else {
+		const silentSeconds = verdicts.countTick(`unpaged ${vm.id}`, {
+			'early-boot-with-a-page': isPaged,
+			acknowledged: () => history('acknowledged', host).was(now - reportedAt),
+			'no-quorum': () => !world.hasQuorum('management'),
+			// Then only Nova shows it, by the heartbeats of a host that is forced down.
+			'history-lost-with-kv': () =>
+				history('kv-lost').was(maxSilenceSeconds) ||
+				(history('kv-lost').was() &&
+					(!history('forced-down', host).isTrue ||
+						history('shown-alive', host).age < maxSilenceSeconds)),
+		});
+		if (silentSeconds > maxSilenceSeconds)
+			verdicts.judge('two-writers/no-page', `${text}, and no page says so`);
+	}
+}

@@ -1,0 +1,234 @@
+/**
+ * Plays a story in three phases: its steps; a tail, in which all services are repaired; and the
+ * repair of the dead hosts. The oracles watch all of it.
+ */
+
+import type { Finding } from '#core/model/finding.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { clearCaches } from '#test/support/simulator/memo.ts';
+import { judgeEvent } from './oracles/events.ts';
+import type { Excuse } from './oracles/excuses.ts';
+import { judgeFindings, judgeReturn } from './oracles/leftovers.ts';
+import { judgeAction } from './oracles/needless.ts';
+import { watchOutages } from './oracles/outages.ts';
+import { wasNovaAway } from './oracles/questions.ts';
+import { judgeProof, watchWriters } from './oracles/two-writers.ts';
+import { type Harm, tickSeconds, Verdicts, type Violation } from './oracles/verdicts.ts';
+import { type Moment, Script } from './script.ts';
+import type { Story } from './story.ts';
+import type { VerbName } from './vocabulary.ts';
+import { loadConfigFor } from './world/setup.ts';
+import { type Listener, World } from './world/world.ts';
+
+export interface Played {
+	readonly violations: readonly Violation[];
+	readonly excused: ReadonlySet<Excuse>;
+	/** For how long a lasting harm has grown without an excuse, even if it stayed within its limit. */
+	readonly longestHarmSeconds: number;
+	/** What happened before the tail. */
+	readonly moments: readonly Moment[];
+	readonly log: readonly string[];
+	/** How many checks, handlers and commands have run: a measure of its cost. */
+	readonly processes: number;
+}
+
+interface PlayOptions {
+	/** Ends the play at the first violation of this harm. */
+	readonly stopAt?: Harm;
+	/** Skips no idle cycle. */
+	readonly isExact?: boolean;
+}
+
+/** A phase ends this long after its last step, or once no harm has grown for `calmSeconds`. */
+const [settleSeconds, calmSeconds] = [780, 150];
+/** The product's checks run less often once nothing has happened for this long. */
+const [quietSecondsWithTimer, quietSecondsWithoutTimer] = [75, 35];
+/** Dead hosts stay dead in the tail. */
+const lastingVerbs: readonly VerbName[] = ['crash', 'panic', 'power-loss', 'power-loss-with-bmc'];
+
+export const play = async (story: Story, options: PlayOptions = {}): Promise<Played> =>
+	new Play(story, await loadConfigFor(story.setup), options).run();
+
+class Play {
+	readonly #world: World;
+	readonly #script: Script;
+	readonly #verdicts = new Verdicts(() => this.#world.now);
+	readonly #options: PlayOptions;
+	readonly #log: string[] = [];
+	#lastNoteAt = 0;
+	/** While the operator repairs the hosts, nobody waits for a page or a recovery. */
+	#isRepairing = false;
+
+	constructor(story: Story, config: Config, options: PlayOptions) {
+		clearCaches();
+		this.#options = options;
+		this.#world = new World(story, config, this.#listener(), options.isExact ?? false);
+		this.#script = new Script(this.#world, story.steps, (text) => this.#note(text));
+	}
+
+	async run(): Promise<Played> {
+		const [world, script, verdicts] = [this.#world, this.#script, this.#verdicts];
+		script.onMoment('start');
+		await this.#settle();
+		if (!this.#isStopped && script.endFaults((step) => lastingVerbs.includes(step.do)))
+			await this.#settle();
+		await this.#inspect();
+		if (!this.#isStopped && world.hosts.some((host) => this.#hasUnusualLeftover(host)))
+			await this.#repair();
+		const [bug] = world.cloud.bugs;
+		if (bug)
+			verdicts.judge('throws/bug', String(bug instanceof Error ? bug.stack : bug).slice(0, 600));
+		const { violations, excused, longestHarmSeconds } = verdicts;
+		return {
+			violations,
+			excused,
+			longestHarmSeconds,
+			moments: script.moments,
+			log: this.#log,
+			processes: world.processes,
+		};
+	}
+
+	get #isStopped(): boolean {
+		return this.#verdicts.violations.some(({ harm }) => harm === this.#options.stopAt);
+	}
+
+	#write(text: string): void {
+		this.#log.push(`${this.#world.now.toFixed(1).padStart(7)}  ${text}`);
+	}
+
+	/** Logs a change of the world, to which the product may have to react. */
+	#note(text: string): void {
+		this.#write(text);
+		this.#lastNoteAt = this.#world.now;
+		this.#world.cloud.isThrottled = false;
+	}
+
+	#listener(): Listener {
+		return {
+			onNote: (text) => this.#note(text),
+			onAction: (action, host, sentAt) => {
+				judgeAction(this.#world, this.#verdicts, action, host, sentAt);
+				judgeProof(this.#world, this.#verdicts, action, host);
+				this.#note(`${action} ${host}`);
+				this.#script.onMoment(`${action} ${host}`, host, { isAction: true, state: action });
+			},
+			onHappening: (happening, host) => {
+				this.#note(`${happening} ${host}`);
+				this.#script.onMoment(`${happening} ${host}`, host, { state: happening });
+			},
+			onEvent: (event) => {
+				const { level, kind, code, hosts, text } = event;
+				const [host, isAction] = [hosts[0], level === 'critical'];
+				judgeEvent(this.#world, this.#verdicts, event);
+				this.#write(`${level} ${kind} [${code}] ${text}`);
+				if (host)
+					this.#script.onMoment(`${isAction ? 'page' : kind} ${host}`, host, {
+						isAction,
+						state: `${kind} ${level} ${code}`,
+					});
+			},
+		};
+	}
+
+	// Time
+
+	async #runWhile(goesOn: () => boolean): Promise<void> {
+		const [world, verdicts] = [this.#world, this.#verdicts];
+		const { cloud, history } = world;
+		while (!this.#isStopped && goesOn()) {
+			const isTimerSet = cloud.controllers.some(({ lastPlan }) => lastPlan?.next !== null);
+			const quietSeconds = isTimerSet ? quietSecondsWithTimer : quietSecondsWithoutTimer;
+			cloud.isThrottled = cloud.skipsIdleCycles && world.now - this.#lastNoteAt > quietSeconds;
+			if (world.now % 300 === 0) clearCaches();
+			await cloud.time.runUntil(world.now + tickSeconds);
+			const hasHub = world.hasQuorum('management');
+			const readsNova = hasHub && !wasNovaAway(world, 0) && !history('masakari-away').isTrue;
+			history('quorum').set(hasHub && world.hasQuorum('storage'));
+			history('nova-times-out').set(world.nova.answerSeconds > 10);
+			history('nova-unreadable').set(
+				history('nova-away').isTrue ||
+					world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
+			);
+			for (const host of world.hosts)
+				history('shown-alive', host).set(readsNova && history('heard', host).isTrue);
+			watchWriters(world, verdicts);
+			if (!this.#isRepairing) watchOutages(world, verdicts);
+		}
+	}
+
+	#runFor(seconds: number): Promise<void> {
+		const until = this.#world.now + seconds;
+		return this.#runWhile(() => this.#world.now < until);
+	}
+
+	/** Returns null if the play was stopped first. */
+	async #runUntilDone<T>(work: Promise<T>): Promise<T | null> {
+		const results: T[] = [];
+		void work.then((result) => results.push(result));
+		await this.#runWhile(() => results.length === 0);
+		return results[0] ?? null;
+	}
+
+	#settle(): Promise<void> {
+		const world = this.#world;
+		let evacuatedAt = world.now;
+		return this.#runWhile(() => {
+			const { lastStepAt } = this.#script;
+			if (world.isEvacuating() && !world.history('engine-away').isTrue) evacuatedAt = world.now;
+			const calmAt = Math.max(evacuatedAt, this.#verdicts.grewAt, lastStepAt) + calmSeconds;
+			return world.now < Math.min(lastStepAt + settleSeconds, calmAt);
+		});
+	}
+
+	// The operator
+
+	async #inspect(): Promise<readonly Finding[]> {
+		const world = this.#world;
+		const { desk } = world;
+		const findings =
+			desk && !this.#isStopped && (await this.#runUntilDone(world.programs.readFindings(desk)));
+		if (!findings) return [];
+		judgeFindings(world, this.#verdicts, findings);
+		// Only one controller has watches here.
+		for (const { level, code, text } of findings.filter((one) => one.code !== 'watch-dead'))
+			this.#write(`finding, level ${level} [${code}] ${text}`);
+		return findings;
+	}
+
+	/** The repair takes a third of the time, so it is not played after a plain evacuation. */
+	#hasUnusualLeftover(host: string): boolean {
+		const { history } = this.#world;
+		const isPlain = history('evacuation-finished', host).was() && !history('kv-lost').was();
+		return history('blocked', host).isTrue || (history('forced-down', host).isTrue && !isPlain);
+	}
+
+	/** Starts the dead hosts and the stopped VMs, and runs `return` wherever a finding says so. */
+	async #repair(): Promise<void> {
+		const world = this.#world;
+		const { nova, history } = world;
+		const needsReboot = (host: string) =>
+			history('running', host).isTrue &&
+			(nova.awaitsCleanUp(host) ||
+				(history('blocked', host).isTrue && nova.copiesOn(host).length > 0));
+		this.#isRepairing = true;
+		this.#note('-- the operator repairs the hosts');
+		this.#script.endFaults(() => false);
+		world.doomedActions.clear();
+		for (const { name } of world.machines) {
+			if (needsReboot(name)) world.shutDown(name, 'booting');
+			else world.powerOn(name);
+		}
+		await this.#runFor(world.has('fast-boot') ? 150 : 255);
+		for (const host of world.hosts) if (!world.isEvacuating(host)) world.startVms(host);
+		await this.#runFor(45);
+		const findings = await this.#inspect();
+		const isFit = (host: string) =>
+			history('heard', host).age > 60 && !needsReboot(host) && !world.isEvacuating();
+		const named = world.hosts.filter(
+			(host) => isFit(host) && findings.some(({ fix }) => fix === `hostmonitor return ${host}`),
+		);
+		await this.#runUntilDone(Promise.all(named.map((host) => world.command(['return', host]))));
+		if (!this.#isStopped) for (const host of named) judgeReturn(world, this.#verdicts, host);
+	}
+}

@@ -1,0 +1,22 @@
+/**
+ * `npm run search` bundles `search.ts`, which then runs much faster. Its header has the options.
+ * `MUTANT=NAME` first breaks the product as that row of `mutations/mutants.yaml` says.
+ */
+
+import { mutate, readMutants } from '#test/mutations/table.ts';
+import { readSources } from '#test/support/repository.ts';
+import { runBundled } from '#test/support/simulator/bundle.ts';
+
+function changedFileOf(name: string) {
+	const mutant = readMutants().find((row) => row.name === name);
+	if (!mutant) throw new Error(`no mutant is called ${name}`);
+	return mutate(mutant, readSources());
+}
+
+const { MUTANT } = process.env;
+const changed = MUTANT ? changedFileOf(MUTANT) : undefined;
+process.exitCode = await runBundled(
+	'test/simulated/search/search.ts',
+	process.argv.slice(2),
+	changed,
+);

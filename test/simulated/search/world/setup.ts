@@ -1,0 +1,64 @@
+/** Turns the setup of a story into the product's configuration, and into the settings of its cloud. */
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Cloud } from '#cli/simulator/cloud.ts';
+import { loadConfig } from '#core/io/load-config.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { type Feature, networks, type Setup } from '../story.ts';
+
+const configs = new Map<string, Config>();
+
+/** Uses the product's own parser and defaults. */
+export async function loadConfigFor({
+	fencing: mode,
+	features,
+}: Pick<Setup, 'fencing' | 'features'>): Promise<Config> {
+	const text = JSON.stringify({
+		networks: Object.fromEntries(
+			networks.map((name) => [name, { http_addr: `unix:///run/consul/${name}.sock` }]),
+		),
+		masakari: { cloud: 'monitor' },
+		fencing: {
+			mode,
+			kdump: features.includes('kdump'),
+			...(features.includes('block') && { block: 'storage' }),
+			...(features.includes('block-after') && { block_after: '5m' }),
+		},
+		...(features.includes('long-grace') && { grace_period: '110s' }),
+		hosts: { servers: features.includes('converged') },
+		...(features.includes('auto-return') && { return_to_service: 'auto' }),
+		...(features.includes('local-disks') && { vm_disks: 'ask' }),
+	});
+	const known = configs.get(text);
+	if (known) return known;
+	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-search-'));
+	const file = join(directory, 'hostmonitor.yaml');
+	writeFileSync(file, text);
+	const config = await loadConfig(file).finally(() => rmSync(directory, { recursive: true }));
+	configs.set(text, config);
+	return config;
+}
+
+export function applySetup(cloud: Cloud, { features }: Setup): void {
+	const { hosts, controllers, nova, engine, power } = cloud;
+	const has = (feature: Feature) => features.includes(feature);
+	const [first = '', second = ''] = hosts;
+	for (const name of [...hosts, ...controllers.map((controller) => controller.name)]) {
+		const machine = cloud.machine(name);
+		machine.bootSeconds =
+			(has('fast-boot') ? 45 : 150) + cloud.randomOf(`machine ${name}`).between(0, 10);
+		if (has('crash-kernel-on-all-networks')) machine.crashKernelNetworks = networks;
+	}
+	nova.resumesVms = has('resumes-vms');
+	if (has('rare-heartbeats')) [nova.reportSeconds, nova.downSeconds] = [60, 180];
+	if (has('slow-evacuations')) nova.moveSeconds = 90;
+	for (const vm of nova.vms)
+		vm.hasLocalDisk = has('local-disks') && [first, second].includes(vm.host);
+	engine.waitSeconds = has('no-wait') ? 1 : 180;
+	engine.waitsForVms = !has('masakari-finishes-at-once');
+	if (has('wrong-bmc')) power.wrongBmcs.set(first, second);
+	if (has('shared-bmc'))
+		for (const host of hosts.slice(0, 3)) power.singleLoginDevices.set(host, 'pdu');
+}

@@ -1,0 +1,315 @@
+/**
+ * The ground truth of a story: a simulated cloud with the story's setup, and the history of all that
+ * was true in it. It knows no rule of the product.
+ */
+
+import { acknowledge } from '#cli/operate/incidents.ts';
+import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
+import { recover } from '#cli/operate/recover.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { shuttingDown } from '#cli/operate/shutting-down.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import type { Action } from '#cli/simulator/journal.ts';
+import type { Machine } from '#cli/simulator/machine.ts';
+import { noFaults } from '#cli/simulator/process.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import { isUnfinished, type VirtualRow } from '#cli/simulator/virtual-masakari.ts';
+import type { VirtualNova, VirtualVm } from '#cli/simulator/virtual-nova.ts';
+import type { QueuedEvent } from '#core/model/event.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import {
+	controllersOf,
+	type Feature,
+	hostsOf,
+	networks,
+	type Setup,
+	type Story,
+} from '../story.ts';
+import type { HostTrait } from '../vocabulary.ts';
+import { createHistory, type Happening } from './history.ts';
+import { applySetup } from './setup.ts';
+
+const commands = {
+	acknowledge,
+	maintenance,
+	pause,
+	resume,
+	recover,
+	return: returnHost,
+	'shutting-down': shuttingDown,
+};
+export type CommandLine = readonly [keyof typeof commands, ...string[]];
+
+/** An event as its receiver gets it. `hosts` are all that it is about. */
+export interface SentEvent
+	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'powered_off'> {
+	readonly at: number;
+	readonly hosts: readonly string[];
+}
+
+/** Is told what happens in a world. */
+export interface Listener {
+	onAction(action: Action, host: string, sentAt: number): void;
+	onHappening(happening: Happening, host: string): void;
+	onEvent(event: SentEvent): void;
+	onNote(text: string): void;
+}
+
+const everyPostIsIrregular = { ...noFaults, irregularAnswer: 1 };
+/** How often tenants create a VM on a host that has none. */
+const newVmSeconds = 60;
+
+export class World {
+	readonly setup: Setup;
+	readonly hosts: readonly string[];
+	readonly controllers: readonly string[];
+	readonly cloud: Cloud;
+	readonly nova: VirtualNova;
+	readonly machines: readonly Machine[];
+	readonly programs: Programs;
+	readonly history = createHistory(() => this.now);
+	readonly events: SentEvent[] = [];
+	/** The VMs that serve nobody: since when, and on which host that began. */
+	readonly downVms = new Map<VirtualVm, { readonly since: number; readonly host: string }>();
+	/** The next process that acts on one of these hosts is killed. */
+	readonly doomedActions = new Set<string>();
+	processes = 0;
+	readonly #listener: Listener;
+
+	/** With `isExact`, no idle cycle is skipped, and all controllers have watches. That is slower. */
+	constructor({ seed, setup }: Story, config: Config, listener: Listener, isExact: boolean) {
+		[this.#listener, this.setup] = [listener, setup];
+		[this.hosts, this.controllers] = [hostsOf(setup), controllersOf(setup)];
+		const cloud = new Cloud(seed, this.hosts, config.settings, this.controllers);
+		[this.cloud, this.nova] = [cloud, cloud.nova];
+		cloud.skipsIdleCycles = !isExact;
+		// One controller with watches keeps the product's pace, and each further one costs time.
+		for (const [i, controller] of cloud.controllers.entries())
+			controller.hasWatches = isExact || i === seed % setup.controllers;
+		cloud.observerOf = () => {
+			this.processes++;
+			return {};
+		};
+		cloud.networks.randomOf = (node) => cloud.randomOf(`gossip ${node}`);
+		cloud.power.bmcReading = (host, controller) =>
+			this.history('bmc-silent', host).isTrue || !this.hasLink(controller, 'management')
+				? 'nothing'
+				: 'on';
+		this.machines = [...new Set([...this.hosts, ...this.controllers])].map((name) =>
+			cloud.machine(name),
+		);
+		applySetup(cloud, setup);
+		this.programs = new Programs(cloud, config);
+		this.programs.startChecks((event) => this.#receive(event));
+		this.#follow();
+		this.#createVms();
+		for (const { name } of this.machines) this.#record(name);
+	}
+
+	// Recording
+
+	#follow(): void {
+		const { history, cloud } = this;
+		cloud.journal.on('change', (name) => this.#record(name));
+		cloud.journal.on('action', (action, host, sentAt) => {
+			if (action !== 'power-off' || this.machine(host).state !== 'off') {
+				this.#listener.onAction(action, host, sentAt);
+				history(action, host).mark();
+			}
+			if (action === 'power-off') history('power-off-sent', host).mark();
+			if (this.doomedActions.delete(host))
+				for (const name of this.controllers) cloud.killProcesses(name);
+		});
+		cloud.journal.on('happening', (happening, name) => {
+			if (happening === 'boot') history('shut-down', name).set(false);
+			this.#record(name);
+			if (happening !== 'stop') this.#announce(happening, name);
+		});
+	}
+
+	#announce(happening: Happening, name: string): void {
+		this.history(happening, name).mark();
+		this.#listener.onHappening(happening, name);
+	}
+
+	#receive({ kind, level, code, text, host, group, powered_off }: QueuedEvent): void {
+		const hosts = group ? [...group.hosts, ...group.ended] : host ? [host] : [];
+		const event = {
+			at: this.now,
+			kind,
+			level,
+			code,
+			text,
+			hosts,
+			...(powered_off !== undefined && { powered_off }),
+		};
+		this.events.push(event);
+		this.#listener.onEvent(event);
+	}
+
+	/** Records the conditions of a machine, and of the VMs. */
+	#record(name: string): void {
+		const { history, nova, cloud, now } = this;
+		const { state, announcesDump } = this.machine(name);
+		history('running', name).set(state === 'running');
+		history('stopped', name).set(state !== 'running');
+		history('off', name).set(state === 'off');
+		history('without-disks', name).set(!cloud.ceph.isReachedBy(name));
+		history('announces-dump', name).set(announcesDump);
+		if (!this.hosts.includes(name)) return;
+		history('heard', name).set(nova.sendsHeartbeats(name));
+		history('has-vms', name).set(nova.vmsOn(name).length > 0);
+		history('forced-down', name).set(nova.serviceOf(name).flags.isForcedDown);
+		history('blocked', name).set(cloud.ceph.isBlocked(name));
+		for (const vm of nova.vms) {
+			const isServing = vm.copies.get(vm.host)?.isBroken === false && nova.canWrite(vm.host);
+			if (isServing || vm.status === 'DELETED') this.downVms.delete(vm);
+			else if (!this.downVms.has(vm)) this.downVms.set(vm, { since: now, host: vm.host });
+		}
+	}
+
+	/** Makes the cloud's services follow the faults that the story's steps hold. */
+	applyFaults(): void {
+		const { cloud, history, nova } = this;
+		nova.isAway = history('nova-away').isTrue;
+		nova.isBrokerAway = history('rabbitmq-away').isTrue;
+		cloud.engine.isAway = history('engine-away').isTrue;
+		cloud.ceph.isAway = history('ceph-monitors-away').isTrue;
+		cloud.ceph.canWrite = !history('ceph-cannot-write').isTrue;
+		for (const controller of cloud.controllers) {
+			const { name } = controller;
+			controller.reachesMasakari =
+				this.hasLink(name, 'management') && !history('masakari-away').isTrue;
+			nova.lostByControllers[history('controller-loses-nova', name).isTrue ? 'add' : 'delete'](
+				name,
+			);
+		}
+		// Without its broker, Masakari stores a notification, and does not answer.
+		const refuses = history('masakari-refuses').isTrue;
+		cloud.masakari.irregularAnswers = [{ status: refuses ? 503 : null, isStored: !refuses }];
+		const faults = refuses || nova.isBrokerAway ? everyPostIsIrregular : noFaults;
+		cloud.faults = () => faults;
+		for (const { name } of this.machines) cloud.journal.emit('change', name);
+	}
+
+	/** Tenants create VMs, so a host that Nova takes for usable does not stay empty. */
+	#createVms(): void {
+		const { nova, cloud } = this;
+		cloud.time.after(newVmSeconds, () => this.#createVms());
+		for (const host of this.hosts) {
+			if (nova.vmsOn(host).length > 0 || !nova.isSchedulable(host) || !nova.canStartVms(host))
+				continue;
+			nova.addVm(host);
+			cloud.journal.emit('change', host);
+			this.#announce('new-vm', host);
+		}
+	}
+
+	// Queries
+
+	get now(): number {
+		return this.cloud.time.seconds;
+	}
+
+	has(feature: Feature): boolean {
+		return this.setup.features.includes(feature);
+	}
+
+	hasLink(machine: string, network: string): boolean {
+		return !this.history('link-down', machine, network).isTrue;
+	}
+
+	machine(name: string): Machine {
+		return this.cloud.machine(name);
+	}
+
+	lastReportOf(host: string): VirtualRow | undefined {
+		return this.cloud.masakari.rows.findLast((row) => row.host === host && row.event === 'STOPPED');
+	}
+
+	/** Whether any notification of a failure, or one of this host, is unfinished. */
+	isEvacuating(host?: string): boolean {
+		return this.cloud.masakari.rows.some(
+			(row) => row.host === (host ?? row.host) && row.event === 'STOPPED' && isUnfinished(row),
+		);
+	}
+
+	/** Returns the controllers whose agents work on these networks. */
+	workingControllers(on = ['management']): string[] {
+		return this.controllers.filter((name) =>
+			on.every((network) => !this.cloud.networks.on(network).isCut(name)),
+		);
+	}
+
+	hasQuorum(network: string): boolean {
+		const isMajority = 2 * this.workingControllers([network]).length > this.controllers.length;
+		return isMajority && !this.history('consul-stalls', network).isTrue;
+	}
+
+	traitsOf(host: string): HostTrait[] {
+		const { state } = this.machine(host);
+		const { isEnabled, isForcedDown } = this.nova.serviceOf(host).flags;
+		const vms = this.nova.vmsOn(host);
+		const traits: Record<HostTrait, boolean> = {
+			powered: state !== 'off',
+			running: state === 'running',
+			'down-with-vms': state !== 'running' && vms.length > 0,
+			dead: state === 'off' || state === 'hung',
+			paged: this.events.some(({ level, hosts }) => level === 'critical' && hosts.includes(host)),
+			evacuated: this.nova.awaitsCleanUp(host),
+			disabled: !isEnabled || isForcedDown,
+			'out-of-service': state === 'running' && (!isEnabled || isForcedDown),
+			'has-stopped-vms': state === 'running' && vms.some((vm) => this.downVms.has(vm)),
+		};
+		return (Object.keys(traits) as HostTrait[]).filter((trait) => traits[trait]);
+	}
+
+	/** Logs a change that no step begins or ends, so that no cycle after it is skipped. */
+	note(text: string): void {
+		this.#listener.onNote(text);
+	}
+
+	// The operator
+
+	/** The controller that an operator would log in to. */
+	get desk(): string | undefined {
+		const working = this.workingControllers();
+		return working.find((name) => !this.history('clock-wrong', name).isTrue) ?? working[0];
+	}
+
+	/** Runs `hostmonitor`, and resolves with whether it succeeded. */
+	async command([name, ...argv]: CommandLine, controller = this.desk): Promise<boolean> {
+		const { ok, text } = controller
+			? await this.programs.runCommand(controller, commands[name], argv)
+			: { ok: false, text: 'no controller runs' };
+		const line = [name, ...argv].join(' ');
+		this.note(`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`);
+		return ok;
+	}
+
+	/** Presses the power button, or the reset button of a machine that hangs. */
+	powerOn(name: string): void {
+		const machine = this.machine(name);
+		const isDead = machine.state === 'off' || machine.state === 'hung';
+		if (isDead && !this.history('power-loss', name).isTrue) machine.enter('booting');
+	}
+
+	/** Shuts a machine down cleanly. A host's agents leave, and a controller announces it. */
+	shutDown(name: string, then: 'booting' | 'off'): void {
+		const machine = this.machine(name);
+		if (machine.state !== 'running') return;
+		this.history('shut-down', name).set(true);
+		if (this.controllers.includes(name)) void this.command(['shutting-down'], name);
+		else if (networks.every((network) => !this.cloud.networks.on(network).isCut(name)))
+			this.history('left', name).mark();
+		machine.shutDown(then);
+	}
+
+	/** Starts or hard-reboots the VMs of a host that do not serve. */
+	startVms(host: string): void {
+		const { nova, downVms } = this;
+		if (!nova.canStartVms(host) || nova.isAway) return;
+		for (const vm of nova.vmsOn(host))
+			if (downVms.has(vm) && vm.status !== 'REBUILD') nova.startVm(vm);
+	}
+}

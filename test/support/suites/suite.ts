@@ -1,0 +1,48 @@
+/** What describes a test suite. `table.ts` has the suites themselves. */
+
+/**
+ * When a suite runs without being named. Each tier includes those before it: `default` is
+ * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm run test:all`.
+ */
+export const tiers = ['default', 'ci', 'nightly'] as const;
+export type Tier = (typeof tiers)[number];
+
+/** Shell commands that prepare a suite, in the order in which they run. Each may run again. */
+export const setups = {
+	consul: 'sh scripts/setup',
+	build: 'npm run -s build',
+	prometheus: 'sh test/support/setup/prometheus',
+	receivers: 'sh test/support/setup/receivers',
+	chromium: 'sh test/support/setup/chromium',
+	fencing: 'sh test/support/setup/fencing',
+	sushy: 'sh test/support/setup/sushy',
+	ceph: 'sh test/support/setup/ceph',
+	ansible: 'sh test/support/setup/ansible',
+	machine: 'sh test/support/setup/machine',
+	namespaces: 'sh test/support/bin/partition true',
+	openstack: 'sh test/support/bin/openstack true',
+	guests: 'bash test/support/setup/guests',
+	masakari22: 'MASAKARI=22 sh test/support/bin/openstack true',
+	newConsul: 'sh scripts/setup-consul 1.14.11 true',
+	actionlint: 'sh test/support/setup/actionlint',
+} as const;
+export type Setup = keyof typeof setups;
+
+export interface Suite {
+	readonly proves: string;
+	readonly tier: Tier;
+	readonly setup: readonly Setup[];
+	/** A shell command, run in the repository's root. Arguments after `--` are appended. */
+	readonly command: string;
+	/** Replaces `command` in CI. `QUICK=1` skips the tests that are marked as slow. */
+	readonly commandInCi?: string;
+	/** Prefixes of the paths whose change selects the suite for `--changed`. */
+	readonly covers: readonly string[];
+	/**
+	 * A suite on real clusters mostly waits, and this many cores are reserved for it. A suite that
+	 * only computes has `spare`: it runs at a low priority, on what the others leave.
+	 */
+	readonly cores: number | 'spare';
+	/** Suites with the same value never run at the same time. */
+	readonly exclusive?: 'hosts' | 'openstack';
+}

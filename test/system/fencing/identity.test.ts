@@ -1,0 +1,83 @@
+/** Tests that swapped IPMI BMCs are found and not used, with ipmi_sim, ipmitool and real Consul. */
+
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { openBmcOwners } from '#core/io/fence/bmc-owner.ts';
+import { loadFencing } from '#core/io/load-config.ts';
+import { inDirectory } from '#test/fixtures/samples/config.ts';
+import { runBundle } from '#test/support/bundle.ts';
+import { startInstalledCloud } from '#test/support/clusters/installed-cloud.ts';
+import { notifiedIncident } from '#test/support/clusters/notifications.ts';
+import { type BmcIdentity, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+
+const file = inDirectory('fencing.yaml');
+const n1 = { uuid: '4c4c4544-0042-3510-8052-b4c04f4d4e31', serial: 'B5RMN31' };
+const n2 = { uuid: '4c4c4544-0042-3510-8052-b4c04f4d4e32', serial: 'B5RMN32' };
+const strangeUuid = '30373237-3132-5a43-3235-313130335450';
+
+async function startBmcOf(t: TestContext, identity: BmcIdentity) {
+	const bmc = await startBmc(undefined, undefined, undefined, identity);
+	t.after(bmc.close);
+	return bmc;
+}
+
+/** What the BMC in the entry of n1 reports, further options of that entry, and its owner. */
+const rows: Record<string, [BmcIdentity, object, string | null | undefined]> = {
+	'a GUID needs neither ipmitool nor a login': [n2, { ipmitool_path: '/missing' }, 'n2'],
+	'the GUID of a bridged target is read by ipmitool': [{ uuid: n1.uuid }, { target: '0x20' }, 'n1'],
+	"with nobody's GUID the serial number decides": [{ ...n2, uuid: strangeUuid }, {}, 'n2'],
+	"with nobody's GUID and no FRU a BMC is nobody's": [{ uuid: strangeUuid }, {}, null],
+	'a refused login says nothing': [{ ...n2, uuid: strangeUuid }, { password: 'wrong' }, undefined],
+};
+for (const [title, [identity, options, owner]] of Object.entries(rows)) {
+	test(title, async (t) => {
+		const bmc = await startBmcOf(t, identity);
+		writeFencingFile(
+			file,
+			{ n1: { ...bmc.options, ...options }, n2: { ip: '127.0.0.2' } },
+			{ n1, n2 },
+		);
+		const { owners, read } = openBmcOwners(loadFencing(file));
+		await read('n1', { timeoutMs: 30_000, signal: t.signal });
+		assert.equal(owners.get('n1'), owner);
+	});
+}
+
+test('swapped BMCs are critical, and cut no power until they are corrected (I10)', async (t) => {
+	const [first, second] = [await startBmcOf(t, n1), await startBmcOf(t, n2)];
+	writeFencingFile(file, { n1: second.options, n2: first.options }, { n1, n2 });
+	const cloud = await startInstalledCloud(
+		{ computes: ['n1', 'n2'] },
+		{ fencing: { mode: 'power-off', file, timeout: '30s' } },
+	);
+	t.after(() => cloud.close());
+	const [controller = assert.fail()] = cloud.controllers;
+	const run = (program: string, args: string[], on = controller) =>
+		runBundle(program, [...args, '--config', join(on.dir, 'hostmonitor.yaml')], '');
+
+	const validated = await run('scripts/hostmonitor', ['validate', '--bmcs']);
+	assert.equal(validated.exitCode, 69, validated.all);
+	assert.match(validated.stderr, /n1 .* n2.*\[bmc-foreign\]\n.*n2 .* n1.*\[bmc-foreign\]/);
+	const checked = await run('checks/fencing', []);
+	assert.match(checked.stdout, findingLinePattern('bmc-foreign', 2, 'n1'));
+
+	await cloud.host('n1').kill();
+	await cloud.untilCheckMatches(controller, findingLinePattern('held-by-power', 2, 'BMC of n2'));
+	const recovered = await run('scripts/hostmonitor', [
+		'recover',
+		'n1',
+		'--yes',
+		'--reason',
+		'test',
+	]);
+	assert.equal(recovered.exitCode, 0, recovered.all);
+	await cloud.untilCheckMatches(controller, findingLinePattern('not-reported-yet', 2, 'BMC of n2'));
+	assert.deepEqual([first.powerOffCount(), second.powerOffCount()], [0, 0]);
+
+	writeFencingFile(file, { n1: first.options, n2: second.options }, { n1, n2 });
+	for (const one of cloud.controllers) await run('checks/fencing', [], one);
+	await cloud.until('n1 reported', notifiedIncident('n1'));
+	assert.deepEqual([first.power(), second.powerOffCount()], ['off', 0]);
+});

@@ -1,0 +1,60 @@
+/** Compares the table of known fence agents with the metadata of Debian's. */
+
+import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { execa } from 'execa';
+import { knownAgents } from '#core/schema/files/known-agents.ts';
+import { agentModulePath, fencingToolsDir } from '#test/support/fence/bmc.ts';
+
+const folder = join(fencingToolsDir, 'usr/sbin');
+const installed = readdirSync(folder).filter((name) => name.startsWith('fence_'));
+
+/** Two are no Python, and two need a SOAP library that is not unpacked. */
+const withoutMetadata = ['fence_ack_manual', 'fence_kdump', 'fence_ovh', 'fence_vmware_soap'];
+
+/** Forks for each agent, which is ten times as fast as starting Python for each. */
+const printMetadata = `
+import fencing, os, requests, runpy, sys
+for path in sys.argv[1:]:
+    if os.fork() == 0:
+        sys.argv = [path, '-o', 'metadata']
+        runpy.run_path(path, run_name='__main__')
+        sys.exit()
+    os.wait()
+    print('\\0', flush=True)
+`;
+
+test('the table has exactly the installed agents', () => {
+	assert.deepEqual([...knownAgents.keys()].sort(), installed.toSorted());
+});
+
+test('each agent has the options that the table names, and requires no other selector', async () => {
+	const names = installed.filter((name) => !withoutMetadata.includes(name));
+	const args = ['-W', 'ignore', '-c', printMetadata, ...names.map((name) => join(folder, name))];
+	const { stdout } = await execa('/usr/bin/python3', args, {
+		env: { PYTHONPATH: agentModulePath },
+	});
+	const selectsNothing = /^(action|username|apikey|token|crn|region|vmtype)$/;
+	const differences = names.flatMap((name, index) => {
+		const xml = stdout.split('\0')[index] ?? '';
+		const { required, optional, guess, guessesWith } = knownAgents.get(name) ?? assert.fail(name);
+		const selectors = [...required, ...optional];
+		const parameters = [...xml.matchAll(/<parameter name="([\w.]+)"([^>]*)>/g)];
+		const all = parameters.map(([, option]) => option);
+		const needed = parameters.flatMap(([, option = '', rest = '']) =>
+			rest.includes('required="1"') && !rest.includes('deprecated') ? [option] : [],
+		);
+		const guessOption = guessesWith?.source.match(/\w+/) ?? [];
+		const isUsed = !guess || guessesWith !== undefined;
+		return [
+			...[...selectors, ...guessOption].filter((option) => !all.includes(option)),
+			...needed.filter(
+				(option) => isUsed && !selectors.includes(option) && !selectsNothing.test(option),
+			),
+			...(isUsed && !xml.includes('<action name="status"') ? ['status'] : []),
+		].map((what) => `${name}: ${what}`);
+	});
+	assert.deepEqual(differences, []);
+});

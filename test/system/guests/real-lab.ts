@@ -1,0 +1,128 @@
+/** Runs the stories with real guests. They share one cloud, and each gets a new guest. */
+
+import assert from 'node:assert/strict';
+import { after, type TestContext } from 'node:test';
+import { defaultTimeoutMs, eventually } from '#test/support/eventually.ts';
+import type { ComputeHost } from '#test/support/guests/compute-host.ts';
+import { type Lab as RealCloud, startLab } from '#test/support/guests/lab.ts';
+import { slowDownNova } from '#test/support/guests/slow-nova.ts';
+import { whilePaused } from '#test/support/openstack/service.ts';
+import { readStoredNotifications } from '#test/support/openstack/with-consul.ts';
+import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
+
+let started: Promise<RealCloud> | undefined;
+let storiesBegun = 0;
+after(async () => {
+	await (await started)?.close();
+});
+
+/** The second are those of Ceph's guide for OpenStack until 2017. */
+const [currentCaps, oldCaps] = [
+	['mon', 'profile rbd', 'osd', 'profile rbd pool=vms'],
+	['mon', 'allow r', 'osd', 'allow class-read object_prefix rbd_children, allow rwx pool=vms'],
+];
+
+function openHost({ nets, ceph }: RealCloud, host: ComputeHost): LabHost {
+	const { name, boot, hang, losePower, bmc, machine, libvirtd, novaCompute } = host;
+	const earlierPowerOffs = bmc.powerOffCount();
+	return {
+		...{ name, boot, hang, losePower },
+		isOff: () => bmc.power() === 'off' && !machine.isOn(),
+		countPowerOffs: () => bmc.powerOffCount() - earlierPowerOffs,
+		setBmcSilent: (isSilent) => (isSilent ? bmc.pause() : bmc.resume()),
+		cut: (network) => nets.cut(name, ...(network ? [network] : [])),
+		reconnect: (network) => nets.reconnect(name, ...(network ? [network] : [])),
+		killLibvirt: () => libvirtd.kill(),
+		restartNovaCompute: async () => {
+			await novaCompute.kill();
+			await novaCompute.start();
+		},
+		hasDomains: async () => (await machine.run('virsh', 'list', '--all', '--name')).trim() !== '',
+		hasCephSession: async () => {
+			const readSessions = (mon: string) => ceph.run('ceph', 'tell', `mon.${mon}`, 'sessions');
+			const sessions = await Promise.all(['a', 'b', 'c'].map(readSessions));
+			return sessions.join().includes(`"${host.storageAddress}:`);
+		},
+	};
+}
+
+async function bootGuest(cloud: RealCloud, host: ComputeHost): Promise<LabGuest> {
+	const { nova, ceph, openstack } = cloud;
+	const { id, disk, untilWrite, readDisk } = await cloud.bootGuest(host);
+	const rbd = async (...args: string[]) => void (await ceph.run('rbd', ...args));
+	return {
+		untilWrite,
+		readDisk,
+		readHost: async () => (await nova.readVm(id)).host,
+		hardReboot: async () => {
+			const url = `${openstack.novaUrl}/servers/${id}/action`;
+			await openstack.rest('POST', url, { reboot: { type: 'HARD' } });
+		},
+		removeExclusiveLock: () =>
+			rbd('feature', 'disable', disk, 'fast-diff', 'object-map', 'exclusive-lock'),
+		delete: async () => {
+			await rbd('rename', disk, `${disk}-kept`);
+			await nova.deleteAllVms();
+		},
+	};
+}
+
+/** The hosts take turns, because Masakari refuses a second notification for three minutes. */
+export async function openLab(t: TestContext, settings: LabSettings): Promise<Lab> {
+	started ??= startLab(settings.monitoring);
+	const cloud = await started;
+	const { controllers, openstack, ceph, nova } = cloud;
+	const host = cloud.hosts[storiesBegun++ % cloud.hosts.length] ?? assert.fail();
+	const neighbour = cloud.hosts[storiesBegun % cloud.hosts.length] ?? assert.fail();
+	const named = (one?: LabHost) => (one?.name === neighbour.name ? neighbour : host);
+	let isReturned = false;
+	t.after(async () => {
+		await cloud.deleteGuests();
+		for (const { bmc } of cloud.hosts) bmc.resume();
+		// After a story that has failed halfway, so that the next ones have all hosts.
+		if (isReturned) return;
+		await host.boot();
+		await cloud.returnToService(host);
+	});
+	await cloud.configure(settings.monitoring, settings.masakariWaitSeconds ?? 0);
+	await cloud.untilProtected(host);
+	const setCaps = (caps: readonly string[]) =>
+		ceph.run('ceph', 'auth', 'caps', 'client.nova', ...caps);
+	const countAllNotifications = async () =>
+		(await readStoredNotifications(openstack)).filter(({ event }) => event === 'STOPPED').length;
+	const earlierNotifications = await countAllNotifications();
+	const earlierEvents = controllers.readEvents().length;
+	return {
+		host: openHost(cloud, host),
+		neighbour: openHost(cloud, neighbour),
+		bootGuest: (one) => bootGuest(cloud, named(one)),
+		now: Date.now,
+		until: (what, find, timeoutMs = defaultTimeoutMs) =>
+			eventually(find, { what, everyMs: 1000, timeoutMs }),
+		setMayBlocklist: async (mayBlocklist) => {
+			if (!mayBlocklist) t.after(() => setCaps(currentCaps));
+			await setCaps(mayBlocklist ? currentCaps : oldCaps);
+		},
+		isBlocked: async () => (await ceph.blocked()).length > 0,
+		slowDownNova: async (delayMs) => t.after(await slowDownNova(openstack.site, delayMs)),
+		untilService: async (status, state) => void (await nova.untilService(host.name, status, state)),
+		whileMasakariWaits: async (during) => {
+			const isDisabled = `select 1 from services where host = '${host.name}' and disabled`;
+			await eventually(async () => (await openstack.sql('nova', isDisabled))[0], { everyMs: 500 });
+			await whilePaused(openstack.service('masakari-engine'), during);
+		},
+		countNotifications: async () => (await countAllNotifications()) - earlierNotifications,
+		untilStored: controllers.until,
+		readEvents: () => controllers.readEvents().slice(earlierEvents),
+		readStatus: controllers.readStatus,
+		runFencingCheck: () => controllers.runCheck('fencing'),
+		renewForecast: () => controllers.runCheck('room'),
+		// It would wait for minutes by itself.
+		tryToReturn: async () =>
+			(await controllers.hostmonitor(['return', host.name], 40_000)).exitCode === 0,
+		returnToService: async (one) => {
+			await cloud.returnToService(named(one));
+			isReturned = true;
+		},
+	};
+}

@@ -1,0 +1,184 @@
+/** Runs the stories of the real guests on the simulator. Its time passes while a story waits. */
+
+import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import { returnHost } from '#cli/operate/return.ts';
+import { status } from '#cli/operate/status.ts';
+import { addressOn } from '#cli/simulator/agent.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import type { QueuedEvent } from '#core/model/event.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+import { type DiskRecord, judgeDisk } from '#test/support/guests/disk.ts';
+import { isStored, type Write } from '#test/support/guests/guest.ts';
+import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
+
+const [name, neighbour, controller] = ['compute-1', 'compute-2', 'c1'];
+/** The longest wait of the real lab. */
+const timeoutSeconds = 480;
+
+function untilOn({ time, bugs }: Cloud): Lab['until'] {
+	return async (what, find) => {
+		for (const end = time.seconds + timeoutSeconds; time.seconds < end; ) {
+			assert.deepEqual(bugs, []);
+			const found = await find();
+			if (found) return found;
+			await time.runUntil(time.seconds + 1);
+		}
+		assert.fail(`${what} did not come true within ${timeoutSeconds} s`);
+	};
+}
+
+/** Lets time pass until a simulated process has ended. */
+async function finish<T>({ time }: Cloud, work: Promise<T>): Promise<T> {
+	const results: T[] = [];
+	void work.then((result) => results.push(result));
+	while (results.length === 0) await time.runUntil(time.seconds + 1);
+	return work;
+}
+
+function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost {
+	const { nova, ceph, networks, time, journal } = cloud;
+	const machine = cloud.machine(name);
+	let powerOffs = 0;
+	// A fence agent sends nothing to a host that is off.
+	journal.on(
+		'action',
+		(action, host) =>
+			action === 'power-off' && host === name && machine.state !== 'off' && powerOffs++,
+	);
+	const reconnect = async (network?: string) => {
+		const isCut = (one: string) => networks.on(one).has(name, 'link');
+		networks.reconnect(name, (network ? [network] : networks.names).filter(isCut));
+	};
+	return {
+		name,
+		boot: async ({ resumesGuests = false } = {}) => {
+			nova.resumesVms = resumesGuests;
+			machine.enter('hung');
+			await reconnect();
+			machine.enter('running');
+			const isOver = () => machine.state === 'off' || nova.serviceOf(name).isStarted;
+			await untilOn(cloud)('the boot', isOver);
+			assert.equal(machine.state, 'running');
+		},
+		hang: async () => machine.enter('hung'),
+		losePower: async () => machine.enter('off'),
+		isOff: () => machine.state === 'off',
+		countPowerOffs: () => powerOffs,
+		setBmcSilent: (isSilent) => void silentBmcs[isSilent ? 'add' : 'delete'](name),
+		cut: async (network) => networks.cut(name, time.seconds, Infinity, network && [network]),
+		reconnect,
+		// nova-compute disables its own service. The VMs go on running.
+		killLibvirt: async () => {
+			const disabledReason = 'AUTO: Connection to libvirt lost: 1';
+			nova.editService(name, { isEnabled: false, disabledReason });
+		},
+		restartNovaCompute: async () => nova.startCompute(name),
+		hasDomains: async () => nova.copiesOn(name).length > 0,
+		hasCephSession: async () => ceph.clientsOn().includes(addressOn(ceph.network, name)),
+	};
+}
+
+/** Each copy of the VM writes once a second, as `guest.s` describes. */
+async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
+	const { nova, ceph, time } = cloud;
+	const vm = nova.vmsOn(name)[0] ?? assert.fail();
+	const [writes, records]: [Write[], DiskRecord[]] = [[], []];
+	const ids = new Map<object, number>();
+	const write = () => {
+		time.after(1, write);
+		for (const [host, state] of vm.copies) {
+			if (!ceph.isReachedBy(host)) continue;
+			const copy = ids.get(state) ?? ids.size;
+			ids.set(state, copy);
+			const [at, number, isAcknowledged] = [time.wallTimeMs, writes.length + 1, !state.isBroken];
+			const sawOtherWriter = records.at(-1)?.copy !== copy && records.some((r) => r.copy === copy);
+			writes.push({ host, copy, number, at, isAcknowledged });
+			if (isAcknowledged) records.push({ copy, number, at, sawOtherWriter });
+		}
+	};
+	const untilWrite: LabGuest['untilWrite'] = (what, condition) =>
+		untilOn(cloud)(what, () => writes.find(condition));
+	write();
+	await untilWrite('a first write', isStored);
+	return {
+		untilWrite,
+		readDisk: async () => judgeDisk(records, writes),
+		readHost: async () => vm.host,
+		hardReboot: async () => nova.startVm(vm),
+		// The simulator's disks have no lock.
+		removeExclusiveLock: async () => {},
+		delete: async () => nova.deleteVm(vm),
+	};
+}
+
+/** `GUEST_SEED` decides the delays of gossip, and the phases of the checks. */
+export async function openLab(_: TestContext, settings: LabSettings): Promise<Lab> {
+	const { monitoring, masakariWaitSeconds = 0 } = settings;
+	const isDark = monitoring === 'block-after';
+	const config = await loadConfigFor({
+		fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
+		features: [
+			...(monitoring.includes('block') ? ['block' as const] : []),
+			...(isDark ? ['block-after' as const] : []),
+		],
+	});
+	const seed = Number(process.env['GUEST_SEED'] ?? 1);
+	const hosts = Array.from({ length: isDark ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
+	const cloud = new Cloud(seed, hosts, config.settings);
+	const silentBmcs = new Set<string>();
+	cloud.power.bmcReading = (host) => (silentBmcs.has(host) ? 'nothing' : 'on');
+	const { nova, ceph, engine, masakari, kv, time } = cloud;
+	const [programs, until] = [new Programs(cloud, config), untilOn(cloud)];
+	const events: QueuedEvent[] = [];
+	programs.startChecks((event) => events.push(event));
+	engine.waitSeconds = masakariWaitSeconds;
+	for (const one of cloud.controllers) one.hasWatches = true;
+	await time.runUntil(60);
+	const untilService: Lab['untilService'] = async (wanted, state) => {
+		const isEnabled = () => nova.serviceOf(name).flags.isEnabled;
+		await until(
+			`${wanted} and ${state}`,
+			() => isEnabled() === (wanted === 'enabled') && nova.isUp(name) === (state === 'up'),
+		);
+	};
+	const tryToReturn = async (host = name) =>
+		(await finish(cloud, programs.runCommand(controller, returnHost, [host]))).ok;
+	return {
+		...{ until, untilService, tryToReturn },
+		host: openHost(cloud, name, silentBmcs),
+		neighbour: openHost(cloud, neighbour, silentBmcs),
+		bootGuest: (host) => bootGuest(cloud, host?.name ?? name),
+		renewForecast: async () => {},
+		now: () => time.wallTimeMs,
+		setMayBlocklist: async (mayBlocklist) => {
+			ceph.vmsMayBlocklist = mayBlocklist;
+		},
+		isBlocked: async () => ceph.isBlocked(name),
+		slowDownNova: async (delayMs) => {
+			nova.answerSeconds = delayMs / 1000;
+		},
+		whileMasakariWaits: async (during) => {
+			await until('Masakari disables the host', () => !nova.serviceOf(name).flags.isEnabled);
+			engine.isAway = true;
+			await during();
+			engine.isAway = false;
+		},
+		countNotifications: async () => masakari.stoppedNotifications.length,
+		untilStored: (what, find) =>
+			until(what, () => find(parseStored(kv.readAll().entries, kv.readAll().index))),
+		readEvents: () => events,
+		readStatus: async () =>
+			JSON.parse((await finish(cloud, programs.runCommand(controller, status, ['--json']))).text),
+		runFencingCheck: async () => {
+			for (const one of cloud.controllers) await finish(cloud, programs.readFindings(one.name));
+		},
+		returnToService: async (host) => {
+			const returned = host?.name ?? name;
+			await until(`${returned} returned`, () => tryToReturn(returned));
+			await until(`${returned} up`, () => nova.isSchedulable(returned));
+		},
+	};
+}

@@ -1,0 +1,47 @@
+/** Tests the pager texts and the fake OpenStack of the on-call exercises (`npm run night`). */
+
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { nights, pagerText } from '#dev/exercise/nights.ts';
+import { type FakeOpenStack, startFakeOpenStack } from '#test/support/stand-in/fake-openstack.ts';
+
+const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);
+let openstack: FakeOpenStack;
+before(async () => {
+	openstack = await startFakeOpenStack([...poweredHosts], 'spring', (host) =>
+		poweredHosts.has(host),
+	);
+});
+after(() => openstack?.close());
+
+const runOpenstack = (line: string, password: string | null = null) =>
+	openstack.runCommand(line.split(' '), password);
+
+for (const [name, { alert }] of Object.entries(nights)) {
+	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {
+		const text = pagerText(alert, 'compute-1');
+		assert.match(text, /^[^{}]+\n[^{}]+\nRunbook: less \+[1-9]\d* \/.*\/checks\/README\.md$/);
+	});
+}
+
+test("hostmonitor's user needs its current password, which an administrator can change", () => {
+	assert.match(runOpenstack('segment list', 'spring'), /rack-1/);
+	runOpenstack('user set --password autumn hostmonitor');
+	assert.throws(() => runOpenstack('segment list', 'spring'), /expired.*HTTP 401/);
+	assert.match(runOpenstack('segment list', 'autumn'), /rack-1/);
+});
+
+test('Nova evacuates a VM only from a dead host, and only if another host is enabled', () => {
+	assert.throws(() => runOpenstack('server evacuate vm-1'), /compute-1 is still in use/);
+	poweredHosts.delete('compute-1');
+	for (const host of ['compute-2', 'compute-3']) {
+		runOpenstack(`compute service set --disable ${host} nova-compute`);
+	}
+	assert.throws(() => runOpenstack('server evacuate vm-1'), /No valid host/);
+	runOpenstack('compute service set --enable compute-3 nova-compute');
+	runOpenstack('--os-compute-api-version 2.14 server evacuate vm-1');
+	assert.match(
+		runOpenstack('server list --host compute-3 --all-projects'),
+		/vm-1 +ACTIVE +compute-3/,
+	);
+});

@@ -1,0 +1,75 @@
+/** The pure parts of `npm run bench -- year`: the model of masakari-monitors, and the tally. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Outage } from '#dev/bench/year/faults.ts';
+import { type Outcome, type Result, tally } from '#dev/bench/year/tally.ts';
+import { openUpstreamMonitor } from '#dev/bench/year/upstream.ts';
+
+// Each poll lists the networks that are down, by their initials.
+for (const [title, sampleCount, polls, notifyingPolls] of [
+	['reports a dead host once', 1, ['', 'mts', 'mts'], [1]],
+	['reports only the loss of storage', 1, ['m', 'mt', '', 's'], [3]],
+	['reports again when another network changes', 1, ['s', 'ms'], [0, 1]],
+	['waits until all samples agree', 3, ['s', 's', '', 's', 's', 's', 's'], [5]],
+	['waits while another network flaps', 2, ['s', 'ms', 's', 's'], [3]],
+] as const) {
+	test(`the model of masakari-monitors ${title}`, () => {
+		const shouldNotify = openUpstreamMonitor(sampleCount);
+		const notified = polls.flatMap((down, i) =>
+			shouldNotify([...'mts'].map((network) => !down.includes(network))) ? [i] : [],
+		);
+		assert.deepEqual(notified, notifyingPolls);
+	});
+}
+
+/** An outage of n01 that begins at 30 s. */
+const resultOf = (outage: Partial<Outage>, outcome: Partial<Outcome>, weight = 1): Result => ({
+	sample: {
+		weight,
+		startsAt: 20,
+		outages: [{ node: 'n01', cause: 'death', after: 10, seconds: Infinity, ...outage }],
+	},
+	outcome: {
+		notifications: [],
+		poweredOff: new Set(),
+		pages: 0,
+		pagedHosts: new Set(),
+		...outcome,
+	},
+});
+const reportedAt = (at: number, host = 'n01') => ({ notifications: [{ host, at }] });
+
+test('an evacuation is needless if the link was back within 2 min, or its switch within 10', () => {
+	const { needless, behindDeadSwitch } = tally([
+		resultOf({ cause: 'blip', seconds: 20 }, { poweredOff: new Set(['n01']) }, 0.5),
+		resultOf({ cause: 'blip', seconds: 20 }, {}),
+		resultOf({ cause: 'link', seconds: 119 }, reportedAt(80), 2),
+		resultOf({ cause: 'link', seconds: 121 }, reportedAt(80)),
+		resultOf({ cause: 'switch', seconds: 599 }, reportedAt(80), 3),
+		resultOf({ cause: 'switch' }, reportedAt(80), 5),
+		resultOf({ cause: 'switch', node: 'c1' }, reportedAt(80, 'n07'), 4),
+	]);
+	assert.deepEqual(needless, { blip: 0.5, link: 2, switch: 7 });
+	assert.equal(behindDeadSwitch, 5);
+});
+
+test('dead hosts, their delays and the pages count with the weight of their sample', () => {
+	const { needless: _, ...figures } = tally([
+		resultOf({}, reportedAt(330)),
+		resultOf({}, reportedAt(50), 3),
+		resultOf({}, reportedAt(90)),
+		resultOf({}, { ...reportedAt(931), pages: 3 }, 2),
+		resultOf({ seconds: 200 }, {}),
+	]);
+	assert.deepEqual(figures, {
+		behindDeadSwitch: 0,
+		dead: 8,
+		waitedForOperator: 2,
+		waitedAlone: 2,
+		waitedWithoutPage: 2,
+		rebootedUnreported: 1,
+		seconds: { median: 20, worst: 300 },
+		pages: 6,
+	});
+});
