@@ -184,6 +184,13 @@ export class Networks {
 		});
 	}
 
+	/** Removes a host from the gossip of all servers, which do not restore it when they restart. */
+	forgetMember(host: string): void {
+		for (const { agents } of this.#clusters.values())
+			for (const agent of agents) agent.setMemberStatus([host], null);
+		this.changeCount++;
+	}
+
 	/** Injects a false gossip status for a node, which is never refuted. */
 	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;

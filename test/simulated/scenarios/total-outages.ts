@@ -21,14 +21,7 @@ const cutSitePower =
 			cloud.stopController(name, 100, 400, { isReboot: true });
 		for (const host of cloud.hosts)
 			cloud.networks.cut(host, 100, host === 'n01' ? onAt + 120 : 400);
-		// A server that restarts does not restore a dead member to its gossip.
-		cloud.time.at(400.1, () => {
-			const { networks } = cloud;
-			for (const server of networks.servers)
-				for (const on of networks.names)
-					networks.agentOf(server, on).setMemberStatus(['n01'], null);
-			networks.changeCount++;
-		});
+		cloud.time.at(400.1, () => cloud.networks.forgetMember('n01'));
 		cloud.power.bmcReading = (host) => (host === 'n01' && cloud.time.seconds < onAt ? 'off' : 'on');
 	};
 
