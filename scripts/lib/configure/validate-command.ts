@@ -7,12 +7,9 @@ import { accessSync, constants } from 'node:fs';
 import { ConfigError, ConsulError } from '#core/errors.ts';
 import { codeOf } from '#core/io/http/connection.ts';
 import { configPath, loadCephAccess, loadConfig, loadFencing } from '#core/io/load-config.ts';
-import { type Env, loadCloud } from '#core/io/openstack/credentials.ts';
-import { cacheDirProblem } from '#core/io/openstack/token-file.ts';
-import { diskTexts } from '#core/messages/capacity.ts';
 import { findingLine, textWithCode } from '#core/messages/findings.ts';
-import { countText, nameListText } from '#core/messages/text.ts';
-import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import { nameListText } from '#core/messages/text.ts';
+import { powerOffMode } from '#core/model/settings.ts';
 import { cephCapsNotes, type Note, powerOffNotes } from '#core/report/status/notes.ts';
 import { type CommandResult, parseOptions } from '#core/run.ts';
 import type { Config } from '#core/schema/files/config.ts';
@@ -22,137 +19,15 @@ import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { checkIdentities } from './bmc-identities.ts';
 import { checklistText } from './checklist.ts';
+import {
+	loadMasakariSummary,
+	matrixRows,
+	networksRows,
+	settingsRows,
+} from './effective-settings.ts';
 import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
 import { runOnlineChecks } from './online-checks.ts';
 import { gracePeriodMsIfUpOn, invalidConfigJson, validConfigJson } from './validate-json.ts';
-
-type Row = readonly [label: string, text: string];
-
-const modeTexts = {
-	act: 'act: failed hosts are reported to Masakari',
-	observe: 'observe: failed hosts are only shown. None is powered off or reported to Masakari',
-};
-
-/** By the internal name of the mode, in which `off` means "power the host off". */
-const fencingModeTexts = {
-	none: 'none: disabled. Masakari is notified without proof that the host is off',
-	verify: 'verify: enabled. A failed host is reported only if its BMC already reports it off',
-	[powerOffMode]: 'power-off: enabled. A failed host is powered off before Masakari is notified',
-};
-
-/** Describes the proofs that need no BMC. */
-const otherProofTexts = ({ kdump, block, blockAfterMs }: Settings['fencing']): string[] => [
-	...(kdump ? ['a host that runs its crash kernel is reported at once, and keeps its power'] : []),
-	...(block
-		? [`a host whose BMC fails is blocked in Ceph, at its address on the ${block} network`]
-		: []),
-	...(blockAfterMs
-		? [`so are hosts that fail together with their BMCs, after ${durationText(blockAfterMs)}`]
-		: []),
-];
-
-/**
- * Summarizes the fencing settings. It loads the file of fence agents, and throws a ConfigError if
- * that is unusable.
- */
-function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[] {
-	const modeRow: Row = ['fencing', fencingModeTexts[fencing.mode]];
-	const proofRows = otherProofTexts(fencing).map((text): Row => ['', text]);
-	if (fencing.mode === 'none' || fencingFile === undefined) return [modeRow, ...proofRows];
-	const { readings, timeoutMs, forceDown } = fencing;
-	const details = [
-		...(mode === 'observe' ? ['takes effect only in mode act'] : []),
-		`fence agents for ${countText(loadFencing(fencingFile).size, 'host')} in ${fencingFile}`,
-		`the BMC must report off ${countText(readings, 'time')} in a row; a reading times out after ${durationText(timeoutMs)}`,
-		...(forceDown ? ["the host's compute service is then forced down in Nova"] : []),
-	];
-	return [modeRow, ...details.map((text): Row => ['', text]), ...proofRows];
-}
-
-function gracePeriodRows(settings: Settings): Row[] {
-	const unreachable = durationText(gracePeriodMsIfUpOn(settings));
-	const partlyReachable = durationText(gracePeriodMsIfUpOn(settings, settings.hub));
-	const rows: Row[] = [
-		['grace period', `${unreachable} for a host that is unreachable on all networks`],
-	];
-	if (settings.networks.length > 1)
-		rows.push(['', `${partlyReachable} for a failed host that is still up on some network`]);
-	return rows;
-}
-
-interface MasakariSummary {
-	readonly rows: readonly Row[];
-	readonly warnings: readonly string[];
-}
-
-/**
- * Summarizes the Masakari settings. It loads the cloud's credentials, and throws a ConfigError,
- * without any secret, if they are unusable.
- */
-function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): MasakariSummary {
-	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
-	const { cloud, warnings, deprecationNotes } = loadCloud(masakari.cloud, env, file);
-	const regionAndInterface = [cloud.region, cloud.interface]
-		.flat()
-		.filter((part) => part !== undefined)
-		.join(', ');
-	const problem = cacheDirProblem(cacheDir);
-	const consequence =
-		'Until it is usable, every run requests a new Keystone token, and a host that is late after a restart of the core switch may be evacuated';
-	return {
-		rows: [
-			['masakari', cloud.description],
-			['keystone', `${cloud.authUrl}, with ${cloud.identity.method.replaceAll('_', ' ')}`],
-			['endpoint', cloud.endpoint ?? `from the service catalog (${regionAndInterface})`],
-			['cache_dir', cacheDir],
-		],
-		warnings: [
-			...warnings,
-			...deprecationNotes,
-			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}. ${consequence}`]),
-		],
-	};
-}
-
-function settingsText(config: Config, masakari: MasakariSummary): string {
-	const { kvPrefix, settings, digest } = config;
-	const { hosts, storm } = settings;
-	const exclude = hosts.exclude.length > 0 ? `, except ${hosts.exclude.join(' ')}` : '';
-	return tableText([
-		['mode', modeTexts[settings.mode]],
-		['confirm', settings.unreachableGraceMs ? 'not set' : durationText(settings.confirmMs)],
-		...gracePeriodRows(settings),
-		['hosts', `${hosts.include.join(' ')}${exclude}`],
-		['servers', `hosts that run a Consul server are ${hosts.servers ? '' : 'not '}monitored`],
-		[
-			'storm',
-			`automatic recovery of at most ${countText(storm.atOnce, 'host')} at once, and ${storm.perHour} per hour`,
-		],
-		['agent_probe', String(settings.agentProbe)],
-		...fencingRows(config),
-		['vm_disks', diskTexts[config.vmDisks ?? 'unset']],
-		...masakari.rows,
-		...(config.eventProgram ? [['events', config.eventProgram[0] ?? '']] : []),
-		['kv_prefix', kvPrefix],
-		['digest', `${digest} (must be the same on every controller)`],
-	]);
-}
-
-function networksText({ networks, settings, sameAs }: Config): string {
-	return tableText([
-		...settings.networks.map((network) => [
-			network,
-			networks[network]?.httpAddr ?? '',
-			network === settings.hub ? 'hub (holds the KV store)' : '',
-		]),
-		...Object.entries(sameAs).map(([network, other]) => [network, `the same as ${other}`, '']),
-	]);
-}
-
-function matrixText({ settings: { matrix } }: Config): string {
-	const rows = Object.entries(matrix.actions).map(([row, action]) => [...row.split('/'), action]);
-	return tableText([[...matrix.sequence, 'action'], ...rows]);
-}
 
 /**
  * Gossip can take 25 s to notice that a link is back. Without probes, only a longer grace period
@@ -251,9 +126,9 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...unknownAgentNotes(config),
 	];
 	const offline = [
-		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
-		...sectionText('networks', networksText(config)),
-		...sectionText('matrix', matrixText(config)),
+		...sectionText(`${config.file} is valid`, tableText(settingsRows(config, masakari))),
+		...sectionText('networks', tableText(networksRows(config))),
+		...sectionText('matrix', tableText(matrixRows(config))),
 		...sectionText('notes', notes.map(({ text }) => `  ${text}`).join('\n')),
 		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
 	];
