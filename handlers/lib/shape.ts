@@ -12,6 +12,7 @@ const isOptional = Symbol('optional');
 /** The schema of a T. `valueType` exists only at compile time. */
 export interface Shape<T = unknown> {
 	readonly [keyword: string]: unknown;
+	readonly description?: string;
 	readonly enum?: readonly unknown[];
 	readonly [valueType]?: T;
 }
@@ -34,6 +35,9 @@ export const count = { ...integer, minimum: 0 };
  * hold.
  */
 export const time = { ...number, minimum: 0, maximum: 8.64e15 };
+
+/** Non-empty text in an operator's file. Error messages show `description` as what is expected. */
+export const describedText = (description: string) => ({ ...text, minLength: 1, description });
 
 /** A string that matches `pattern`. Error messages show `description` instead of the pattern. */
 export const matching = (pattern: string, description: string) => ({
@@ -91,6 +95,20 @@ export function object<P extends Keys>(
 	);
 	return { type: 'object', additionalProperties: true, required, properties };
 }
+
+/** An object in an operator's file, in which an unknown key is a mistake. */
+export const strict = <P extends Keys>(properties: P) => ({
+	...object(properties),
+	additionalProperties: false,
+});
+
+/** The same, with every key optional. */
+export const strictPartial = <P extends Keys>(
+	properties: P,
+): Shape<{ readonly [K in keyof P]?: TypeOf<P[K]> }> => ({
+	...(strict(properties) as object),
+	required: [],
+});
 
 /** A complete KV value. Before you change one, read the header of `schema/kv/stored.ts`. */
 export const kvValue = <P extends Keys>(keys: P) => object({ version: exactly(1), ...keys });

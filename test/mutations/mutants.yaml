@@ -1010,8 +1010,8 @@
 
 - name: released-digest
   breaks: "A new setting changes the digest of an unchanged configuration."
-  find: "fencing: toFencing(keys),"
-  replace: "...{ patience: 4 }, fencing: toFencing(keys),"
+  find: "fencing: toFencing(decisions.fencing, site),"
+  replace: "...{ patience: 4 }, fencing: toFencing(decisions.fencing, site),"
   test: "an unchanged configuration keeps its digest"
 
 - name: released-option
@@ -1028,8 +1028,8 @@
 
 - name: released-setting
   breaks: "A configuration key of a release has another name."
-  find: "agent_probe: boolean,"
-  replace: "knock: boolean,"
+  find: "agent_probe: setting("
+  replace: "probe_agent: setting("
   test: "its configuration with every key is valid"
 
 - name: released-stored-key

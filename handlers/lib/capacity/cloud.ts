@@ -3,6 +3,8 @@
  * host can be restarted elsewhere. Host names are spelled as in Nova.
  */
 
+import type { ValueOf } from '../settings/setting.ts';
+import type { siteSettings } from '../settings/site.ts';
 import * as shape from '../shape.ts';
 
 /**
@@ -80,26 +82,7 @@ export interface Segment {
 }
 
 /** Settings that no API exposes. Those from masakari.conf and nova.conf have the same names as there. */
-export interface CapacitySettings {
-	readonly evacuate_all_instances: boolean;
-	readonly ignore_instances_in_error_state: boolean;
-	readonly ha_enabled_instance_metadata_key: string;
-	readonly host_failure_recovery_threads: number;
-	readonly add_reserved_host_to_aggregate: boolean;
-	/** Absent if Nova's scheduler has no filter that limits the number of VMs on a host. */
-	readonly max_instances_per_host?: number;
-	/** Whether VMs must stay in their availability zones. Used only if Nova does not expose that. */
-	readonly zones: 'pinned' | 'free' | 'unknown';
-}
-
-export const defaultCapacitySettings: CapacitySettings = {
-	evacuate_all_instances: true,
-	ignore_instances_in_error_state: false,
-	ha_enabled_instance_metadata_key: 'HA_Enabled',
-	host_failure_recovery_threads: 3,
-	add_reserved_host_to_aggregate: false,
-	zones: 'unknown',
-};
+export type CapacitySettings = ValueOf<typeof siteSettings>['room'];
 
 export interface Cloud {
 	readonly hosts: readonly Host[];

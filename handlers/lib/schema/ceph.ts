@@ -24,7 +24,7 @@ const accessShape = shape.object({
 });
 
 /** The same for the operator's file, in which an unknown key is a mistake. */
-export const cephAccessSchema = { ...accessShape, additionalProperties: false };
+export const cephAccessSchema = shape.strict(accessShape.properties);
 
 export type CephRequest = shape.TypeOf<typeof requestShape>;
 

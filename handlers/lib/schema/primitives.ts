@@ -1,9 +1,6 @@
-/**
- * Building blocks for the schemas of API responses and of operators' files, with the parsers for
- * times, durations and addresses.
- */
+/** The shapes and parsers of uuids, times, durations and addresses. */
 
-import { maxTextLength } from '../limits.ts';
+import type { DurationBounds } from '../settings/setting.ts';
 import { matching } from '../shape.ts';
 
 export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
@@ -20,51 +17,6 @@ export function parseTime(text: string | null | undefined): number | null {
 	const epochMs = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(isoText) ? isoText : `${isoText}Z`);
 	return Number.isNaN(epochMs) ? null : epochMs;
 }
-
-/** A schema for each key of T, so that the compiler reports a forgotten key. */
-export type PropertySchemas<T> = { readonly [K in keyof T]-?: object };
-
-/**
- * The schema of an object that allows no unknown keys. Every key is required unless it is listed in
- * `optional`.
- */
-export const strictObject = <T extends object>(
-	properties: PropertySchemas<T>,
-	optional: readonly (keyof T & string)[] = [],
-) => {
-	const optionalKeys: readonly string[] = optional;
-	const required = Object.keys(properties).filter((key) => !optionalKeys.includes(key));
-	return { type: 'object', additionalProperties: false, required, properties };
-};
-
-/** The schema of an object that allows no unknown keys, and in which every key is optional. */
-export const strictPartialObject = <T extends object>(properties: PropertySchemas<T>) => ({
-	...strictObject<T>(properties),
-	required: [],
-});
-
-/**
- * A duration in an operator's file. The schema accepts any string: `config-rules.ts` checks its
- * syntax and bounds.
- */
-export const duration = (durationBounds: DurationBounds) => ({
-	type: 'string',
-	description: expectedDurationText(durationBounds),
-});
-
-/** Non-empty text in an operator's file, such as an address, a path or a name. */
-export const string = (description: string) => ({
-	type: 'string',
-	minLength: 1,
-	maxLength: maxTextLength,
-	description,
-});
-
-export const oneOf = (...values: readonly string[]) => ({
-	type: 'string',
-	enum: values,
-	description: `${values.length > 1 ? 'one of: ' : ''}${values.join(', ')}`,
-});
 
 /** Each unit's length in ms, and its spellings. */
 const units: readonly (readonly [ms: number, spellings: RegExp])[] = [
@@ -95,20 +47,6 @@ export function parseDuration(text: string): number | undefined {
 		});
 	return unparsed === '' && text.trim() !== '' && !Number.isNaN(ms) ? Math.round(ms) : undefined;
 }
-
-export type DurationBounds = readonly [from: string, to: string];
-
-export const durationBounds = {
-	confirm: ['1s', '10m'],
-	fencing: ['2s', '2m'],
-	// Ceph keeps the session of a client that is cut off for 5 min.
-	blockAfter: ['5m', '24h'],
-	masakariWait: ['0s', '24h'],
-} satisfies Record<string, DurationBounds>;
-
-/** Describes a valid duration, for error messages. */
-export const expectedDurationText = ([from, to]: DurationBounds): string =>
-	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
 export function isWithinBounds(durationMs: number, [from, to]: DurationBounds): boolean {
 	return durationMs >= (parseDuration(from) ?? 0) && durationMs <= (parseDuration(to) ?? 0);

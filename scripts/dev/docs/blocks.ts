@@ -14,7 +14,7 @@ import { alertsTable } from './alerts.ts';
 import { argumentSpecs, variablesTable } from './ansible.ts';
 import { examples } from './examples.ts';
 import { anchorOf, anchorsOf, code, codeBlock, plainText, table } from './markdown.ts';
-import { minimalConfig } from './settings.ts';
+import { minimalConfig, settingsTable } from './settings.ts';
 
 function commandsTable(): string {
 	const rows = Object.entries(commands).map(([name, { summary }]) => [
@@ -67,6 +67,7 @@ const blocks: Readonly<Record<string, Block>> = {
 	help: helpSections,
 	findings: (_, samples) => findingsTable(samples),
 	'runbook-anchors': runbookAnchors,
+	settings: settingsTable,
 	alerts: alertsTable,
 	'ansible-variables': variablesTable,
 	'default-matrix': defaultMatrixTable,

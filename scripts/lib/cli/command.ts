@@ -7,12 +7,8 @@ import { escapeBidiControls, shellQuote } from '#core/messages/text.ts';
 import type { Override } from '#core/model/kv.ts';
 import { hostIdOf } from '#core/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
-import {
-	type DurationBounds,
-	expectedDurationText,
-	isWithinBounds,
-	parseDuration,
-} from '#core/schema/primitives.ts';
+import { isWithinBounds, parseDuration } from '#core/schema/primitives.ts';
+import { type DurationBounds, expectedDurationText } from '#core/settings/setting.ts';
 import type { OperatorContext } from './operator.ts';
 import type { Screen } from './terminal.ts';
 

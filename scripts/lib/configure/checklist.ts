@@ -111,13 +111,14 @@ function capacityPoint({ capacity }: ChecklistFacts): Point {
 const serviceDownMs = { byDefault: 60_000, openstackAnsible: 120_000 };
 
 /** Without `forced_down`, Nova refuses an evacuation until its `service_down_time` is over. */
-function waitPoint({ config: { masakariWaitMs, settings }, findings }: ChecklistFacts): Point {
+function waitPoint({ config: { declared, settings }, findings }: ChecklistFacts): Point {
+	const { waitMs } = declared.masakari;
 	const option = 'wait_period_after_service_update';
-	if (masakariWaitMs === undefined)
+	if (waitMs === undefined)
 		return note("unknown. Masakari's default is safe", `set masakari.wait to its ${option}`);
 	const { fencing, mode } = settings;
-	const wait = masakariWaitMs === 0 ? '0s' : durationText(masakariWaitMs);
-	const isShort = masakariWaitMs <= serviceDownMs.byDefault;
+	const wait = waitMs === 0 ? '0s' : durationText(waitMs);
+	const isShort = waitMs <= serviceDownMs.byDefault;
 	const isRefused = firstOf(findings, 'nova-refuses', 'nova-unreadable');
 	if (fencing.mode !== 'none' && fencing.forceDown && !isRefused) {
 		if (!isShort) return ok(`${wait}: safe. In mode act, ${option} may be 0`);
@@ -126,7 +127,7 @@ function waitPoint({ config: { masakariWaitMs, settings }, findings }: Checklist
 	}
 	const next = `set ${option} to 180, and masakari.wait to 3m`;
 	if (isShort) return open(`${wait}: evacuations fail unless a host is forced down in Nova`, next);
-	return masakariWaitMs > serviceDownMs.openstackAnsible
+	return waitMs > serviceDownMs.openstackAnsible
 		? ok(`${wait}: longer than Nova's service_down_time of 60 or 120 s`)
 		: note(`${wait}: too short if Nova's service_down_time is 120 s (openstack-ansible)`, next);
 }

@@ -7,6 +7,7 @@ import type { Note } from '#core/report/status/notes.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { jsonText } from '../cli/tables.ts';
 import type { Checklist } from './checklist.ts';
+import { withDeclaredJson } from './declared-settings.ts';
 import type { CheckResult } from './preflight.ts';
 
 /** The result of `--online`: the tests that passed, the findings of the others, and the verdict. */
@@ -42,7 +43,8 @@ function fencingOf({ settings: { fencing }, fencingFile }: Config) {
  */
 function settingsOf(config: Config) {
 	const { settings, masakari, networks, sameAs } = config;
-	const { matrix, storm, hub } = settings;
+	const { matrix, storm, hub, hosts } = settings;
+	const { waitMs } = config.declared.masakari;
 	return {
 		mode: settings.mode,
 		confirm_seconds: settings.unreachableGraceMs ? null : settings.confirmMs / 1000,
@@ -51,7 +53,7 @@ function settingsOf(config: Config) {
 			partly_reachable:
 				settings.networks.length > 1 ? gracePeriodMsIfUpOn(settings, hub) / 1000 : null,
 		},
-		hosts: settings.hosts,
+		hosts: { include: hosts.include, exclude: hosts.exclude, servers: hosts.servers },
 		storm: { at_once: storm.atOnce, per_hour: storm.perHour },
 		agent_probe: settings.agentProbe,
 		fencing: fencingOf(config),
@@ -61,7 +63,7 @@ function settingsOf(config: Config) {
 			...(masakari.auth === 'none'
 				? { endpoint: masakari.endpoint }
 				: { cloud: masakari.cloud ?? null }),
-			...(config.masakariWaitMs !== undefined && { wait_seconds: config.masakariWaitMs / 1000 }),
+			...(waitMs !== undefined && { wait_seconds: waitMs / 1000 }),
 		},
 		events: config.eventProgram?.[0] ?? null,
 		kv_prefix: config.kvPrefix,
@@ -93,7 +95,7 @@ export const validConfigJson = (
 		warnings,
 		notes,
 		digest: config.digest,
-		settings: settingsOf(config),
+		settings: withDeclaredJson(settingsOf(config), config),
 		online: online && {
 			passed: online.passed,
 			findings: online.findings,

@@ -5,7 +5,8 @@ import { hasFastGossip } from '#core/decide/host/outage.ts';
 import { ConfigError, UsageError } from '#core/errors.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { type CommandResult, parseOptions } from '#core/run.ts';
-import type { AgentsConfig, Config } from '#core/schema/files/config.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { defaultAgents } from '#core/schema/files/config.ts';
 import { parseSecret } from '#core/schema/files/operator-file.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { aclSetupCommandsText } from './acl.ts';
@@ -40,14 +41,6 @@ export function parseRole(text: string | undefined): Role | undefined {
 	if (text === undefined || role) return role;
 	throw new UsageError(`--role ${text}: expected ${roles.join(' or ')}`);
 }
-
-const defaultAgents: AgentsConfig = {
-	version: null,
-	controllers: 3,
-	tls: true,
-	directory: '/etc/consul.d',
-	networks: {},
-};
 
 /** Reads a secret from a file. Returns undefined if no path is configured. */
 const readOptionalSecretFile = async (path: string | undefined): Promise<string | undefined> =>

@@ -107,7 +107,7 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 		if (values.kv !== undefined) throw new UsageError('--kv and --hosts cannot be combined');
 		const stored = inventedKv(settings, hostCount, agents?.controllers ?? 3);
 		// The configuration's host filters do not match the invented hosts.
-		const hosts = { include: ['*'], exclude: [], servers: false };
+		const hosts = { ...settings.hosts, include: ['*'], exclude: [], servers: false };
 		return rehearsalInputOf({ ...settings, hosts }, stored, now, rackSize);
 	}
 	const stored =

@@ -10,7 +10,7 @@ import { withoutHost } from '#core/decide/network/snapshot.ts';
 import type { Incident } from '#core/model/incident.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
-import { networks, settings } from '#test/support/memory/world.ts';
+import { defaultStorm, networks, settings } from '#test/support/memory/world.ts';
 import { type Condition, GroundTruth } from './ground-truth.ts';
 import { decodeJson, InvariantChecker, junk } from './invariant-checker.ts';
 import { createObserver, type Listeners } from './observer.ts';
@@ -281,7 +281,7 @@ export function setUpSimulation(
 	const { scripts, faults, graceSeconds } = schedule;
 	const hosts = scripts.map((_, i) => `n${i + 1}`);
 	// Storms are left to the search, so no host is held for another.
-	const storm = { atOnce: 3, perHour: 100 };
+	const storm = { ...defaultStorm, atOnce: 3, perHour: 100 };
 	// Two hosts are always healthy. By probing them a controller detects that it is isolated.
 	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], {
 		...settings,

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import type { Settings } from '#core/model/settings.ts';
-import { networks, powerOffFencing, settings } from '#test/support/memory/world.ts';
+import { defaultStorm, networks, powerOffFencing, settings } from '#test/support/memory/world.ts';
 import {
 	crash,
 	type Expected,
@@ -385,7 +385,9 @@ const bmcFaults: readonly Scenario[] = [
 			cloud.networks.cut('n02', 150);
 			cloud.time.at(234, () => assert.deepEqual([...cloud.power.poweredOff], ['n02']));
 		},
-		options: { settings: { fencing: powerOffFencing, storm: { atOnce: 2, perHour: 4 } } },
+		options: {
+			settings: { fencing: powerOffFencing, storm: { ...defaultStorm, atOnce: 2, perHour: 4 } },
+		},
 	},
 	{
 		name: 'a host is back while its slow BMC is being read: it keeps its power',

@@ -4,11 +4,14 @@ import {
 	type Amounts,
 	addAmounts,
 	type Cloud,
-	defaultCapacitySettings,
 	type Host,
 	type PlacedVm,
 } from '#core/capacity/cloud.ts';
 import { needsOf } from '#core/capacity/resources.ts';
+import { defaultsOf } from '#core/schema/files/config-values.ts';
+import { siteSettings } from '#core/settings/site.ts';
+
+export const defaultCapacitySettings = defaultsOf(siteSettings).room;
 
 /** Returns a host with `freeGb` of free memory. */
 export const host = (name: string, freeGb: number, changes: Partial<Host> = {}): Host => ({

@@ -31,31 +31,35 @@ import type { MasakariFacts, NotificationRow, SegmentHost } from '#core/model/op
 import type { Settings } from '#core/model/settings.ts';
 import type { BmcAnswer, HostState, View } from '#core/model/view.ts';
 import type { ProbeResult, Stored, World } from '#core/model/world.ts';
+import { defaultsOf } from '#core/schema/files/config-values.ts';
 import { mapValues } from '#core/schema/kv/codecs/codec.ts';
 import { viewCodec } from '#core/schema/kv/codecs/view.ts';
 import { roleOfKey } from '#core/schema/kv/stored-keys.ts';
+import { decisionSettings } from '#core/settings/decisions.ts';
 
 export const networks = ['management', 'tenant', 'storage'] as const;
 /** The default wall time (ms) and uptime (seconds) of a world. */
 export const [now, uptime] = [Date.parse('2026-11-22T12:00:00Z'), 5000];
 
+const { returnToService: _, ...defaults } = defaultsOf(decisionSettings);
+const { file: _file, kdump: _kdump, ...fencingDefaults } = defaults.fencing;
+
 /** The product's settings with `confirm: 15s`, and the defaults for everything else. */
 export const settings: Settings = {
+	...defaults,
 	networks,
 	hub: 'management',
 	heartbeatNetwork: 'management',
 	nodeNames: {},
 	matrix: defaultMatrix(networks),
 	confirmMs: 15_000,
-	mode: 'act',
-	hosts: { include: ['*'], exclude: [], servers: false },
-	storm: { atOnce: 1, perHour: 2 },
-	agentProbe: true,
 	fencing: { mode: 'none' },
 };
 
+export const { hosts: defaultHosts, storm: defaultStorm } = defaults;
+
 /** Fencing settings with which a host is powered off before Masakari is notified. */
-export const powerOffFencing = { mode: 'off', readings: 3, timeoutMs: 10_000 } as const;
+export const powerOffFencing = { ...fencingDefaults, mode: 'off' } as const;
 
 /** The hub's Consul servers. */
 export const servers = ['c1', 'c2', 'c3', 'c4', 'c5', 'c9'];

@@ -15,6 +15,7 @@ import {
 	throwConsulTimeout,
 } from '#test/support/memory/sandbox.ts';
 import {
+	defaultStorm,
 	healthyHosts,
 	incidentOf,
 	isoTimeAt,
@@ -80,7 +81,7 @@ test('a notification that a dead process left in Masakari is adopted, not sent a
 });
 
 test('two failed hosts that may be recovered are reported in separate cycles', async () => {
-	const sandbox = createSandbox(bothDown, { storm: { atOnce: 2, perHour: 2 } });
+	const sandbox = createSandbox(bothDown, { storm: { ...defaultStorm, atOnce: 2, perHour: 2 } });
 	await runOneCycle(sandbox);
 	sandbox.advanceSeconds(16);
 	const { result } = await runOneCycle(sandbox);

@@ -13,11 +13,11 @@ import {
 	readReportUnlessDue,
 	renewCapacityReport,
 } from '#core/act/capacity.ts';
-import { defaultCapacitySettings } from '#core/capacity/cloud.ts';
 import { capacityText } from '#core/messages/capacity.ts';
 import { shortageFindings } from '#core/report/checks/capacity-check.ts';
 import { placedVmOf } from '#core/schema/answers/capacity-answers.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
+import { defaultCapacitySettings } from '#test/support/memory/capacity.ts';
 import { type CloudListings, listedVm, serveCloud } from '#test/support/servers/listed-cloud.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
 

@@ -17,6 +17,7 @@ import { operatorOf, runOperatorCommand } from '#test/support/memory/operator.ts
 import { createSandbox, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import {
 	allUpSnapshotsOf,
+	defaultHosts,
 	healthyHosts,
 	masakariOf,
 	now,
@@ -131,7 +132,7 @@ test("an unmonitored host keeps its own name in Masakari and in commands, so a s
 });
 
 test('validate reports include and exclude entries that match no host, or several', () => {
-	const lists = { include: ['*'], exclude: ['a2', 'a.*', 'b'], servers: false };
+	const lists = { ...defaultHosts, exclude: ['a2', 'a.*', 'b'] };
 	const found = findBadHostEntries(lists, new Set(Object.keys(otherHosts)));
 	assert.deepEqual(
 		found.map(({ code, why }) => [code, 'entry' in why && why.entry]),

@@ -15,6 +15,7 @@ import {
 	writeTempFile,
 } from '#test/fixtures/samples/clouds.ts';
 import { inDirectory, loadConfigFrom, minimalConfig } from '#test/fixtures/samples/config.ts';
+import { assertIncludes } from '#test/support/assert-includes.ts';
 
 /** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
 async function validateText(text: string): Promise<string> {
@@ -80,8 +81,20 @@ test('validate --json has the effective settings and the warnings, and no argume
 	assert.deepEqual([valid, online, warnings.length], [true, null, 1]);
 	assert.match(digest, /^[\da-f]+$/);
 	assert.deepEqual(settings.grace_period_seconds, { unreachable: 20, partly_reachable: 80 });
-	assert.deepEqual(settings.storm, { at_once: 1, per_hour: 2 });
+	assertIncludes(settings.storm, { at_once: 1, per_hour: 2 });
 	assert.deepEqual(settings.matrix.rows[1], { health: ['up', 'up', 'down'], action: 'recovery' });
+});
+
+test('validate lists the settings that have no wording of their own, as text and as JSON', async () => {
+	const file = `${withoutKeystone}metrics_dir: /m\nroom: { zones: free }\n`;
+	const text = await validateText(file);
+	for (const line of ['return_to_service manual', 'metrics_dir /m', 'zones: free'])
+		assert.ok(text.includes(` ${line}\n`), line);
+	assertIncludes((await validateJson(file)).settings, {
+		return_to_service: 'manual',
+		metrics_dir: '/m',
+		room: { zones: 'free', max_instances_per_host: null },
+	});
 });
 
 test('validate --json describes an invalid file with the same keys, and still fails', async () => {

@@ -8,6 +8,7 @@ import type { Vector } from '#core/model/health.ts';
 import type { View } from '#core/model/view.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
+	defaultStorm,
 	healthyExcept,
 	healthyHosts,
 	hostNames,
@@ -102,7 +103,7 @@ const recoveredWithoutDelay = (spec: WorldSpec) =>
 
 test('no more hosts are recovered at once than the limits allow', () => {
 	const hosts = { ...healthyHosts, ...withSameHealth(hostNames(4), 'down/down/down') };
-	const storm = { atOnce: 9, perHour: 3 };
+	const storm = { ...defaultStorm, atOnce: 9, perHour: 3 };
 	assert.deepEqual(recoveredWithoutDelay({ hosts }), []);
 	assert.deepEqual(recoveredWithoutDelay({ hosts, settings: { storm } }), ['n001', 'n002', 'n003']);
 });

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { absentHosts } from '#cli/install/rotation-wait.ts';
 import { left } from '#core/decide/network/reading.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { defaultHosts } from '#test/support/memory/world.ts';
 
 test('a rotation also waits for hosts that have vanished, and for unmonitored ones that left', () => {
 	const members = Object.entries({ excluded: 'node', server: 'consul', forgotten: 'node' }).map(
@@ -19,7 +20,7 @@ test('a rotation also waits for hosts that have vanished, and for unmonitored on
 	const snapshot = { ...emptySnapshot, up: { n1: '' }, vanished: { n2: '' } };
 	const settings = {
 		nodeNames: { storage: '*-stor' },
-		hosts: { include: ['*'], exclude: ['excluded'], servers: false },
+		hosts: { ...defaultHosts, exclude: ['excluded'] },
 	};
 	const absent = absentHosts('storage', { catalogNodes: ['N1-stor'], members, snapshot }, settings);
 	assert.deepEqual(absent, ['excluded', 'n2', 'server']);

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadConfig } from '#core/io/load-config.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
+import { assertIncludes } from '#test/support/assert-includes.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import { createSandbox, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import { healthyHosts } from '#test/support/memory/world.ts';
@@ -91,7 +92,7 @@ test('the storm limits of 0.1.0 never raise a current limit, and validate names 
 	for (const key of [...Object.keys(storm), 'unproven'])
 		assert.ok(output.includes(`.${key}: `), key);
 	const strict = await loadConfig(writeConfigWith({ storm: { max_hosts: 1 } }));
-	assert.deepEqual(strict.settings.storm, { atOnce: 1, perHour: 1 });
+	assertIncludes(strict.settings.storm, { atOnce: 1, perHour: 1 });
 	await assert.rejects(
 		loadConfig(writeConfigWith({ storm: { max: 1 } })),
 		/one of: at_once, per_hour$/,

@@ -14,7 +14,7 @@ import {
 	type Sandbox,
 	storedIn,
 } from '#test/support/memory/sandbox.ts';
-import { healthyHosts, now, overrideOf } from '#test/support/memory/world.ts';
+import { healthyHosts, now, overrideOf, powerOffFencing } from '#test/support/memory/world.ts';
 
 const reasonOption = ['--reason', 'no power'];
 const dead = 'down/down/down';
@@ -169,7 +169,7 @@ test('a dry run prints all that a real run is refused with, and what --yes would
 });
 
 test('with fencing, recover promises a time only for the power-off, not for the notification', async () => {
-	const fencing = { mode: 'off', readings: 3, timeoutMs: 10_000, forceDown: true } as const;
+	const fencing = { ...powerOffFencing, forceDown: true } as const;
 	const sandbox = createSandbox({ ...healthyHosts, n1: dead, n2: dead }, { fencing });
 	await runOneCycle(sandbox);
 	assert.match(

@@ -38,6 +38,7 @@ const layers: readonly (readonly string[])[] = [
 	below('handlers/lib/', 'messages/'),
 	below('handlers/lib/', 'model/'),
 	below('handlers/lib/', 'capacity/'),
+	below('handlers/lib/', 'settings/'),
 	below('handlers/lib/', 'shape.ts', 'errors.ts'),
 	below('handlers/lib/', 'limits.ts'),
 ];
@@ -51,6 +52,7 @@ const pureFolders = below(
 	'messages/',
 	'model/',
 	'capacity/',
+	'settings/',
 );
 
 /**

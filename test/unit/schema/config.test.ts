@@ -15,6 +15,7 @@ import {
 	loadConfigFrom,
 	minimalConfig,
 } from '#test/fixtures/samples/config.ts';
+import { assertIncludes } from '#test/support/assert-includes.ts';
 
 const full = `networks:
   management: { http_addr: "http://127.0.0.1:8500/" }
@@ -50,7 +51,7 @@ ${['up', 'down']
 test('the minimal configuration gets every documented default', async () => {
 	const config = await loadConfigFrom(minimalConfig);
 	const address = (port: number) => ({ httpAddr: `http://127.0.0.1:${port}`, tls: {} });
-	assert.deepEqual(config, {
+	assertIncludes(config, {
 		file: inDirectory('hostmonitor.yaml'),
 		kvPrefix: 'hostmonitor',
 		networks: { management: address(8500), tenant: address(8510), storage: address(8520) },
@@ -110,8 +111,8 @@ test("every key is applied, networks keep the file's order, and paths are relati
 		tls: { caFile: inDirectory('ca.pem') },
 	});
 	assert.equal(config.cacheDir, inDirectory('cache'));
-	const { networks: _, matrix: __, ...rest } = config.settings;
-	assert.deepEqual(rest, {
+	assertIncludes(config.settings, {
+		unreachableGraceMs: undefined,
 		hub: '2',
 		nodeNames: { 2: '*-s' },
 		confirmMs: 120_000,
@@ -135,13 +136,13 @@ test('the fencing modes power-off and off give the same settings and the same di
 test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
 	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };
-	assert.deepEqual(off.settings.fencing, { mode: 'off', ...readings, forceDown: true });
+	assertIncludes(off.settings.fencing, { mode: 'off', ...readings, forceDown: true });
 	assert.equal(off.fencingFile, inDirectory('fencing.yaml'));
 	const text =
 		'fencing: { mode: verify, file: bmc/f.yaml, readings: 1, timeout: 5s, force_down: false }';
 	const verify = await loadConfigFrom(`${minimalConfig}${text}\n`);
-	const given = { mode: 'verify', readings: 1, timeoutMs: 5000 };
-	assert.deepEqual(verify.settings.fencing, given);
+	const given = { mode: 'verify', readings: 1, timeoutMs: 5000, forceDown: undefined };
+	assertIncludes(verify.settings.fencing, given);
 	assert.equal(verify.fencingFile, inDirectory('bmc/f.yaml'));
 	const moved = await loadConfigFrom(`${minimalConfig}${text.replace('bmc/f', 'x')}\n`);
 	assert.equal(

@@ -5,7 +5,6 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { durationText } from '#cli/cli/tables.ts';
 import {
-	durationBounds,
 	isWithinBounds,
 	parseAgentOrigin,
 	parseDuration,
@@ -62,9 +61,7 @@ test('a formatted duration parses to the same value, and no text gives a negativ
 	fc.assert(neverNegative, seeded);
 });
 test('the bounds of a duration are inclusive', () => {
-	const results = [999, 1000, 600_000, 600_001].map((ms) =>
-		isWithinBounds(ms, durationBounds.confirm),
-	);
+	const results = [999, 1000, 600_000, 600_001].map((ms) => isWithinBounds(ms, ['1s', '10m']));
 	assert.deepEqual(results, [false, true, true, false]);
 });
 

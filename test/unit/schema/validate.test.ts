@@ -3,15 +3,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compile, registry } from '#core/schema/compile.ts';
-import { strictObject } from '#core/schema/primitives.ts';
 import { pointerTo, quote, segmentsOf, truncate, valueAt } from '#core/schema/validate.ts';
-import { listOf } from '#core/shape.ts';
+import { listOf, strict } from '#core/shape.ts';
 
 interface Sample {
 	readonly color: 'red' | 'green';
 	readonly sizes: readonly number[];
 }
-const schema = strictObject<Sample>({
+const schema = strict({
 	color: { type: 'string', enum: ['red', 'green'] },
 	sizes: { ...listOf({ type: 'integer' }), description: 'a list of sizes' },
 });

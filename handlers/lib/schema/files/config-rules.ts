@@ -3,9 +3,9 @@
  * references between sections.
  */
 
+import { declarationsIn, expectedDurationText } from '../../settings/setting.ts';
+import { expectedMasakariText, masakariAddressKeys } from '../../settings/site.ts';
 import {
-	durationBounds,
-	expectedDurationText,
 	expectedEndpointText,
 	expectedOriginText,
 	isWithinBounds,
@@ -14,7 +14,7 @@ import {
 	parseEndpoint,
 } from '../primitives.ts';
 import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
-import { expectedMasakariText } from './config-file.ts';
+import { allSettings } from './config-file.ts';
 import type { OperatorFile } from './operator-file.ts';
 
 /**
@@ -26,17 +26,13 @@ function textAt(source: OperatorFile, path: string): string | undefined {
 }
 
 function* durationProblems(source: OperatorFile): Generator<Problem> {
-	const limits = [
-		['/confirm', durationBounds.confirm],
-		['/grace_period', durationBounds.confirm],
-		['/fencing/block_after', durationBounds.blockAfter],
-		['/fencing/timeout', durationBounds.fencing],
-		['/masakari/wait', durationBounds.masakariWait],
-	] as const;
-	for (const [path, limit] of limits) {
+	const namesAt = (keys: readonly string[]) => source.keysAt(pointerTo(...keys));
+	for (const [keys, setting] of declarationsIn(allSettings, namesAt)) {
+		if (setting.kind !== 'duration') continue;
+		const path = pointerTo(...keys);
 		const text = textAt(source, path);
-		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? -1, limit)) {
-			yield { path, message: `expected ${expectedDurationText(limit)}` };
+		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? -1, setting.bounds)) {
+			yield { path, message: `expected ${expectedDurationText(setting.bounds)}` };
 		}
 	}
 }
@@ -95,7 +91,7 @@ function* agentAddressProblems(
 }
 
 function* masakariProblems(source: OperatorFile): Generator<Problem> {
-	const keys = source.keysAt('/masakari').filter((key) => key !== 'wait');
+	const keys = source.keysAt('/masakari').filter((key) => Object.hasOwn(masakariAddressKeys, key));
 	// An empty section is valid: it selects the cloud from OS_CLOUD or the other OS_* variables.
 	const usesKeystone = keys.every((key) => key === 'cloud');
 	const usesNoAuth = keys.includes('endpoint') && keys.includes('auth') && !keys.includes('cloud');

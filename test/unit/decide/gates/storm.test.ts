@@ -11,6 +11,7 @@ import { deadWatches } from '#core/decide/watches.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	closedGatesOf,
+	defaultStorm,
 	healthyExcept,
 	healthyHosts,
 	hostNames,
@@ -127,7 +128,7 @@ test('a maintenance or force-leave after a failure does not make it planned: the
 	}
 });
 test('higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first', () => {
-	const storm = { atOnce: 3, perHour: 3 };
+	const storm = { ...defaultStorm, atOnce: 3, perHour: 3 };
 	const three = { ...down('n1', 'n2', 'n3'), settings: { storm } };
 	assert.deepEqual(plannedNotifications(planAfter(30, three)), ['n1']);
 	const first = planAfterTimeline([

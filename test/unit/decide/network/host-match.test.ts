@@ -11,6 +11,7 @@ import {
 	rekeyByHost,
 } from '#core/decide/network/host-match.ts';
 import { maxExpandedNames } from '#core/limits.ts';
+import { defaultHosts } from '#test/support/memory/world.ts';
 
 const seeded = { seed: 26, numRuns: 300 };
 
@@ -63,7 +64,7 @@ for (const [name, hosts] of [
 
 test('an ambiguous name includes no host, and excludes all that it matches', () => {
 	const included = (include: string[], exclude: string[]) => [
-		...includedHosts(known, { include, exclude, servers: false }),
+		...includedHosts(known, { ...defaultHosts, include, exclude }),
 	];
 	assert.deepEqual(included(['n[2:5]'], []), ['n2.example.org', 'n3']);
 	assert.deepEqual(included(['n*'], ['n5', 'N1', 'n2,n3.example.org']), ['n1.lab']);
@@ -71,7 +72,7 @@ test('an ambiguous name includes no host, and excludes all that it matches', () 
 
 test('a host whose name cannot be stored in KV is not monitored', () => {
 	const names = new Set(['__proto__', 'constructor', 'n'.repeat(256)]);
-	assert.equal(includedHosts(names, { include: ['*'], exclude: [], servers: false }).size, 0);
+	assert.equal(includedHosts(names, defaultHosts).size, 0);
 });
 
 for (const [what, names, hosts] of [

@@ -241,7 +241,7 @@ for (const [seconds, timeoutMs, mode, expected] of [
 		const runs = new Map([['n1', [{ began: 100, ended: 100 + seconds }]]]);
 		const { tooSlow, warnings } = judgeReadingTimes(
 			runs,
-			{ mode, timeoutMs, readings: 3 },
+			{ ...powerOffFencing, mode, timeoutMs, readings: 3 },
 			() => 1,
 		);
 		const faults = findBmcFaults(new Map([['n1', { kind: 'on' }]]), new Map(), tooSlow);
@@ -252,7 +252,7 @@ for (const [seconds, timeoutMs, mode, expected] of [
 
 test('a host is not protected if its outlets take a minute to read in total', () => {
 	const runs = new Map([['n1', [{ began: 100, ended: 116 }]]]);
-	const settings = { mode: 'off', timeoutMs: 30_000, readings: 3 } as const;
+	const settings = { ...powerOffFencing, timeoutMs: 30_000 } as const;
 	const faultsWith = (outlets: number) => judgeReadingTimes(runs, settings, () => outlets).tooSlow;
 	assert.deepEqual([...faultsWith(3).keys()], []);
 	assert.deepEqual([...faultsWith(4).keys()], ['n1']);

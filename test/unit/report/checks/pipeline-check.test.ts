@@ -14,6 +14,7 @@ import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	allUpSnapshotsOf,
 	closedGatesOf,
+	defaultHosts,
 	healthyExcept,
 	healthyHosts,
 	incidentOf,
@@ -434,7 +435,7 @@ test('a host with an agent on another network that refuses a probe only warns fo
 });
 
 test('an exclusion that can match no host is a warning, and holds no failed host', () => {
-	const settings = { hosts: { include: ['*'], exclude: ['“n2”', 'spare-*'], servers: false } };
+	const settings = { hosts: { ...defaultHosts, exclude: ['“n2”', 'spare-*'] } };
 	assert.deepEqual(summaries(planAfter(60, { settings })), ['1 entry-invalid']);
 	assert.deepEqual(planAfter(120, { ...dead, settings }).steps, planAfter(120, dead).steps);
 });
