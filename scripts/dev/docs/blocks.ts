@@ -14,6 +14,7 @@ import { alertsTable } from './alerts.ts';
 import { argumentSpecs, variablesTable } from './ansible.ts';
 import { examples } from './examples.ts';
 import { anchorOf, anchorsOf, code, codeBlock, plainText, table } from './markdown.ts';
+import { metricsTable } from './metrics.ts';
 import { minimalConfig, settingsTable } from './settings.ts';
 
 function commandsTable(): string {
@@ -68,6 +69,7 @@ const blocks: Readonly<Record<string, Block>> = {
 	findings: (_, samples) => findingsTable(samples),
 	'runbook-anchors': runbookAnchors,
 	settings: settingsTable,
+	metrics: metricsTable,
 	alerts: alertsTable,
 	'ansible-variables': variablesTable,
 	'default-matrix': defaultMatrixTable,

@@ -9,13 +9,13 @@ import { deviceLockFolder } from '#core/device-lock.ts';
 import { annotationShapes } from '#core/model/annotations.ts';
 import { gateCodes } from '#core/model/hold.ts';
 import { finalStatuses } from '#core/model/incident.ts';
-import { helpTexts } from '#core/report/metrics/prometheus.ts';
 import { outboxKey, parseOutbox } from '#core/schema/kv/outbox.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { knownTopLevelKeys } from '#core/schema/kv/stored-keys.ts';
 import { variableRows } from '#dev/docs/ansible.ts';
 import { stalePages, withBlocksFilled } from '#dev/docs/blocks.ts';
 import { code, requireDescriptions } from '#dev/docs/markdown.ts';
+import { metricSources } from '#dev/docs/metrics.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 
 test('every generated page is up to date, and everything in it has a description', () => {
@@ -60,25 +60,17 @@ test("the page of KV keys has an example of each, which today's code reads", () 
 	parseOutbox(JSON.parse(values.get(outboxKey) ?? ''), outboxKey);
 });
 
-const metricsPage = readRepositoryFile('docs/reference/metrics.md');
-const metricRows = [
-	...metricsPage.matchAll(/^\| `hostmonitor_(\w+)` \| \w+ \|(.*?)\| \w+ \| (.*) \|$/gm),
-];
-
-test('the page of metrics has each with its help text, and all values of its labels', () => {
-	assert.deepEqual(
-		Object.fromEntries(metricRows.map(([, name, , text]) => [name, text])),
-		helpTexts,
-	);
+test('the page of metrics has all values of their labels', () => {
+	const metricsPage = readRepositoryFile('docs/reference/metrics.md');
 	for (const values of [snapshotLists, gateCodes, finalStatuses])
 		assert.ok(metricsPage.includes(values.map(code).join(', ')), values.join());
 });
 
 test('the documented labels are those of the metrics that a real cloud exported', () => {
 	const exported = readRepositoryFile('test/fixtures/released/01cac0f/metrics.txt');
-	for (const [, name, labels = ''] of metricRows) {
+	for (const [name, [, ...labels]] of Object.entries(metricSources)) {
 		const [sample] = new RegExp(`^hostmonitor_${name}[{ ].*`, 'm').exec(exported) ?? [];
-		if (sample) assert.deepEqual(sample.match(/\w+(?==")/g), labels.match(/\w+/g), name);
+		if (sample) assert.deepEqual(sample.match(/\w+(?==")/g) ?? [], labels, name);
 	}
 });
 
