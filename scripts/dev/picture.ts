@@ -8,8 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
+import { plainText } from '#cli/cli/output.ts';
 import type { Report } from '#cli/rehearse/report.ts';
-import { resultTableText } from '#cli/rehearse/text-report.ts';
+import { resultTable } from '#cli/rehearse/text-report.ts';
 import { root } from '#cli/repository.ts';
 import { openBrowser } from '#test/support/page/browser.ts';
 import { writeInventedCloud } from '#test/support/page/invented-cloud.ts';
@@ -34,10 +35,12 @@ try {
 		fullPage: true,
 		clip: { x: 0, y: 0, width, height: Math.ceil(list.y + list.height) + 8 },
 	});
-	const lines = resultTableText({
-		set: [],
-		failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
-	});
+	const lines = plainText(
+		resultTable({
+			set: [],
+			failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
+		}),
+	);
 	await writeFile(
 		readme,
 		(await readFile(readme, 'utf8')).replace(/^a host crashes {2}[^`]*/m, `${lines}\n`),

@@ -7,10 +7,14 @@ import { UsageError } from '#core/errors.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
 import manifest from '#package.json' with { type: 'json' };
-import { type Call, type Command, operatorUserName } from './cli/command.ts';
+import { type Call, type Command, defaultDeadlineSeconds } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
 import { similarNames } from './cli/host-arguments.ts';
-import { forDryRun, openOperatorContext } from './cli/operator.ts';
+import { layOut } from './cli/layout.ts';
+import { openOperatorContext } from './cli/operator.ts';
+import { commonOptions, type Option } from './cli/options.ts';
+import { plainText } from './cli/output.ts';
+import { operatorUserName } from './cli/override-arguments.ts';
 import { importCommand } from './configure/import.ts';
 import { protect } from './configure/protect.ts';
 import { validate } from './configure/validate-command.ts';
@@ -35,6 +39,9 @@ import { rehearse } from './rehearse/rehearse.ts';
 
 /** Returns the output of `hostmonitor --help`. */
 export const generalHelp = (columns?: number): string => overviewOf(commandGroups, columns);
+
+const commandNamed = (name: string): Command | undefined =>
+	Object.hasOwn(acceptedCommands, name) ? acceptedCommands[name] : undefined;
 
 const wantsHelp = (argv: readonly string[]): boolean => {
 	const end = argv.indexOf('--');
@@ -66,55 +73,32 @@ function suggestCommands(unknownName: string): string[] {
 	return matches.length > 0 ? matches : similarNames(lowerCase, candidates);
 }
 
-/**
- * Returns the arguments that are neither options nor option values, each with its index. Which
- * options take a value is derived from the usage lines of the commands.
- */
+/** Returns the arguments that are neither options nor values of any command's option. */
 function positionalsIn(argv: readonly string[]) {
-	const usageLines = Object.values(acceptedCommands)
-		.flatMap(({ usage }) => usage)
-		.join('\n');
-	const optionsWithValue = ['--config', ...(usageLines.match(/--[\w-]+(?= (?!HOST)["\w])/g) ?? [])];
+	const optionsWithValue = Object.values(acceptedCommands)
+		.flatMap(({ options }) => Object.entries<Option>({ ...commonOptions, ...options }))
+		.flatMap(([name, { value }]) => (value ? `--${name}` : []));
 	return argv.flatMap((word, at) =>
 		word.startsWith('-') || optionsWithValue.includes(argv[at - 1] ?? '') ? [] : [{ word, at }],
 	);
 }
 
 /**
- * Returns the index of the command's name, or -1. Hosts may come before it, but no argument that
- * resembles another command.
+ * Finds the command, and returns it with the other arguments. Hosts may come before its name, but no
+ * argument that resembles another command.
  */
-function commandIndex(argv: readonly string[]): number {
+function findCommand(argv: readonly string[]) {
 	const first = positionalsIn(argv).find(
-		({ word }) => Object.hasOwn(acceptedCommands, word) || suggestCommands(word).length > 0,
+		({ word }) => commandNamed(word) || suggestCommands(word).length > 0,
 	);
-	return first && Object.hasOwn(acceptedCommands, first.word) ? first.at : -1;
+	const command = first && commandNamed(first.word);
+	return command && { name: first.word, command, argv: argv.toSpliced(first.at, 1) };
 }
 
-/** Commands that wait, or that make requests for each host. */
-const slowCommands = ['return', 'protect', 'tokens', 'rotate', 'rehearse', 'events'];
-
-/**
- * Returns the deadline of the whole run. It exceeds the slowest Masakari response that the command
- * waits for. `status --watch` may run for weeks, `fence` waits for a host to boot, and
- * `acknowledge` for an answer.
- */
+/** Returns the deadline of the whole run. */
 export function deadlineSecondsOf(argv: readonly string[]): number {
-	const name = argv[commandIndex(argv)] ?? '';
-	if (name === 'status' && argv.includes('--watch')) return 14 * 86_400;
-	if (name === 'fence' || name === 'acknowledge') return 3600;
-	const isSlow = slowCommands.includes(name) || (name === 'validate' && argv.includes('--online'));
-	return isSlow ? 700 : 40;
-}
-
-/** Commands that print a file, a script or a diff. */
-const dataCommands = ['metrics', 'render', 'installer', 'import', 'names'];
-
-/** Whether stdout is for a program, so that not even a terminal gets it wrapped or coloured. */
-export function printsData(argv: readonly string[]): boolean {
-	if (wantsHelp(argv)) return false;
-	const isHtml = / --html[ =]- /.test(` ${argv.join(' ')} `);
-	return isHtml || argv.includes('--json') || dataCommands.includes(argv[commandIndex(argv)] ?? '');
+	const found = findCommand(argv);
+	return found?.command.deadlineSecondsOf(found.argv) ?? defaultDeadlineSeconds;
 }
 
 function unknownCommandError(name: string): UsageError {
@@ -124,73 +108,52 @@ function unknownCommandError(name: string): UsageError {
 }
 
 /**
- * Handles a call without a valid command: prints the help or the version, or throws a UsageError
+ * Handles a call without a valid command: returns the help or the version, or throws a UsageError
  * with suggestions.
  */
-function runWithoutCommand(argv: readonly string[], columns?: number): CommandResult {
+function helpOrVersion(argv: readonly string[], columns?: number): string {
 	const [first, topic] = positionalsIn(argv).map(({ word }) => word);
 	if (first === 'help' && topic !== undefined && !['help', 'version'].includes(topic)) {
-		const command = Object.hasOwn(acceptedCommands, topic) && acceptedCommands[topic];
+		const command = commandNamed(topic);
 		if (!command) throw unknownCommandError(topic);
-		return { text: helpOf(topic, command, columns) };
+		return helpOf(topic, command, columns);
 	}
-	if (first === 'help' || wantsHelp(argv)) return { text: generalHelp(columns) };
+	if (first === 'help' || wantsHelp(argv)) return generalHelp(columns);
 	if (first !== undefined && first !== 'version') throw unknownCommandError(first);
 	const { values } = parseOptions(argv, { version: { type: 'boolean', short: 'V' } });
-	if (first === 'version' || values.version) return { text: manifest.version };
+	if (first === 'version' || values.version) return manifest.version;
 	throw new UsageError('a command is missing');
+}
+
+/** Logs the command line to the journal, with the name of its user. */
+function audit({ argv, env, log }: Run): void {
+	const quotedArguments = argv.map((arg) => (arg.startsWith('--') ? arg : shellQuote(arg)));
+	log('info', `${operatorUserName(env)}: hostmonitor ${quotedArguments.join(' ')}`);
 }
 
 /** Finds the command in the arguments and runs it. The usage is appended to any UsageError. */
 export async function dispatch(
 	run: Run,
 	open = openOperatorContext,
-	printToStderr: Call['printToStderr'] = console.error,
+	printToStderr: Call['printToStderr'] = (output) => console.error(plainText(output)),
 	screen?: Call['screen'],
 ): Promise<CommandResult> {
-	const index = commandIndex(run.argv);
-	const name = run.argv[index] ?? '';
-	const argv = run.argv.toSpliced(index, index < 0 ? 0 : 1);
-	const command = acceptedCommands[name];
+	const found = findCommand(run.argv);
+	const terminal = screen?.terminal ?? null;
+	const columns = terminal?.columns;
 	try {
-		if (command === undefined) return runWithoutCommand(argv, screen?.columns);
-		if (wantsHelp(argv)) return { text: helpOf(name, command, screen?.columns) };
-		const isDryRun = argv.includes('--dry-run');
-		const openForCommand: Call['open'] = async (commandRun, values) => {
-			const operator = await open(commandRun, values);
-			return isDryRun ? forDryRun(operator) : operator;
-		};
-		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr, screen });
-		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {
-			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellQuote(arg)));
-			run.log('info', `${operatorUserName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
-		}
-		return isDryRun
-			? { ...result, text: `Dry run: nothing was changed. A real run would print:\n${result.text}` }
-			: result;
+		if (!found) return { text: layOut(helpOrVersion(run.argv, columns), terminal) };
+		const { name, command, argv } = found;
+		if (wantsHelp(argv)) return { text: layOut(helpOf(name, command, columns), terminal) };
+		return await command.run({ ...run, argv, open, printToStderr, screen }, () => audit(run));
 	} catch (error) {
 		if (!(error instanceof UsageError)) throw error;
-		const usage = command
-			? usageOf(name, command, screen?.columns)
+		const usage = found
+			? usageOf(found.name, found.command, columns)
 			: 'To list the commands, run: hostmonitor --help';
 		throw new UsageError(`${error.message}\n${usage}`, { cause: error });
 	}
 }
-
-/**
- * Commands that hold or release hosts. Each successful call is logged to the journal with the name
- * of the user.
- */
-const auditedCommands = [
-	recover,
-	approve,
-	returnHost,
-	pause,
-	resume,
-	maintenance,
-	forget,
-	acknowledge,
-];
 
 /** All subcommands under the headings of the help. A new one needs its own file and an entry here. */
 const commandGroups = {

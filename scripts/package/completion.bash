@@ -1,4 +1,4 @@
-# Made from the help of hostmonitor %VERSION%.
+# Made from the commands of hostmonitor %VERSION%.
 _hostmonitor() {
 	local current=${COMP_WORDS[COMP_CWORD]} previous='' word command='' config=()
 	local options='%OPTIONS%' offer='%COMMANDS%'

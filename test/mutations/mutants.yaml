@@ -1016,8 +1016,8 @@
 
 - name: released-option
   breaks: "An option of a release is gone."
-  find: "}, force: { type: 'boolean' },"
-  replace: "}"
+  find: "force: { help:"
+  replace: "forced: { help:"
   test: "every option in its help is still accepted"
 
 - name: released-secret

@@ -46,8 +46,11 @@ export const textWithCode = ({ text, code }: Finding): string => `${text} [${cod
 export const findingLine = (found: Finding, maxLength = Infinity): string =>
 	`${levelNames[found.level]}: ${lineOf(found, maxLength)} [${found.code}]`;
 
-/** Formats a finding for `status` and `explain`. `notes` are further lines below its evidence. */
-export function findingBlock(found: Finding, notes: readonly string[] = []): string[] {
+/** Labels a finding's parts for `status` and `explain`. `notes` follow its evidence. */
+export function findingRows(
+	found: Finding,
+	notes: readonly string[],
+): [label: string, text: string][] {
 	const { level, summary, code, evidence, outlook, next, more, details } = found;
 	const rows = [
 		[levelNames[level].toUpperCase(), `${summary} [${code}]`],
@@ -56,7 +59,7 @@ export function findingBlock(found: Finding, notes: readonly string[] = []): str
 		['    More:', more],
 		['', details],
 	];
-	return rows.flatMap(([label = '', text]) => (text ? label.padEnd(10) + shorten(text, 1e6) : []));
+	return rows.flatMap(([label = '', text]) => (text ? [[label, shorten(text, 1e6)]] : []));
 }
 
 /**

@@ -3,6 +3,7 @@
  * default settings. A page shows one with `<!-- generated: example NAME -->`.
  */
 
+import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { openContext } from '#cli/simulator/context.ts';
@@ -58,7 +59,9 @@ async function transcript(cloud: Cloud, argv: readonly string[]): Promise<string
 	const lines = [`$ hostmonitor ${words.join(' ')}`];
 	const run = { argv, env: { SUDO_USER: 'ann' }, signal, log: () => {} };
 	const [{ text, error }] = await Promise.all([
-		process.sleep(0).then(() => dispatch(run, open, (line) => void lines.push(line))),
+		process
+			.sleep(0)
+			.then(() => dispatch(run, open, (output) => void lines.push(plainText(output)))),
 		cloud.time.runUntil(cloud.time.seconds + commandSeconds),
 	]);
 	if (error) throw error;

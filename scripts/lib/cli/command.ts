@@ -1,32 +1,29 @@
-/** The interface of a subcommand, and the parsing of arguments that several commands share. */
+/**
+ * The declaration of a subcommand. Its parser, usage, help, shell completion, man page and
+ * reference all follow from it.
+ */
 
-import { hostname, userInfo } from 'node:os';
 import { UsageError } from '#core/errors.ts';
-import { maxNameLength, maxTextLength } from '#core/limits.ts';
-import { escapeBidiControls, shellQuote } from '#core/messages/text.ts';
-import type { Override } from '#core/model/kv.ts';
-import { hostIdOf } from '#core/model/names.ts';
-import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
-import { isWithinBounds, parseDuration } from '#core/schema/primitives.ts';
-import { type DurationBounds, expectedDurationText } from '#core/settings/setting.ts';
-import type { OperatorContext } from './operator.ts';
+import type { CommandResult, Run } from '#core/run.ts';
+import { layOut } from './layout.ts';
+import { forDryRun, type OperatorContext } from './operator.ts';
+import {
+	type Arguments,
+	commonOptions,
+	type Option,
+	type Options,
+	type Prose,
+	parseArguments,
+	type Syntax,
+	type Values,
+} from './options.ts';
+import type { Output } from './output.ts';
 import type { Screen } from './terminal.ts';
-
-/** One subcommand. Its name is its key in the table in `main.ts`. */
-export interface Command {
-	/** The arguments after the command's name, as the help shows them. One line for each form. */
-	readonly usage: readonly string[];
-	/** One line for the list of commands. */
-	readonly summary: string;
-	/** The text of `--help`: what an operator needs to know before running the command. */
-	readonly help: string;
-	run(call: Call): Promise<CommandResult>;
-}
 
 /** One invocation of a command: its arguments, its environment and its I/O. */
 export interface Call extends Run {
-	/** Prints a line to stderr immediately, before the command has finished. */
-	readonly printToStderr: (line: string) => void;
+	/** Prints to stderr immediately, before the command has finished. */
+	readonly printToStderr: (output: Output) => void;
 	/** Replaces stdout for the lines that a command prints while it waits. */
 	readonly printProgress?: (line: string) => void;
 	/** Absent unless the command runs as a process of its own. */
@@ -38,151 +35,109 @@ export interface Call extends Run {
 	) => Promise<OperatorContext>;
 }
 
-/** Returns the only positional argument. Throws a UsageError if there is none, or more than one. */
-export function requireOneArgument(positionals: readonly string[], argumentName: string): string {
-	const [first, second] = positionals;
-	if (!first) throw new UsageError(`${argumentName} is missing`);
-	if (second !== undefined)
-		throw new UsageError(`expected only one ${argumentName}, but also got "${second}"`);
-	return first;
+export interface Result extends Omit<CommandResult, 'text'> {
+	readonly output: Output;
 }
 
-/** Returns the hosts. Throws a UsageError if there is none, or one is empty. */
-export function requireHosts(hosts: readonly string[]): readonly string[] {
-	if (hosts.length === 0 || hosts.includes('')) throw new UsageError('HOST is missing');
-	return hosts;
+/** Marks the place of the options in a help that does not end with them. */
+export const optionList = Symbol('optionList');
+
+/** A paragraph, a list of terms with their meanings, or command lines to copy. */
+export type HelpPart =
+	| Prose
+	| { readonly heading?: string; readonly terms: Readonly<Record<string, Prose>> }
+	| { readonly examples: readonly string[] };
+
+/** One way to call a command. A line of the usage is broken only between its parts. */
+type Form = readonly string[];
+
+/** By name, each option as it is typed, such as `--keys DIR`. */
+type Labels<O> = Readonly<Record<keyof O | 'config', string>>;
+
+/** It exceeds the slowest response of Masakari that a command waits for. */
+export const defaultDeadlineSeconds = 40;
+/** For a command that waits, or makes requests for each host. */
+export const slowDeadlineSeconds = 700;
+
+interface Declaration<O extends Options> extends Syntax<O> {
+	/** One line for the list of commands. */
+	readonly summary: string;
+	/** What an operator needs to know before running the command. */
+	readonly help: readonly (HelpPart | typeof optionList)[];
+	/** By default there is one form: the operands, the required options, and then the others. */
+	readonly usage?: (labels: Labels<O>, operands: string) => readonly Form[];
+	readonly deadlineSeconds?: number | ((values: Values<O>) => number | undefined);
+	/** Whether stdout is for a program, so that not even a terminal gets it wrapped or coloured. */
+	readonly printsData?: true | ((values: Values<O>) => boolean | undefined);
+	/** For a command that holds or releases hosts: the journal gets each call that succeeds. */
+	readonly isAudited?: true;
+	run(call: Call, args: Arguments<NoInfer<O>>): Promise<Result>;
 }
 
-/** Throws a UsageError if there is any positional argument. `hint` is appended to the message. */
-export function rejectArguments(positionals: readonly string[], hint = ''): void {
-	const [first] = positionals;
-	if (first !== undefined)
-		throw new UsageError(`unexpected argument "${first}"${hint && `: ${hint}`}`);
+/** One subcommand. Its name is its key in the table in `main.ts`. */
+export interface Command extends Syntax, Pick<Declaration<Options>, 'summary' | 'help'> {
+	readonly options: Options;
+	readonly forms: readonly Form[];
+	deadlineSecondsOf(argv: readonly string[]): number;
+	/** Parses `call.argv`, runs the command, and lays out its output. */
+	run(call: Call, audit?: () => void): Promise<CommandResult>;
 }
 
-/** Returns the name of the user who called sudo, or else of the current user. */
-export function operatorUserName(env: Run['env']): string {
-	if (env['SUDO_USER']) return env['SUDO_USER'];
-	try {
-		return userInfo().username;
-	} catch {
-		return `uid ${process.getuid?.()}`; // the user has no passwd entry
+export const labelOf = (name: string, { value }: Option): string =>
+	value ? `--${name} ${value}` : `--${name}`;
+
+function formsOf<O extends Options>({ options, operands, usage }: Declaration<O>): readonly Form[] {
+	if (usage) {
+		const all: Options = { ...commonOptions, ...options };
+		const labels = Object.entries(all).map(([name, option]) => [name, labelOf(name, option)]);
+		return usage(Object.fromEntries(labels), operands?.usage ?? '');
 	}
+	const required = operands ? [operands.usage] : [];
+	const optional: string[] = [];
+	for (const [name, option] of Object.entries<Option>(options ?? {})) {
+		if (option.isRequired) required.push(labelOf(name, option));
+		else optional.push(`[${labelOf(name, option)}]${option.isRepeatable ? '...' : ''}`);
+	}
+	return [[...required, ...optional]];
 }
 
-/** Validates the value of an optional `--reason`. Returns '' if there is none. */
-export function parseOptionalReason(reason = ''): string {
-	const text = reason.trim();
-	if (/\p{Cc}/u.test(text)) {
-		throw new UsageError('--reason must be one line of text, without control characters');
-	}
-	const [bidiControl] = /\p{Bidi_Control}/u.exec(text) ?? [];
-	if (bidiControl) {
-		throw new UsageError(
-			`--reason contains the invisible character ${escapeBidiControls(bidiControl)}, which changes the direction of text. Type the reason instead of pasting it`,
-		);
-	}
-	if (text.length <= maxTextLength) return text;
-	throw new UsageError(`--reason is longer than ${maxTextLength} characters`);
-}
-
-/**
- * Joins an unquoted duration, such as `--for 2 hours` or `--for 1h 30m`, into one argument.
- * Otherwise its last part would be taken for a host.
- */
-function joinDurationArguments(argv: readonly string[]): readonly string[] {
-	const optionIndex = argv.findIndex((arg) => /^--for(=|$)/.test(arg));
-	if (optionIndex < 0) return argv;
-	const valueIndex = argv[optionIndex] === '--for' ? optionIndex + 1 : optionIndex;
-	for (let length = 6; length > 1; length--) {
-		const joined = argv.slice(valueIndex, valueIndex + length).join(' ');
-		if (parseDuration(joined.replace(/^--for=/, '')) !== undefined)
-			return argv.toSpliced(valueIndex, length, joined);
-	}
-	return argv;
-}
-
-/**
- * Parses the arguments of a command that takes `--reason`. An unquoted reason ends after its first
- * word, and the rest would be taken for hosts. So the hosts must be either all before `--reason`,
- * or all after it.
- */
-export function parseOptionsWithReason<const T extends Parameters<typeof parseOptions>[1]>(
+function deadlineSecondsOf<O extends Options>(
+	declaration: Declaration<O>,
 	argv: readonly string[],
-	options: T,
-	{ takesHosts = true } = {},
 ) {
-	const parsed = parseOptions(joinDurationArguments(argv), {
-		...options,
-		reason: { type: 'string' },
-	});
-	const { tokens } = parsed;
-	const reasonToken = tokens.find((token) => token.kind === 'option' && token.name === 'reason');
-	const positionals = tokens.filter((token) => token.kind === 'positional');
-	const afterReason = positionals.filter(({ index }) => reasonToken && index > reasonToken.index);
-	if (reasonToken?.kind !== 'option' || afterReason.length === 0) return parsed;
-	if (takesHosts && afterReason.length === positionals.length) return parsed;
-	const wholeReason = [reasonToken.value, ...afterReason.map(({ value }) => value)].join(' ');
-	throw new UsageError(
-		`put the reason in quotes, after all hosts: --reason ${shellQuote(wholeReason)}`,
-	);
+	const { deadlineSeconds } = declaration;
+	if (typeof deadlineSeconds !== 'function') return deadlineSeconds;
+	try {
+		return deadlineSeconds(parseArguments(argv, declaration).values);
+	} catch (error) {
+		// The run itself reports the error, or prints the help.
+		if (error instanceof UsageError) return undefined;
+		throw error;
+	}
 }
 
-/**
- * Prints the resolved hosts before the command acts on them, unless each was typed exactly so. A
- * host that follows a one-word reason is printed too, because it may be the rest of an unquoted
- * reason.
- */
-export function printResolvedHosts(
-	hosts: readonly string[],
-	reason: string,
-	{ argv, printToStderr }: Call,
-): void {
-	const reasonIndex = reason.includes(' ')
-		? -1
-		: argv.findIndex((arg) => arg.startsWith('--reason'));
-	const typedHosts = (reasonIndex < 0 ? argv : argv.slice(0, reasonIndex)).map(hostIdOf);
-	if (hosts.every((host) => typedHosts.includes(host))) return;
-	printToStderr(`Hosts: ${hosts.join(', ')}.${reason && ` Reason: "${reason}".`}`);
+const dryRunNotice = 'Dry run: nothing was changed. A real run would print:';
+
+async function run<O extends Options>(
+	declaration: Declaration<O>,
+	call: Call,
+	audit?: () => void,
+): Promise<CommandResult> {
+	const { printsData, isAudited } = declaration;
+	const args = parseArguments(call.argv, declaration);
+	const isDryRun = Object.hasOwn(args.values, 'dry-run');
+	const open: Call['open'] = isDryRun ? (...from) => call.open(...from).then(forDryRun) : call.open;
+	const { output, ...outcome } = await declaration.run({ ...call, open }, args);
+	if (isAudited && !isDryRun && !outcome.exit && !outcome.error) audit?.();
+	const isData = printsData === true || printsData?.(args.values);
+	const terminal = isData ? null : (call.screen?.terminal ?? null);
+	return { text: layOut(isDryRun ? [dryRunNotice, output] : output, terminal), ...outcome };
 }
 
-/**
- * Validates the value of a required `--reason`, which is shown to whoever is on call. Throws a
- * UsageError if it is missing or empty.
- */
-export function parseRequiredReason(reason: string | undefined): string {
-	const text = parseOptionalReason(reason);
-	if (text === '')
-		throw new UsageError('--reason "TEXT" is missing. Give a reason: other operators will see it');
-	return text;
-}
-
-const durationBounds: DurationBounds = ['1s', '8760h'];
-
-/**
- * Parses the value of `--for` into milliseconds. Undefined means that the override lasts until it
- * is cleared.
- */
-export function parseDurationOption(duration: string | undefined): number | undefined {
-	if (duration === undefined) return undefined;
-	const ms = parseDuration(duration);
-	if (ms !== undefined && isWithinBounds(ms, durationBounds)) return ms;
-	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
-	if (number)
-		throw new UsageError(
-			`--for ${duration}: the unit is missing. Write, for example, ${number}m or ${number}h`,
-		);
-	throw new UsageError(`--for ${duration}: expected ${expectedDurationText(durationBounds)}`);
-}
-
-/** Returns an override that starts now: who set it, why, and until when. */
-export function createOverride(
-	{ clock }: Pick<OperatorContext, 'clock'>,
-	env: Run['env'],
-	why: string,
-	durationMs?: number,
-): Override {
-	const at = clock.now();
-	const who = `${operatorUserName(env)}@${hostname()}`.slice(0, maxNameLength);
-	return { who, why, at, ...(durationMs !== undefined && { until: at + durationMs }) };
-}
+export const defineCommand = <O extends Options>(declaration: Declaration<O>): Command => ({
+	...declaration,
+	options: declaration.options ?? {},
+	forms: formsOf(declaration),
+	deadlineSecondsOf: (argv) => deadlineSecondsOf(declaration, argv) ?? defaultDeadlineSeconds,
+	run: (call, audit) => run(declaration, call, audit),
+});

@@ -1,4 +1,4 @@
-/** Formats tables, sections and durations for the terminal. */
+/** Formats tables, durations and JSON as plain text. */
 
 import { timeText } from '#core/messages/text.ts';
 
@@ -15,11 +15,6 @@ export function tableText(rows: readonly (readonly string[])[], indent = '  '): 
 		.map((row) => indent + row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join('  '))
 		.map((line) => line.trimEnd())
 		.join('\n');
-}
-
-/** Returns the heading followed by the body, or an empty list if the body is empty. */
-export function sectionText(heading: string, body: string): string[] {
-	return body === '' ? [] : [`${heading}\n${body}`];
 }
 
 /** Returns ` until TIME` for an override that expires, and '' for one that does not. */

@@ -3,6 +3,7 @@
 import { createInterface } from 'node:readline';
 import { escapeBidiControls } from '#core/messages/text.ts';
 import { layOut, type Terminal } from './layout.ts';
+import type { Output } from './output.ts';
 
 type Stream = Pick<NodeJS.WriteStream, 'isTTY' | 'columns'>;
 
@@ -18,23 +19,21 @@ export function terminalOf({ isTTY, columns }: Stream, env = process.env): Termi
 	};
 }
 
-/** Returns a text for people as it should be written to this stream. */
-export function textFor(stream: Stream, text: string): string {
-	const terminal = terminalOf(stream);
-	const escaped = escapeBidiControls(text);
-	return terminal ? layOut(escaped, terminal) : escaped;
-}
+/** Returns output for people as it should be written to this stream. */
+export const textFor = (stream: Stream, output: Output): string =>
+	escapeBidiControls(layOut(output, terminalOf(stream)));
 
 /** Prints a line to stdout, before the command has finished. */
 export const printToStdout = (line: string): void =>
 	void process.stdout.write(`${textFor(process.stdout, line)}\n`);
 
-export const printToStderr = (line: string): void => console.error(textFor(process.stderr, line));
+export const printToStderr = (output: Output): void =>
+	console.error(textFor(process.stderr, output));
 
 /** A command's access to the terminal: its width, a progress line, and questions. */
 export interface Screen {
-	/** The width to which the command's result will be wrapped. Undefined for a pipe or a file. */
-	readonly columns: number | undefined;
+	/** The terminal behind stdout. Null for a pipe or a file. */
+	readonly terminal: Terminal | null;
 	/** Shows one line on stderr in place of the last, if that is a terminal. '' removes it. */
 	showProgress(text: string): void;
 	/** Asks a question. Absent unless all three streams are terminals, so that no script waits. */
@@ -50,7 +49,7 @@ async function confirm(question: string): Promise<boolean> {
 }
 
 export const openScreen = (): Screen => ({
-	columns: terminalOf(process.stdout)?.columns,
+	terminal: terminalOf(process.stdout),
 	confirm:
 		process.stdout.isTTY && process.stderr.isTTY && process.stdin.isTTY ? confirm : undefined,
 	showProgress: (text) => {

@@ -10,7 +10,8 @@ import type { Code, Finding } from '#core/model/finding.ts';
 import { shortageFindings } from '#core/report/checks/capacity-check.ts';
 import type { UnprotectedFinding } from '#core/report/status/protection.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { durationText, tableText } from '../cli/tables.ts';
+import { type Output, table, toned } from '../cli/output.ts';
+import { durationText } from '../cli/tables.ts';
 
 export interface ChecklistFacts {
 	readonly config: Config;
@@ -166,9 +167,13 @@ export function decideChecklist(facts: ChecklistFacts) {
 }
 
 /** Returns the section. The playbook finds it by its first line, and the verdict by its last. */
-export function checklistText({ points, verdict }: Checklist): string {
+export function checklistSection({ points, verdict }: Checklist): Output {
 	const rows = points.map(({ state, name, text, next }) => {
-		return [state, name, next === null ? text : `${text}. Next: ${next}`];
+		return [
+			state === 'ok' ? toned('ok', state) : state,
+			name,
+			next === null ? text : `${text}. Next: ${next}`,
+		];
 	});
-	return `checklist\n${tableText(rows)}\n${verdict}`;
+	return ['checklist', table(rows), verdict];
 }

@@ -18,13 +18,13 @@ import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-lists.ts';
 import { nameListText } from '#core/messages/text.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import { parseServices } from '#core/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { valueAt } from '#core/schema/validate.ts';
-import { type Call, type Command, rejectArguments, requireHosts } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
+import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
@@ -280,20 +280,40 @@ async function resolveNovaHostNames(
 	);
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		keys: { type: 'string' },
-		segment: { type: 'string' },
-		'dry-run': { type: 'boolean' },
-		revoke: { type: 'boolean' },
-	});
+const options = {
+	segment: {
+		value: 'NAME',
+		help: [
+			'the segment for hosts that are in none. If it does not exist, it is created with the',
+			'recovery method auto. Default: hostmonitor',
+		],
+	},
+	keys: {
+		value: 'DIR',
+		offers: 'directories',
+		help: [
+			'also create a Keystone application credential, with access rules for only the API calls',
+			'that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor installer` copies',
+			'that file to the controllers',
+		],
+	},
+	revoke: {
+		help: [
+			'delete that credential. Only after uninstalling: controllers that still use it can no',
+			'longer report failed hosts',
+		],
+	},
+	'dry-run': { help: 'print what would be done, and change nothing' },
+} as const satisfies Options;
+
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
 	const { segment = 'hostmonitor', keys: keysDirectory, 'dry-run': isDryRun = false } = values;
 	if (values.revoke) {
-		rejectArguments(positionals);
+		rejectArguments(operands);
 		if (keysDirectory === undefined) throw new UsageError('--keys DIR is missing');
-		return { text: await revokeCredential(call, keysDirectory, isDryRun) };
+		return { output: await revokeCredential(call, keysDirectory, isDryRun) };
 	}
-	const hosts = requireHosts(positionals);
+	const hosts = requireHosts(operands);
 	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
 	if (masakari.auth === 'none') {
 		throw new ConfigError(
@@ -305,29 +325,29 @@ async function run(call: Call): Promise<CommandResult> {
 	if (keysDirectory !== undefined)
 		changes.push(...(await ensureCloudsFile(admin, masakari.cloud ?? 'monitor', keysDirectory)));
 	return {
-		text: changes.join('\n') || 'Nothing to do: all hosts are already in a failover segment.',
+		output:
+			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',
 	};
 }
 
 /** Does everything for hostmonitor that needs an OpenStack administrator. */
-export const protect: Command = {
-	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...', '--revoke --keys DIR [--dry-run]'],
+export const protect = defineCommand({
 	summary: 'add hosts to a failover segment, and create a credential',
+	options,
+	operands: { usage: 'HOST...', offers: 'hosts' },
+	usage: ({ segment, keys, 'dry-run': dryRun, revoke }, operands) => [
+		[`[${segment}]`, `[${keys}]`, `[${dryRun}]`, operands],
+		[revoke, keys, `[${dryRun}]`],
+	],
+	deadlineSeconds: slowDeadlineSeconds,
 	help: [
-		'Adds compute hosts to a Masakari failover segment. Hosts that are already in a segment stay there.',
-		'Use the host names that `openstack compute service list` shows. The command needs the credentials',
-		'of an OpenStack administrator, in OS_CLOUD or the other OS_* variables.',
-		'',
-		'  OS_CLOUD=admin hostmonitor protect --keys ./keys compute-1 compute-2',
-		'',
-		'  --segment NAME  the segment for hosts that are in none. If it does not exist, it is created with',
-		'                  the recovery method auto. Default: hostmonitor',
-		'  --keys DIR      also create a Keystone application credential, with access rules for only the API',
-		'                  calls that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor',
-		'                  installer` copies that file to the controllers',
-		'  --revoke        delete that credential. Only after uninstalling: controllers that still use it can',
-		'                  no longer report failed hosts',
-		'  --dry-run       print what would be done, and change nothing',
-	].join('\n'),
+		[
+			'Adds compute hosts to a Masakari failover segment. Hosts that are already in a segment',
+			'stay there. Use the host names that `openstack compute service list` shows. The command',
+			'needs the credentials of an OpenStack administrator, in OS_CLOUD or the other OS_*',
+			'variables.',
+		],
+		{ examples: ['OS_CLOUD=admin hostmonitor protect --keys ./keys compute-1 compute-2'] },
+	],
 	run,
-};
+});

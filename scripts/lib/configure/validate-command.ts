@@ -7,18 +7,33 @@ import { accessSync, constants } from 'node:fs';
 import { ConfigError, ConsulError } from '#core/errors.ts';
 import { codeOf } from '#core/io/http/connection.ts';
 import { configPath, loadCephAccess, loadConfig, loadFencing } from '#core/io/load-config.ts';
-import { findingLine, textWithCode } from '#core/messages/findings.ts';
+import { textWithCode } from '#core/messages/findings.ts';
 import { nameListText } from '#core/messages/text.ts';
 import { powerOffMode } from '#core/model/settings.ts';
 import { cephCapsNotes, type Note, powerOffNotes } from '#core/report/status/notes.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { allAgentsOf, fencingObstacles } from '#core/schema/files/fencing-file.ts';
 import { knownAgentAt } from '#core/schema/files/known-agents.ts';
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { durationText, sectionText, tableText } from '../cli/tables.ts';
+import {
+	type Call,
+	defineCommand,
+	optionList,
+	type Result,
+	slowDeadlineSeconds,
+} from '../cli/command.ts';
+import type { Arguments, Options, Values } from '../cli/options.ts';
+import {
+	findingParagraph,
+	indented,
+	joinTexts,
+	section,
+	spaced,
+	table,
+	toned,
+} from '../cli/output.ts';
+import { durationText } from '../cli/tables.ts';
 import { checkIdentities } from './bmc-identities.ts';
-import { checklistText } from './checklist.ts';
+import { checklistSection } from './checklist.ts';
 import {
 	loadMasakariSummary,
 	matrixRows,
@@ -88,24 +103,38 @@ function unknownAgentNotes({ fencingFile }: Config): Note[] {
 	return unknown.length > 0 ? [{ code: 'fence-agent-unknown', text }] : [];
 }
 
-interface Options {
-	readonly online?: boolean | undefined;
-	readonly bmcs?: boolean | undefined;
-	readonly json?: boolean | undefined;
-}
+const options = {
+	online: { help: 'also test the services that the configuration refers to' },
+	bmcs: {
+		help: "only compare each BMC with its host's identity in fencing.yaml. That needs no Consul",
+	},
+	json: {
+		help: [
+			'print {file, valid, errors, warnings, notes, digest, settings, online}, also if the',
+			'configuration is invalid. `online` is {passed, findings, checklist}, or null. The exit',
+			'codes are the same',
+		],
+	},
+} as const satisfies Options;
 
-async function validateBmcs(config: Config, { json }: Options, call: Call): Promise<CommandResult> {
+async function validateBmcs(
+	config: Config,
+	{ json }: Values<typeof options>,
+	call: Call,
+): Promise<Result> {
 	const result = await checkIdentities(config, call.signal);
 	const failures = result.findings.map(textWithCode);
 	return {
-		text: json
-			? validConfigJson(config, { warnings: [], notes: [] }, result)
-			: result.passed.join('\n'),
+		output: json ? validConfigJson(config, { warnings: [], notes: [] }, result) : result.passed,
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
 }
 
-async function validateFile(file: string, values: Options, call: Call): Promise<CommandResult> {
+async function validateFile(
+	file: string,
+	values: Values<typeof options>,
+	call: Call,
+): Promise<Result> {
 	const config = await loadConfig(file);
 	rejectFaultyHostEntries(config);
 	requireBlockInBothFiles(config);
@@ -126,25 +155,34 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 		...unknownAgentNotes(config),
 	];
 	const offline = [
-		...sectionText(`${config.file} is valid`, tableText(settingsRows(config, masakari))),
-		...sectionText('networks', tableText(networksRows(config))),
-		...sectionText('matrix', tableText(matrixRows(config))),
-		...sectionText('notes', notes.map(({ text }) => `  ${text}`).join('\n')),
-		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
+		section(
+			joinTexts([config.file, toned('ok', 'is valid')]),
+			table(settingsRows(config, masakari)),
+		),
+		section('networks', table(networksRows(config))),
+		section('matrix', table(matrixRows(config))),
+		section(
+			'notes',
+			indented(
+				'  ',
+				notes.map(({ text }) => text),
+			),
+		),
+		section(toned('warning', 'warnings'), indented('  ', warnings)),
 	];
 	if (!values.online)
 		return {
-			text: values.json ? validConfigJson(config, { warnings, notes }, null) : offline.join('\n\n'),
+			output: values.json ? validConfigJson(config, { warnings, notes }, null) : spaced(offline),
 		};
 	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
-	const lines = [...online.passed, ...onlineWarnings.map((warning) => findingLine(warning))];
-	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
+	const lines = [...online.passed, ...onlineWarnings.map(findingParagraph)];
+	const onlineSection = section('online', indented('  ', lines));
 	return {
-		text: values.json
+		output: values.json
 			? validConfigJson(config, { warnings, notes }, online)
-			: [...offline, ...onlineSection, checklistText(online.checklist)].join('\n\n'),
+			: spaced([...offline, onlineSection, checklistSection(online.checklist)]),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
 }
@@ -161,51 +199,57 @@ function requireBlockInBothFiles({ file, fencingFile, settings }: Config): void 
 	);
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		online: { type: 'boolean' },
-		bmcs: { type: 'boolean' },
-		json: { type: 'boolean' },
-	});
-	rejectArguments(positionals, 'specify the configuration file by --config FILE');
+async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
 	const file = configPath(values.config, call.env);
 	try {
 		return await validateFile(file, values, call);
 	} catch (error) {
 		if (!values.json || !(error instanceof ConfigError)) throw error;
-		return { text: invalidConfigJson(file, error), error };
+		return { output: invalidConfigJson(file, error), error };
 	}
 }
 
 /** Prints the effective configuration, or its errors. */
-export const validate: Command = {
-	usage: ['[--online | --bmcs] [--json] [--config FILE]'],
+export const validate = defineCommand({
 	summary: 'check the configuration, and show the effective settings',
+	options,
+	usage: ({ online, bmcs, json, config }) => [
+		[`[${online} | ${bmcs}]`, `[${json}]`, `[${config}]`],
+	],
+	deadlineSeconds: ({ online }) => (online ? slowDeadlineSeconds : undefined),
+	printsData: ({ json }) => json,
+	insteadOfOperands: 'specify the configuration file by --config FILE',
 	help: [
-		'Checks the configuration, its matrix and its OpenStack credentials, and prints the effective',
-		'settings, defaults included. If the configuration is invalid, the error names the file and the',
-		"place in it, and the exit code is 78. Run it as the Consul agents' user: clouds.yaml is looked up",
-		"with the caller's environment and home directory.",
-		'',
-		'  --online  also test the services that the configuration refers to',
-		"  --bmcs    only compare each BMC with its host's identity in fencing.yaml. That needs no Consul",
-		'  --json    print {file, valid, errors, warnings, notes, digest, settings, online}, also if the',
-		'            configuration is invalid. `online` is {passed, findings, checklist}, or null.',
-		'            The exit codes are the same',
-		'',
+		[
+			'Checks the configuration, its matrix and its OpenStack credentials, and prints the',
+			'effective settings, defaults included. If the configuration is invalid, the error names',
+			"the file and the place in it, and the exit code is 78. Run it as the Consul agents'",
+			"user: clouds.yaml is looked up with the caller's environment and home directory.",
+		],
+		optionList,
 		'With --online it tests the following. It creates no notification and powers no host off.',
-		'',
-		"  Consul    every network is readable, the agents' addresses are right, the hosts have reachability",
-		'            checks, and this controller can create a session and write to the KV store',
-		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
-		'  fencing   each BMC reports its power state and its identity, and Nova allows forcing a service down.',
-		'            If configured: the port for kdump is free, Ceph sees the hosts at their addresses, and',
-		"            their VMs' keys may add to its blocklist",
-		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
-		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
-		'',
-		'It ends with a checklist, and `ready to act` or `not ready to act`. See docs/checklist.md.',
-		'The exit code is 69 if any finding is critical. Most problems of single hosts are only warnings.',
-	].join('\n'),
+		{
+			terms: {
+				Consul: [
+					"every network is readable, the agents' addresses are right, the hosts have",
+					'reachability checks, and this controller can create a session and write to the',
+					'KV store',
+				],
+				Masakari: 'a new Keystone token works, and may create notifications (also in mode observe)',
+				fencing: [
+					'each BMC reports its power state and its identity, and Nova allows forcing a',
+					'service down. If configured: the port for kdump is free, Ceph sees the hosts at',
+					"their addresses, and their VMs' keys may add to its blocklist",
+				],
+				disks: "with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
+				coverage: 'no compute host is unmonitored, and no other monitor sends notifications',
+			},
+		},
+		[
+			'It ends with a checklist, and `ready to act` or `not ready to act`. See',
+			'docs/checklist.md. The exit code is 69 if any finding is critical. Most problems of',
+			'single hosts are only warnings.',
+		],
+	],
 	run,
-};
+});

@@ -12,6 +12,7 @@ import { countText } from '#core/messages/text.ts';
 import { caWarnDays } from '#core/report/checks/agents-check.ts';
 import { type Config, digest } from '#core/schema/files/config.ts';
 import type { Call } from '../cli/command.ts';
+import { withLevel } from '../cli/output.ts';
 import { runConsulTls } from './consul-program.ts';
 import { readKeyFile } from './secrets.ts';
 
@@ -106,7 +107,7 @@ export async function ensureCertificates(
 			);
 		}
 		if (caDaysLeft <= caWarnDays && readNextCaRotationStep(folder) === 1)
-			call.printToStderr(`warning: ${expiryMessage}`);
+			call.printToStderr(withLevel('warning', expiryMessage));
 	}
 	return lines;
 }

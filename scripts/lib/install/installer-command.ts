@@ -8,10 +8,10 @@ import { dirname, join } from 'node:path';
 import { ConfigError, UsageError } from '#core/errors.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { readOperatorText } from '#core/io/yaml/yaml.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { parseNewHostNames } from '../cli/host-arguments.ts';
+import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
 import { firstConsulVersionWith, rpcPort } from './agent-config.ts';
 import { ensureCertificates } from './authorities.ts';
 import { readEmbeddedFiles } from './embedded.ts';
@@ -22,6 +22,7 @@ import {
 	type Role,
 	readCertificateFiles,
 	renderAgentFiles,
+	roles,
 	withDefaultConsulVersion,
 } from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
@@ -121,12 +122,11 @@ function agentsForRole(config: Config, role: Role): AgentToInstall[] {
  * Parses the arguments that `installer` and `tokens` share (hosts, their role, and the keys
  * directory), and loads the configuration.
  */
-export async function loadInstallArguments({ argv, env }: Call) {
-	const { values, positionals } = parseOptions(argv, {
-		role: { type: 'string' },
-		keys: { type: 'string' },
-	});
-	const hosts = parseNewHostNames(positionals);
+export async function loadInstallArguments(
+	{ env }: Call,
+	{ values, operands }: Arguments<Record<keyof typeof options, { value: string }>>,
+) {
+	const hosts = parseNewHostNames(operands);
 	const role = parseRole(values.role);
 	if (!role) throw new UsageError('--role is missing: expected controller or compute');
 	if (!values.keys) throw new UsageError('--keys DIR is missing');
@@ -138,8 +138,25 @@ export async function loadInstallArguments({ argv, env }: Call) {
 	};
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
+const options = {
+	role: {
+		value: 'ROLE',
+		offers: roles,
+		help: 'controller or compute. A host that is both is a controller',
+	},
+	keys: {
+		value: 'DIR',
+		offers: 'directories',
+		help: [
+			'the keys directory: CAs, certificates, and the secret from which gossip keys and ACL',
+			'tokens are derived. Missing files are created. It gives full access to the clusters, so',
+			'keep it secret, and do not leave it on the hosts',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, args: Arguments<typeof options>): Promise<Result> {
+	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call, args);
 	const host = requireOneArgument(hosts, 'HOST');
 	await ensureCertificates(config, keysDirectory, call);
 	const secrets = await loadOrCreateSecrets(keysDirectory);
@@ -154,7 +171,7 @@ async function run(call: Call): Promise<CommandResult> {
 		}
 	}
 	return {
-		text: installerText({
+		output: installerText({
 			host,
 			files,
 			agents: agentsForRole(config, role),
@@ -165,28 +182,30 @@ async function run(call: Call): Promise<CommandResult> {
 }
 
 /** Prints a script with everything that one host needs. */
-export const installer: Command = {
-	usage: ['--role controller|compute --keys DIR HOST'],
+export const installer = defineCommand({
 	summary: "print a shell script that installs one host's Consul agents",
+	options,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	usage: ({ keys }, operands) => [[`--role ${roles.join('|')}`, keys, operands]],
+	printsData: true,
 	help: [
-		"Prints a shell script that installs or updates the Consul agents of HOST. The script contains the host's",
-		'keys and tokens. Run it there as root. The host needs `consul`, and a controller also needs hostmonitor.',
-		'',
-		'  hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh',
-		'',
-		"The script writes the files for the host's version of Consul. It then starts, reloads or restarts the",
-		'agents that need it. A server is restarted only if the others keep the quorum, or if the cluster has',
-		'no leader anyway. A second run changes nothing. With CHECK=yes in its environment, the script only',
-		'prints what it would change.',
-		'',
-		'The script writes nothing if a port is in use, an interface or the package is missing, the running',
-		"cluster has another CA or (on a controller) another gossip key, or a controller would get a compute host's",
-		'files. See docs/install-manual.md.',
-		'',
-		'  --role ROLE  controller or compute. A host that is both is a controller',
-		'  --keys DIR   the keys directory: CAs, certificates, and the secret from which gossip keys and ACL',
-		'               tokens are derived. Missing files are created. It gives full access to the clusters,',
-		'               so keep it secret, and do not leave it on the hosts',
-	].join('\n'),
+		[
+			'Prints a shell script that installs or updates the Consul agents of HOST. The script',
+			"contains the host's keys and tokens. Run it there as root. The host needs `consul`, and",
+			'a controller also needs hostmonitor.',
+		],
+		{ examples: ['hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh'] },
+		[
+			"The script writes the files for the host's version of Consul. It then starts, reloads or",
+			'restarts the agents that need it. A server is restarted only if the others keep the',
+			'quorum, or if the cluster has no leader anyway. A second run changes nothing. With',
+			'CHECK=yes in its environment, the script only prints what it would change.',
+		],
+		[
+			'The script writes nothing if a port is in use, an interface or the package is missing,',
+			'the running cluster has another CA or (on a controller) another gossip key, or a',
+			"controller would get a compute host's files. See docs/install-manual.md.",
+		],
+	],
 	run,
-};
+});

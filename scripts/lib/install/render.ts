@@ -4,11 +4,10 @@ import { join, resolve } from 'node:path';
 import { hasFastGossip } from '#core/decide/host/outage.ts';
 import { ConfigError, UsageError } from '#core/errors.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import type { Config } from '#core/schema/files/config.ts';
-import { defaultAgents } from '#core/schema/files/config.ts';
+import { type Config, defaultAgents } from '#core/schema/files/config.ts';
 import { parseSecret } from '#core/schema/files/operator-file.ts';
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
+import type { Arguments, Options } from '../cli/options.ts';
 import { aclSetupCommandsText } from './acl.ts';
 import {
 	type ConsulVersion,
@@ -32,7 +31,7 @@ import { renderReachChecks } from './reach-checks-file.ts';
 import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeOrDiffFiles } from './write-files.ts';
 
-const roles = ['controller', 'compute'] as const;
+export const roles = ['controller', 'compute'] as const;
 export type Role = (typeof roles)[number];
 
 /** Parses the value of `--role`. Returns undefined if the option is absent. */
@@ -202,24 +201,62 @@ async function loadOrCreateHostSecrets(
 	return { host, secrets: await loadOrCreateSecrets(keysDirectory, { isDryRun }) };
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		role: { type: 'string' },
-		host: { type: 'string' },
-		network: { type: 'string' },
-		out: { type: 'string' },
-		check: { type: 'boolean' },
-		acl: { type: 'boolean' },
-		certificates: { type: 'string' },
-		prefix: { type: 'string' },
-		node: { type: 'string' },
-	});
-	rejectArguments(positionals);
+const options = {
+	role: {
+		value: 'ROLE',
+		offers: roles,
+		help: 'controller (Consul servers, with watches and checks) or compute (Consul clients)',
+	},
+	network: {
+		value: 'NAME',
+		help: 'write only the files of this network, directly into the output directory',
+	},
+	out: {
+		value: 'DIR',
+		offers: 'directories',
+		help: 'the output directory, created if it is missing. On the host itself: /etc/consul.d',
+	},
+	check: { help: 'write nothing, show the differences, and exit with 1 if there are any' },
+	certificates: {
+		value: 'DIR',
+		offers: 'directories',
+		help: [
+			"the keys directory, with each network's CA and certificates. Missing ones are created.",
+			'Keep it secret, and do not leave it on the hosts',
+		],
+	},
+	host: {
+		value: 'NAME',
+		help: [
+			"also write this host's node name, gossip keys and ACL tokens, derived from the secret in",
+			'the keys directory. `hostmonitor tokens` creates the tokens in Consul',
+		],
+	},
+	acl: { help: 'print the commands that create the ACL policies and tokens, and write nothing' },
+	prefix: {
+		value: 'DIR',
+		offers: 'directories',
+		help: [
+			"the directory of hostmonitor's executables. Default: /usr/lib/hostmonitor, or where npm",
+			'installed them',
+		],
+	},
+	node: {
+		value: 'PATH',
+		offers: 'files',
+		help: [
+			'the Node.js binary. Default: /usr/lib/hostmonitor/bin/node, or after an installation',
+			'with npm, the one that runs this command',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
 	const loaded = await loadConfig(configPath(values.config, call.env));
 	const config = role ? withDefaultConsulVersion(loaded, await readConsulVersion(call)) : loaded;
-	if (acl) return { text: aclSetupCommandsText(config) };
+	if (acl) return { output: aclSetupCommandsText(config) };
 	const networks = config.settings.networks.filter(
 		(networkName) => !network || networkName === network,
 	);
@@ -233,7 +270,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const certificateLines =
 		certificates && mayMakeCertificates ? await ensureCertificates(config, certificates, call) : [];
 	if (!out) {
-		if (certificates) return { text: certificateLines.join('\n') };
+		if (certificates) return { output: certificateLines };
 		throw new UsageError('--out DIR is missing');
 	}
 	if (!role && !network) throw new UsageError('--role is missing: expected controller or compute');
@@ -243,7 +280,7 @@ async function run(call: Call): Promise<CommandResult> {
 			`the agent of the ${network} network was started without script checks, so it cannot load hostmonitor's checks yet. ` +
 				'The file that was written only enables script checks. Restart that agent while all other servers are healthy voters, and then run this command again',
 		);
-		return { text: lines.join('\n'), error };
+		return { output: lines, error };
 	}
 	const hostSecrets = await loadOrCreateHostSecrets(values.host, certificates, { isDryRun: check });
 	const unit = { name: 'systemd/consul@.service', content: readEmbeddedFiles().agentUnit };
@@ -258,45 +295,38 @@ async function run(call: Call): Promise<CommandResult> {
 	}
 	const { lines, differingPaths } = await writeOrDiffFiles(out, files, { checkOnly: check });
 	return {
-		text: [...certificateLines, ...lines].join('\n'),
+		output: [...certificateLines, ...lines],
 		...(check && differingPaths.length > 0 && { exit: 1 }),
 	};
 }
 
 /** Turns the configuration into the files that the agents load. */
-export const render: Command = {
-	usage: [
-		'--role ROLE --out DIR [--certificates DIR [--host NAME]] [--check]',
-		'--network NAME --out DIR [--prefix DIR] [--node PATH]',
-		'--acl',
-	],
+export const render = defineCommand({
 	summary: 'write the configuration files of the Consul agents',
+	options,
+	usage: ({ role, out, certificates, host, check, network, prefix, node, acl }) => [
+		[role, out, `[${certificates} [${host}]]`, `[${check}]`],
+		[network, out, `[${prefix}]`, `[${node}]`],
+		[acl],
+	],
+	printsData: true,
 	help: [
-		'Writes Consul configuration files. Files that are already up to date, and all other files in the',
-		'directory, are left alone.',
-		'',
-		'With --role, it writes the complete configuration of agents that are dedicated to hostmonitor: one',
-		'directory for each network, and the systemd unit. Addresses, ports and TLS come from the setting',
-		'`agents`. The files are for the version of `consul` on this machine, unless `agents.consul` names',
-		'another. Afterwards restart the agents, one server at a time.',
-		'',
-		'With --network and without --role, it writes only the watches and checks, for an agent that already',
-		'exists on a controller. Afterwards `consul reload` is enough, unless this command tells you to restart',
-		'the agent. See docs/existing-consul.md.',
-		'',
-		'  --role ROLE         controller (Consul servers, with watches and checks) or compute (Consul clients)',
-		'  --network NAME      write only the files of this network, directly into the output directory',
-		'  --out DIR           the output directory, created if it is missing. On the host itself: /etc/consul.d',
-		'  --check             write nothing, show the differences, and exit with 1 if there are any',
-		"  --certificates DIR  the keys directory, with each network's CA and certificates. Missing ones are",
-		'                      created. Keep it secret, and do not leave it on the hosts',
-		"  --host NAME         also write this host's node name, gossip keys and ACL tokens, derived from the",
-		'                      secret in the keys directory. `hostmonitor tokens` creates the tokens in Consul',
-		'  --acl               print the commands that create the ACL policies and tokens, and write nothing',
-		"  --prefix DIR        the directory of hostmonitor's executables. Default: /usr/lib/hostmonitor, or",
-		'                      where npm installed them',
-		'  --node PATH         the Node.js binary. Default: /usr/lib/hostmonitor/bin/node, or after an',
-		'                      installation with npm, the one that runs this command',
-	].join('\n'),
+		[
+			'Writes Consul configuration files. Files that are already up to date, and all other',
+			'files in the directory, are left alone.',
+		],
+		[
+			'With --role, it writes the complete configuration of agents that are dedicated to',
+			'hostmonitor: one directory for each network, and the systemd unit. Addresses, ports and',
+			'TLS come from the setting `agents`. The files are for the version of `consul` on this',
+			'machine, unless `agents.consul` names another. Afterwards restart the agents, one server',
+			'at a time.',
+		],
+		[
+			'With --network and without --role, it writes only the watches and checks, for an agent',
+			'that already exists on a controller. Afterwards `consul reload` is enough, unless this',
+			'command tells you to restart the agent. See docs/existing-consul.md.',
+		],
+	],
 	run,
-};
+});

@@ -11,10 +11,10 @@ import { ConfigError, InputError, UsageError } from '#core/errors.ts';
 import { type Consul, openConsul, readJson } from '#core/io/consul/consul-client.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { countText } from '#core/messages/text.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { parseKeyrings, parseMembers } from '#core/schema/answers/consul-answers.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
+import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import {
 	ensureCertificates,
@@ -213,38 +213,56 @@ const rotations = new Map([
 	['ca', rotateCa],
 ]);
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		keys: { type: 'string' },
-		yes: { type: 'boolean' },
-	});
-	const subject = requireOneArgument(positionals, 'WHAT');
+const options = {
+	keys: {
+		value: 'DIR',
+		offers: 'directories',
+		isRequired: true,
+		help: 'the keys directory of `hostmonitor installer`',
+	},
+	yes: {
+		help: [
+			'continue although hosts missed the last step, or a controller is down. Use it only for',
+			'hosts that are powered off: they are cut off from the clusters until their installer has',
+			'run',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
+	const subject = requireOneArgument(operands, 'WHAT');
 	const takeStep = rotations.get(subject.toLowerCase());
 	if (!takeStep) throw new UsageError(`${subject}: expected keys, certificates or ca`);
 	const { keys: keysDirectory, yes: isForced = false } = values;
 	if (!keysDirectory) throw new UsageError('--keys DIR is missing');
 	const config = await loadConfig(configPath(values.config, call.env));
-	return { text: await takeStep({ config, keysDirectory, isForced, call }) };
+	return { output: await takeStep({ config, keysDirectory, isForced, call }) };
 }
 
 /** Replaces the credentials that agents use among themselves, without stopping the cloud. */
-export const rotate: Command = {
-	usage: ['WHAT --keys DIR [--yes]'],
+export const rotate = defineCommand({
 	summary: 'replace keys, certificates or CAs on a running cloud',
+	options,
+	operands: { usage: 'WHAT', offers: [...rotations.keys()] },
+	deadlineSeconds: slowDeadlineSeconds,
 	help: [
-		'Replaces the credentials of the Consul clusters in steps. Run it on a controller. Each run takes one',
-		'step, and prints what to do next. After each step, run the script of `hostmonitor installer` on all',
-		'hosts. If a host was left out or is shut down, the next step names it and stops. WHAT is one of:',
-		'',
-		'  keys          gossip keys and ACL tokens (two steps)',
-		'  certificates  certificates, signed by the same CA (one step). The old ones stay valid',
-		'  ca            the CAs and their certificates (three steps)',
-		'',
-		'If credentials were stolen, rotate `ca` first, and then `keys`. See docs/key-rotation.md.',
-		'',
-		'  --keys DIR  the keys directory of `hostmonitor installer`',
-		'  --yes       continue although hosts missed the last step, or a controller is down. Use it only for',
-		'              hosts that are powered off: they are cut off from the clusters until their installer has run',
-	].join('\n'),
+		[
+			'Replaces the credentials of the Consul clusters in steps. Run it on a controller. Each',
+			'run takes one step, and prints what to do next. After each step, run the script of',
+			'`hostmonitor installer` on all hosts. If a host was left out or is shut down, the next',
+			'step names it and stops. WHAT is one of:',
+		],
+		{
+			terms: {
+				keys: 'gossip keys and ACL tokens (two steps)',
+				certificates: 'certificates, signed by the same CA (one step). The old ones stay valid',
+				ca: 'the CAs and their certificates (three steps)',
+			},
+		},
+		[
+			'If credentials were stolen, rotate `ca` first, and then `keys`. See',
+			'docs/key-rotation.md.',
+		],
+	],
 	run,
-};
+});

@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConsulError, messageOf } from '#core/errors.ts';
 import { type Consul, openConsul, readJson } from '#core/io/consul/consul-client.ts';
-import type { CommandResult } from '#core/run.ts';
 import { parseAclRows } from '#core/schema/answers/consul-answers.ts';
 import { type Config, digest } from '#core/schema/files/config.ts';
 import { valueAt } from '#core/schema/validate.ts';
-import type { Call, Command } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
+import type { Arguments, Options } from '../cli/options.ts';
 import {
 	agentRules,
 	controllerRules,
@@ -21,7 +21,7 @@ import {
 	serviceRules,
 } from './acl.ts';
 import { loadInstallArguments } from './installer-command.ts';
-import type { Role } from './render.ts';
+import { type Role, roles } from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
 /** A token's purpose, and the ACL rules of its policy. */
@@ -183,8 +183,17 @@ async function waitUntilAclsWork(consul: Consul): Promise<void> {
 	}
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
+const options = {
+	role: { value: 'ROLE', offers: roles, help: 'controller or compute' },
+	keys: {
+		value: 'DIR',
+		offers: 'directories',
+		help: 'the keys directory of `hostmonitor installer`',
+	},
+} as const satisfies Options;
+
+async function run(call: Call, args: Arguments<typeof options>): Promise<Result> {
+	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call, args);
 	const { settings, kvPrefix } = config;
 	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const clusters = await saveManagementTokenAndOpenClusters(config, keysDirectory, secrets, call);
@@ -198,20 +207,23 @@ async function run(call: Call): Promise<CommandResult> {
 			return changed.map((purpose) => `${network}: set up the ACL policy and token "${purpose}"`);
 		}),
 	);
-	return { text: lines.flat().join('\n') };
+	return { output: lines.flat() };
 }
 
 /** Creates the tokens of hosts that `hostmonitor installer` has set up, or will set up. */
-export const tokens: Command = {
-	usage: ['--role controller|compute --keys DIR HOST…'],
+export const tokens = defineCommand({
 	summary: 'create the Consul ACL policies and tokens of these hosts',
+	options,
+	operands: { usage: 'HOST…', offers: 'hosts' },
+	usage: ({ keys }, operands) => [[`--role ${roles.join('|')}`, keys, operands]],
+	deadlineSeconds: slowDeadlineSeconds,
 	help: [
-		'Creates, on all networks, the ACL policies and tokens that the files of `hostmonitor installer` refer',
-		'to. Run it on a controller. It waits briefly for a new cluster to elect a leader. It also writes',
-		"Consul's management token to DIR/management.token, which you can use as CONSUL_HTTP_TOKEN_FILE.",
-		'',
-		'  --role ROLE  controller or compute',
-		'  --keys DIR   the keys directory of `hostmonitor installer`',
-	].join('\n'),
+		[
+			'Creates, on all networks, the ACL policies and tokens that the files of `hostmonitor',
+			'installer` refer to. Run it on a controller. It waits briefly for a new cluster to elect',
+			"a leader. It also writes Consul's management token to DIR/management.token, which you",
+			'can use as CONSUL_HTTP_TOKEN_FILE.',
+		],
+	],
 	run,
-};
+});

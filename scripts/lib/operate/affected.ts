@@ -13,7 +13,7 @@ import { readServices } from '#core/observe.ts';
 import { standingProof } from '#core/report/findings/incident-findings.ts';
 import { vmCountOf } from '#core/report/findings/situation.ts';
 import type { OperatorContext } from '../cli/operator.ts';
-import { tableText } from '../cli/tables.ts';
+import { type Output, section, table } from '../cli/output.ts';
 
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
@@ -40,11 +40,7 @@ function hostRow(facts: HostFacts, plan: Plan): string[] {
 }
 
 /** Returns a row for each host that has a finding and has lost a network, the worst first. */
-export function hostTableLines(
-	findings: readonly Finding[],
-	plan: Plan,
-	maxRows: number,
-): string[] {
+export function hostTable(findings: readonly Finding[], plan: Plan, maxRows: number): Output {
 	const rankOf = ({ level, host }: Finding) =>
 		2 * level + Number(isUpNowhere(plan.hosts.get(host ?? '')?.vector ?? {}));
 	const sorted = findings.toSorted((a, b) => rankOf(b) - rankOf(a));
@@ -54,9 +50,13 @@ export function hostTableLines(
 	if (hosts.length === 0) return [];
 	const { networks } = plan.world.settings;
 	const head = ['host', ...networks, 'power', 'VMs', 'for', 'what happens next'];
-	const table = tableText([head, ...hosts.slice(0, maxRows).map((one) => hostRow(one, plan))], '');
+	const rows = hosts.slice(0, maxRows).map((one) => hostRow(one, plan));
 	const more = hosts.length - maxRows;
-	return ['', table, ...(more > 0 ? [`To see ${more} more, run: hostmonitor status --all`] : [])];
+	return [
+		'',
+		table([head, ...rows], ''),
+		more > 0 ? `To see ${more} more, run: hostmonitor status --all` : [],
+	];
 }
 
 /** After a failed evacuation, adds Nova's services, which show whether any host could take VMs. */
@@ -70,11 +70,11 @@ export async function withServices(plan: Plan, { nova }: OperatorContext): Promi
 }
 
 /** Lists the VMs of a host that do not run again, with Nova's reasons. Empty if there are none. */
-export async function readDownVmsText(
+export async function readDownVms(
 	host: string,
 	world: Pick<World, 'stored' | 'masakari'>,
 	{ nova }: OperatorContext,
-): Promise<string> {
+): Promise<Output> {
 	const vms = await readHostVms(host, true, world, nova);
 	if (vms === null) return `Nova does not list the VMs of ${host}, so some may still be down.`;
 	const { incidents, annotations } = world.stored;
@@ -89,5 +89,5 @@ export async function readDownVmsText(
 			bootsFromVolume ? 'boots from a volume' : 'boots from an image',
 			shorten(fault ?? (hasMoved || status !== 'ACTIVE' ? status : 'not moved'), 200),
 		]);
-	return rows.length > 0 ? `VMs that are still down:\n${tableText(rows)}` : '';
+	return section('VMs that are still down:', table(rows));
 }

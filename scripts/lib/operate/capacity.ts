@@ -28,7 +28,7 @@ import {
 import { nameListText, shorten } from '#core/messages/text.ts';
 import { hostIdOf } from '#core/model/names.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { tableText } from '../cli/tables.ts';
+import { type Output, table } from '../cli/output.ts';
 
 type VmDisks = Config['vmDisks'];
 
@@ -149,12 +149,12 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
  * Describes for `explain` what a recovery would do to a host's VMs. Each VM that would not run
  * again gets a line.
  */
-export function placementsText(host: string, reading: CapacityReading, disks: VmDisks): string {
+export function placementsOutput(host: string, reading: CapacityReading, disks: VmDisks): Output {
 	if (!reading.ok)
 		return [
 			`Capacity for its VMs: ${unknownReasonText(reading.unknownReason)}`,
 			...diskLossLines(disks),
-		].join('\n');
+		];
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
@@ -164,7 +164,7 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 		uncounted.length > 0
 			? [`Not counted, so Nova may decide otherwise: ${uncountedText(uncounted)}.`]
 			: [];
-	if (placements.length === 0) return ['It has no VMs.', ...uncountedLines].join('\n');
+	if (placements.length === 0) return ['It has no VMs.', ...uncountedLines];
 	const rows = placements.flatMap((placement) => {
 		const text = placementProblemText(placement, cloud);
 		return text === null
@@ -177,7 +177,7 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 		: '';
 	return [
 		`If it were evacuated now, ${placements.length - rows.length} of ${vmCountText(placements.length)} would run again.`,
-		...(rows.length > 0 ? [tableText(rows)] : []),
+		rows.length > 0 ? table(rows) : [],
 		...(at_least < at_most
 			? [
 					`Between ${at_least} and ${at_most} would not fit on other hosts. That depends on the order in which they are moved${zones}.`,
@@ -186,7 +186,7 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 		...movedVmWarnings(moved, cloud, disks),
 		...uncountedLines,
 		'Not considered: what images and ports require, cell boundaries, and optional scheduler filters.',
-	].join('\n');
+	];
 }
 
 /** Lists a host's VMs for `explain --json`. `problem` is null if the VM would run again. */

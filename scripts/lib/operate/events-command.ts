@@ -13,12 +13,13 @@ import {
 import { runEventProgram } from '#core/io/event-program.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { eventInput, eventMessages } from '#core/messages/events.ts';
-import { findingLine } from '#core/messages/findings.ts';
 import type { QueuedEvent } from '#core/model/event.ts';
 import { eventLimits, queuedEventOf } from '#core/report/events/outbox.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import { type Call, type Command, operatorUserName, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
+import type { Arguments, Options } from '../cli/options.ts';
+import { findingParagraph, withLevel } from '../cli/output.ts';
+import { operatorUserName } from '../cli/override-arguments.ts';
 
 /** How long to wait for the check. It may be busy with other events for a whole run. */
 const sendTimeoutMs = 120_000;
@@ -77,22 +78,25 @@ async function openIfCheckIsLoaded(call: Call, config: string): Promise<Operator
 		const operator = await call.open(call, { config });
 		const [missing] = (await operator.diagnostics?.findMissingEventsCheck()) ?? [];
 		if (!missing) return operator;
-		call.printToStderr(findingLine(missing));
+		call.printToStderr(findingParagraph(missing));
 	} catch (error) {
 		if (!(error instanceof HostmonitorError)) throw error;
 		call.printToStderr(
-			`warning: Cannot query the Consul agent (${messageOf(error)}). Only the program is tested, not the check that starts it.`,
+			withLevel(
+				'warning',
+				`Cannot query the Consul agent (${messageOf(error)}). Only the program is tested, not the check that starts it.`,
+			),
 		);
 	}
 	return null;
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		test: { type: 'boolean' },
-		direct: { type: 'boolean' },
-	});
-	rejectArguments(positionals);
+const options = {
+	test: { isRequired: true, help: 'send one test event' },
+	direct: { help: 'start the program as the current user, without the agent, and show its output' },
+} as const satisfies Options;
+
+async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
 	if (!values.test) throw new UsageError('--test is missing');
 	const { file, eventProgram } = await loadConfig(configPath(values.config, call.env));
 	if (!eventProgram) {
@@ -104,23 +108,24 @@ async function run(call: Call): Promise<CommandResult> {
 	const id = operator
 		? await sendThroughEventsCheck(operator, call)
 		: await sendDirectly(eventProgram, call);
-	return { text: `${eventProgram[0]} accepted the event ${id}. Check that it has arrived.` };
+	return { output: `${eventProgram[0]} accepted the event ${id}. Check that it has arrived.` };
 }
 
-export const events: Command = {
-	usage: ['--test [--direct]'],
+export const events = defineCommand({
 	summary: 'send a test event',
+	options,
+	deadlineSeconds: slowDeadlineSeconds,
 	help: [
-		"Has this controller's Consul agent start the program in `events.run` with an event of the kind",
-		'`test`. It runs as the same user and in the same systemd unit as for a real event. If the agent',
-		'lacks the check hostmonitor-events, the command warns and starts the program itself. The exit',
-		'code is 78 if the program fails.',
-		'',
-		'The event is as large as a real one: it has a long text with characters beyond ASCII, and 300',
-		'invented VMs.',
-		'',
-		'  --test    send one test event',
-		'  --direct  start the program as the current user, without the agent, and show its output',
-	].join('\n'),
+		[
+			"Has this controller's Consul agent start the program in `events.run` with an event of",
+			'the kind `test`. It runs as the same user and in the same systemd unit as for a real',
+			'event. If the agent lacks the check hostmonitor-events, the command warns and starts the',
+			'program itself. The exit code is 78 if the program fails.',
+		],
+		[
+			'The event is as large as a real one: it has a long text with characters beyond ASCII,',
+			'and 300 invented VMs.',
+		],
+	],
 	run,
-};
+});

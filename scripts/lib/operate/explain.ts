@@ -6,7 +6,6 @@
 import { nameInNova } from '#core/decide/gates/disks.ts';
 import { plan } from '#core/decide/plan.ts';
 import { UsageError } from '#core/errors.ts';
-import { findingBlock } from '#core/messages/findings.ts';
 import { countText, healthText, shellQuote } from '#core/messages/text.ts';
 import type { Health, Vector } from '#core/model/health.ts';
 import type { Settings } from '#core/model/settings.ts';
@@ -14,13 +13,23 @@ import type { World } from '#core/model/world.ts';
 import { observeWithMasakari, readVmsIntoWorld } from '#core/observe.ts';
 import { notifierFaults } from '#core/report/checks/masakari-check.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
-import { jsonText, sectionText, tableText } from '../cli/tables.ts';
-import { readDownVmsText, withServices } from './affected.ts';
-import { placementsText, vmForecasts } from './capacity.ts';
+import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
+import {
+	findingBlock,
+	hasText,
+	type Output,
+	plainText,
+	section,
+	spaced,
+	table,
+	toned,
+} from '../cli/output.ts';
+import { jsonText } from '../cli/tables.ts';
+import { readDownVms, withServices } from './affected.ts';
+import { placementsOutput, vmForecasts } from './capacity.ts';
 import { type Explanation, explainHost } from './explanation.ts';
 import { type Outage, outagesIn } from './outages.ts';
 
@@ -47,33 +56,32 @@ export function parseHealthVector(args: readonly string[], { networks }: Setting
 }
 
 /** Describes the decision about a host, followed by its closed gates, or by all. */
-export function decisionText({ health, decision, gates }: Explanation, showAll = false): string {
+export function decisionOutput({ health, decision, gates }: Explanation, showAll = false): Output {
 	const { premise, assumed, text } = decision;
 	const heading = {
 		now: decision.outcome === 'notified' ? '' : 'Now: ',
 		'if-failed': 'If it failed now: ',
 		assumed: `With ${healthText(assumed)}: `,
 	}[premise];
-	const closedLabel = premise === 'now' ? 'HOLDS' : 'WOULD HOLD';
+	const closedLabel =
+		premise === 'now' ? toned('critical', 'HOLDS') : toned('warning', 'WOULD HOLD');
 	const shown = gates.filter(({ holds }) => holds || showAll);
 	const rows = shown.flatMap(({ gate, holds, text, advice }) => [
-		[gate, holds ? closedLabel : 'ok', text],
+		[gate, holds ? closedLabel : toned('ok', 'ok'), text],
 		...(advice?.split('\n') ?? []).map((line) => ['', '', line]),
 	]);
 	// The finding of a failed host is printed above.
 	const outcome = premise === 'now' && decision.finding ? '' : heading + text;
-	return [health.text, outcome, tableText(rows)].filter(Boolean).join('\n');
+	return [health.text, outcome, table(rows)].filter(hasText);
 }
 
 /** Returns the timelines of these outages. Each event shows the seconds since the first. */
-export const outagesText = (outages: readonly Outage[]): string =>
-	outages
-		.flatMap(({ began_at, timeline, advice }) => [
-			timeline[0]?.at ?? began_at,
-			tableText(timeline.map(({ seconds, text }) => [`+${seconds} s`, text])),
-			...(advice ? [`  ${advice}`] : []),
-		])
-		.join('\n');
+export const outageTimelines = (outages: readonly Outage[]): Output =>
+	outages.flatMap(({ began_at, timeline, advice }) => [
+		timeline[0]?.at ?? began_at,
+		table(timeline.map(({ seconds, text }) => [`+${seconds} s`, text])),
+		...(advice ? [`  ${advice}`] : []),
+	]);
 
 /**
  * Forecasts what a recovery would do to a host's VMs. Returns null once Masakari has been notified,
@@ -84,25 +92,36 @@ async function readForecast(host: string, world: World, { diagnostics, config }:
 	if (!name || world.stored.incidents[host]?.value.state === 'notified') return null;
 	const reading = await diagnostics?.readCapacity(name);
 	if (!reading) return null;
-	return { text: placementsText(name, reading, config.vmDisks), vms: vmForecasts(name, reading) };
+	return {
+		output: placementsOutput(name, reading, config.vmDisks),
+		vms: vmForecasts(name, reading),
+	};
 }
 
 /** The text shows this many timelines. `history` and `--json` have all outages. */
 const maxTimelines = 3;
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {
-		if: { type: 'string', multiple: true },
-		all: { type: 'boolean' },
-		json: { type: 'boolean' },
-	});
-	const name = requireOneArgument(positionals, 'HOST');
+const options = {
+	if: {
+		value: 'NETWORK=HEALTH',
+		isRepeatable: true,
+		help: 'assume this state on that network: up, down, left or unknown',
+	},
+	all: { help: 'also list the safety rules that do not hold it' },
+	json: { help: 'print {host, health, decision, gates, findings, capacity, outages}' },
+} as const satisfies Options;
+
+export async function runExplain(
+	call: Call,
+	{ values, operands }: Arguments<typeof options>,
+): Promise<Result> {
+	const name = requireOneArgument(operands, 'HOST');
 	const operator = await call.open(call, values);
 	const assumedHealth = parseHealthVector(values.if ?? [], operator.settings);
 	const world = await observeWithMasakari(operator);
 	const faults = notifierFaults(masakariFindings(world, operator));
 	const host = resolveOneHost(name, knownHosts(world));
-	const [currentPlan, capacity] = await Promise.all([
+	const [currentPlan, forecast] = await Promise.all([
 		readVmsIntoWorld(world, operator, world.vms, [host]).then((read) =>
 			withServices(plan(read), operator),
 		),
@@ -112,8 +131,11 @@ async function run(call: Call): Promise<CommandResult> {
 	const explanation = explainHost(host, assumedHealth, currentPlan, faults, kvPrefix);
 	const outages = outagesIn(world.stored, world.now).filter((outage) => outage.host === host);
 	const findings = decidePipelineFindings(currentPlan, kvPrefix).filter((one) => one.host === host);
-	if (values.json) return { text: jsonText({ ...explanation, findings, capacity, outages }) };
-	const blocks = (values.if ? [] : findings).flatMap((found) => {
+	if (values.json) {
+		const capacity = forecast && { text: plainText(forecast.output), vms: forecast.vms };
+		return { output: jsonText({ ...explanation, findings, capacity, outages }) };
+	}
+	const blocks = (values.if ? [] : findings).map((found) => {
 		// The details of a hold stand beside its gate.
 		const isHeld = 'holds' in found.why && found.why.holds.length > 0;
 		return findingBlock({ ...found, more: '', details: isHeld ? '' : found.details });
@@ -123,30 +145,32 @@ async function run(call: Call): Promise<CommandResult> {
 	const timelines = outages.filter(({ outcome, end }) => outcome !== 'held' || end !== null);
 	const earlierCount = timelines.length - maxTimelines;
 	const sections = [
-		blocks.join('\n'),
-		hasDownVms ? await readDownVmsText(host, world, operator) : '',
-		decisionText(explanation, values.all),
+		blocks,
+		hasDownVms ? await readDownVms(host, world, operator) : [],
+		decisionOutput(explanation, values.all),
 		// During an outage, a missing forecast would look like its cause.
-		capacity && (capacity.vms || values.all || findings.length === 0) ? capacity.text : '',
-		...sectionText('Last outages:', outagesText(timelines.slice(0, maxTimelines))),
-		earlierCount > 0 &&
-			`To list ${countText(earlierCount, 'earlier outage')} too, run: hostmonitor history ${shellQuote(host)}`,
+		forecast && (forecast.vms || values.all || findings.length === 0) ? forecast.output : [],
+		section('Last outages:', outageTimelines(timelines.slice(0, maxTimelines))),
+		earlierCount > 0
+			? `To list ${countText(earlierCount, 'earlier outage')} too, run: hostmonitor history ${shellQuote(host)}`
+			: [],
 	];
-	return { text: sections.filter(Boolean).join('\n\n') };
+	return { output: spaced(sections) };
 }
 
 /** Shows why a host is or is not recovered. */
-export const explain: Command = {
-	usage: ['HOST [--if NETWORK=HEALTH]... [--all] [--json]'],
+export const explain = defineCommand({
 	summary: 'show why a host is or is not evacuated, and its last outages',
+	options,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	printsData: ({ json }) => json,
 	help: [
-		"Shows the host's findings with all their branches, and each safety rule that holds it, that is,",
-		'prevents its evacuation. For a healthy host it shows what would happen if it failed now. It also',
-		'queries Nova, and names each VM that is still down, or would not run again. It changes nothing.',
-		'',
-		'  --if NETWORK=HEALTH  assume this state on that network: up, down, left or unknown',
-		'  --all                also list the safety rules that do not hold it',
-		'  --json               print {host, health, decision, gates, findings, capacity, outages}',
-	].join('\n'),
-	run,
-};
+		[
+			"Shows the host's findings with all their branches, and each safety rule that holds it,",
+			'that is, prevents its evacuation. For a healthy host it shows what would happen if it',
+			'failed now. It also queries Nova, and names each VM that is still down, or would not run',
+			'again. It changes nothing.',
+		],
+	],
+	run: runExplain,
+});

@@ -4,12 +4,13 @@ import { historyLimits } from '#core/decide/recovery/closing.ts';
 import { InputError, UsageError } from '#core/errors.ts';
 import { countText, timeText } from '#core/messages/text.ts';
 import type { Stored } from '#core/model/world.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { parseDuration } from '#core/schema/primitives.ts';
 import { readStored } from '#core/store.ts';
-import type { Call, Command } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveHosts } from '../cli/host-arguments.ts';
-import { jsonText, tableText } from '../cli/tables.ts';
+import type { Arguments, Options } from '../cli/options.ts';
+import { joinTexts, type Output, type Text, table, toned } from '../cli/output.ts';
+import { jsonText } from '../cli/tables.ts';
 import { type Outage, type OutageOutcome, outagesIn } from './outages.ts';
 
 const dayMs = 86_400_000;
@@ -48,25 +49,26 @@ function compactDurationText(seconds: number): string {
 	return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, string>> = {
+const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, Text>> = {
 	recovering: 'Masakari not notified yet',
 	'not-notified': 'not evacuated',
 	evacuating: 'being evacuated',
 	evacuated: 'evacuated',
-	'evacuation-failed': 'evacuation failed',
-	'evacuation-stalled': 'evacuation stalled',
+	'evacuation-failed': toned('critical', 'evacuation failed'),
+	'evacuation-stalled': toned('critical', 'evacuation stalled'),
 };
 
-function outcomeText({ outcome, held, powered_off, end }: Outage): string {
+function outcomeText({ outcome, held, powered_off, end }: Outage): Text {
 	// The other controllers vote against every host that another gate holds there.
 	const gates = Object.keys(held).filter((gate, _, all) => gate !== 'outvoted' || all.length === 1);
-	return [
+	const parts = [
 		...(powered_off ? ['powered off'] : []),
 		outcome === 'held'
 			? `not evacuated ${gates.map((gate) => `[held-by-${gate}]`).join(' ')}`
 			: outcomeTexts[outcome],
 		...(end === 'returned' ? [] : [end ?? 'ongoing']),
-	].join(', ');
+	];
+	return joinTexts(parts, ', ');
 }
 
 function vmsText({ vms, notification }: Outage): string {
@@ -76,8 +78,8 @@ function vmsText({ vms, notification }: Outage): string {
 	return `${vms.running} of ${vms.total}${after === null ? '' : ` after ${compactDurationText(after)}`}`;
 }
 
-const byTimeText = (outages: readonly Outage[]): string =>
-	tableText(
+const tableByTime = (outages: readonly Outage[]): Output =>
+	table(
 		[
 			['began', 'host', 'duration', 'ACTIVE in Nova', 'outcome'],
 			...outages.map((outage) => [
@@ -113,8 +115,8 @@ function totalsByHost(outages: readonly Outage[]) {
 	return totals.sort((a, b) => b.outages - a.outages || b.duration_seconds - a.duration_seconds);
 }
 
-const byHostText = (outages: readonly Outage[]): string =>
-	tableText(
+const tableByHost = (outages: readonly Outage[]): Output =>
+	table(
 		[
 			['host', 'outages', 'duration', 'evacuations', 'ACTIVE in Nova', 'last began'],
 			...totalsByHost(outages).map((total) => [
@@ -159,14 +161,22 @@ function retentionText({ oldest_record_at, complete_after }: ReturnType<typeof r
 }
 
 const options = {
-	since: { type: 'string' },
-	until: { type: 'string' },
-	'by-host': { type: 'boolean' },
-	json: { type: 'boolean' },
-} as const;
+	since: {
+		value: 'TIME',
+		help: [
+			'only outages that lasted until TIME or longer. TIME is a duration before now (12h, 7d),',
+			'today, yesterday, or a time (2026-11-22, 2026-11-22T21:30), in UTC unless it has an',
+			'offset',
+		],
+	},
+	until: { value: 'TIME', help: 'only outages that had begun by TIME' },
+	'by-host': { help: 'one line for each host, with its totals' },
+	json: {
+		help: 'print {outages, hosts, oldest_record_at, complete_after}. Each outage has its timeline',
+	},
+} as const satisfies Options;
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, options);
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
 	const operator = await call.open(call, values);
 	const now = operator.clock.now();
 	const since =
@@ -178,7 +188,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const all = outagesIn(stored, now);
 	// A host that was forgotten is only in the history.
 	const known = new Set([...hostsInKv(stored), ...all.map(({ host }) => host)]);
-	const hosts = positionals.length > 0 ? new Set(resolveHosts(positionals, known)) : known;
+	const hosts = operands.length > 0 ? new Set(resolveHosts(operands, known)) : known;
 	const outages = all.filter(
 		({ host, began_at, ended_at }) =>
 			hosts.has(host) &&
@@ -187,40 +197,41 @@ async function run(call: Call): Promise<CommandResult> {
 	);
 	const retention = retentionOf(stored);
 	const totals = totalsByHost(outages);
-	const lines =
+	const report =
 		outages.length === 0
 			? [`No outage ${all.length > 0 ? 'matches' : 'is recorded'}.`, retentionText(retention)]
 			: [
-					values['by-host'] ? byHostText(outages) : byTimeText(outages),
+					values['by-host'] ? tableByHost(outages) : tableByTime(outages),
 					'',
 					`${countText(outages.length, 'outage')} of ${countText(totals.length, 'host')}. For timelines, run: hostmonitor explain HOST`,
 					retentionText(retention),
 				];
-	const text = values.json ? jsonText({ outages, hosts: totals, ...retention }) : lines.join('\n');
+	const output = values.json ? jsonText({ outages, hosts: totals, ...retention }) : report;
 	const unreadable = stored.unreadable
 		.filter(({ key }) => /^(history|hosts)\//i.test(key))
 		.map(({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`);
-	if (unreadable.length === 0) return { text };
+	if (unreadable.length === 0) return { output };
 	const message = `these KV values cannot be parsed, and were left out:${unreadable.join('')}`;
-	return { text, error: new InputError(message) };
+	return { output, error: new InputError(message) };
 }
 
 /** Lists past and ongoing outages. */
-export const history: Command = {
-	usage: ['[HOST...] [--since TIME] [--until TIME] [--by-host] [--json]'],
+export const history = defineCommand({
 	summary: 'list outages, with their duration, outcome and VMs',
+	options,
+	operands: { usage: '[HOST...]', offers: 'hosts' },
+	printsData: ({ json }) => json,
 	help: [
-		'Lists the outages in which a host was powered off, reported to Masakari or held by a safety rule,',
-		'the newest first. A host that was back before any of that has no record. It reads only KV.',
-		'',
-		`KV keeps the records of the last ${retentionDays} days, up to ${maxCountText}, and`,
-		`the newest ${historyLimits.minCount} of each however old they are. The last line says how far back they go.`,
-		'',
-		'  --since TIME  only outages that lasted until TIME or longer. TIME is a duration before now (12h, 7d),',
-		'                today, yesterday, or a time (2026-11-22, 2026-11-22T21:30), in UTC unless it has an offset',
-		'  --until TIME  only outages that had begun by TIME',
-		'  --by-host     one line for each host, with its totals',
-		'  --json        print {outages, hosts, oldest_record_at, complete_after}. Each outage has its timeline',
-	].join('\n'),
+		[
+			'Lists the outages in which a host was powered off, reported to Masakari or held by a',
+			'safety rule, the newest first. A host that was back before any of that has no record. It',
+			'reads only KV.',
+		],
+		[
+			`KV keeps the records of the last ${retentionDays} days, up to ${maxCountText}, and the`,
+			`newest ${historyLimits.minCount} of each however old they are. The last line says how`,
+			'far back they go.',
+		],
+	],
 	run,
-};
+});

@@ -28,7 +28,6 @@ import { escapeForKey } from '#core/model/names.ts';
 import { isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe.ts';
 import { rewrittenHealthCheckFindings } from '#core/report/checks/pipeline-check.ts';
-import type { CommandResult } from '#core/run.ts';
 import {
 	annotationParsers,
 	parseHostOverride,
@@ -38,18 +37,17 @@ import {
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { incidentKey, readStored, updateClosedIncident } from '#core/store.ts';
-import {
-	type Call,
-	type Command,
-	createOverride,
-	parseOptionalReason,
-	parseOptionsWithReason,
-	printResolvedHosts,
-	requireOneArgument,
-} from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
-import { readDownVmsText } from './affected.ts';
+import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
+import { hasText } from '../cli/output.ts';
+import {
+	createOverride,
+	parseOptionalReason,
+	printResolvedHosts,
+} from '../cli/override-arguments.ts';
+import { readDownVms } from './affected.ts';
 
 /** Changes a KV value, but never creates one. Returns the new value, or null if there is none. */
 const updateIfPresent = <T>(
@@ -185,14 +183,23 @@ async function requireNoBlock(host: string, stored: Stored, operator: OperatorCo
 	);
 }
 
-async function runForget(call: Call): Promise<CommandResult> {
-	const options = {
-		'dry-run': { type: 'boolean' },
-		network: { type: 'string' },
-		address: { type: 'boolean' },
-	} as const;
-	const { values, positionals } = parseOptionsWithReason(call.argv, options);
-	const name = requireOneArgument(positionals, 'HOST');
+const forgetOptions = {
+	address: {
+		help: [
+			'forget only its old address, which another machine now has. If the host is unreachable',
+			'at its new address, it is then evacuated',
+		],
+	},
+	network: { value: 'NAME', help: 'forget it only on this network. It keeps its maintenance' },
+	reason: { value: '"TEXT"', help: 'why; stored in the history' },
+	'dry-run': dryRunOption,
+} as const satisfies Options;
+
+async function runForget(
+	call: Call,
+	{ values, operands }: Arguments<typeof forgetOptions>,
+): Promise<Result> {
+	const name = requireOneArgument(operands, 'HOST');
 	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
 	const forgotten = createOverride(operator, call.env, why);
@@ -201,9 +208,9 @@ async function runForget(call: Call): Promise<CommandResult> {
 	const host = resolveOneHost(name, hostsInKv(stored));
 	printResolvedHosts([host], why, call);
 	if (values.address)
-		return { text: await forgetOldAddress(host, values.network, world, operator) };
+		return { output: await forgetOldAddress(host, values.network, world, operator) };
 	if (values.network !== undefined) {
-		return { text: await forgetOnNetwork(values.network, host, stored, forgotten, operator) };
+		return { output: await forgetOnNetwork(values.network, host, stored, forgotten, operator) };
 	}
 	const refusal = reasonNotToForget(host, world);
 	if (refusal !== null) throw new InputError(refusal);
@@ -212,27 +219,25 @@ async function runForget(call: Call): Promise<CommandResult> {
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
 	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
-	return { text: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.` };
+	return { output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.` };
 }
 
 /** Removes what remains in KV of a host that will not come back. */
-export const forget: Command = {
-	usage: ['HOST [--address] [--network NAME] [--reason "TEXT"] [--dry-run]'],
+export const forget = defineCommand({
 	summary: 'remove a retired host, or its old address, from KV',
+	options: forgetOptions,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	isAudited: true,
 	help: [
-		'For a host that has left Consul or is no longer listed there, and that will not come back, such',
-		'as the old name of a renamed host. Its incident is closed, and its maintenance and any pending',
-		'`recover` are deleted. The command is refused while Consul lists the host as up or down,',
-		'or while it is blocked in Ceph.',
-		'',
-		'  --address        forget only its old address, which another machine now has. If the host is',
-		'                   unreachable at its new address, it is then evacuated',
-		'  --network NAME   forget it only on this network. It keeps its maintenance',
-		'  --reason "TEXT"  why; stored in the history',
-		'  --dry-run        print what would happen, and change nothing',
-	].join('\n'),
+		[
+			'For a host that has left Consul or is no longer listed there, and that will not come',
+			'back, such as the old name of a renamed host. Its incident is closed, and its',
+			'maintenance and any pending `recover` are deleted. The command is refused while Consul',
+			'lists the host as up or down, or while it is blocked in Ceph.',
+		],
+	],
 	run: runForget,
-};
+});
 
 /**
  * Whether a reported host must be powered off, or may have failed again. Only a fresh read of the
@@ -247,18 +252,25 @@ async function hasAlertFromNetworks(host: string, operator: OperatorContext): Pr
 	);
 }
 
-async function runAcknowledge(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptionsWithReason(call.argv, { yes: { type: 'boolean' } });
-	const name = requireOneArgument(positionals, 'HOST');
+const acknowledgeOptions = {
+	reason: { value: '"TEXT"', help: 'why; stored in the history' },
+	yes: { help: 'do not ask' },
+} as const satisfies Options;
+
+async function runAcknowledge(
+	call: Call,
+	{ values, operands }: Arguments<typeof acknowledgeOptions>,
+): Promise<Result> {
+	const name = requireOneArgument(operands, 'HOST');
 	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
 	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = resolveOneHost(name, hostsInKv(stored));
-	const downVms = await readDownVmsText(host, { stored, masakari: null }, operator);
-	if (downVms) call.printToStderr(downVms);
+	const downVms = await readDownVms(host, { stored, masakari: null }, operator);
+	if (hasText(downVms)) call.printToStderr(downVms);
 	const question = 'This starts no VM. End the alert all the same? [y/N] ';
-	if (downVms && !values.yes && (await call.screen?.confirm?.(question)) === false)
+	if (hasText(downVms) && !values.yes && (await call.screen?.confirm?.(question)) === false)
 		throw new InputError('Nothing was changed.');
 	const isAbout = (other: { readonly host: string }) => other.host === host;
 	const poweredOffAndBack = powerOffsWithoutNotification({ stored, now }).filter(
@@ -280,7 +292,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	if (hasReturnedEarly)
 		await markAcknowledged(annotationKey('early-return', host), annotationParsers['early-return']);
 	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
-	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
+	if (hasEndedAlert && !stored.incidents[host]) return { output: 'Acknowledged: the alert ends.' };
 	const hasNetworkAlert = await hasAlertFromNetworks(host, operator);
 	const key = incidentKey(host);
 	const openIncident = await updateIfPresent(operator, key, parseIncident, (incident) => {
@@ -301,23 +313,26 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	});
 	if (!openIncident)
 		throw new InputError(`${host} has no open incident, so there is nothing to acknowledge.`);
-	return { text: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
+	return { output: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
 }
 
 /** Records that an operator is handling a recovery that Masakari could not complete. */
-export const acknowledge: Command = {
-	usage: ['HOST [--reason "TEXT"] [--yes]'],
+export const acknowledge = defineCommand({
 	summary: 'end the alert of a failed evacuation that you are handling',
+	options: acknowledgeOptions,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	// It may wait for an answer.
+	deadlineSeconds: 3600,
+	isAudited: true,
 	help: [
-		'For an evacuation that has failed or is stuck, also after the host is back or may have failed',
-		'again. Also for a fenced host that still sends heartbeats, or that came back before its VMs were',
-		'moved, and for a host that is back with stopped VMs. The finding is no longer critical. No VM is',
-		'moved or started, and the incident stays open until the host is back. A fenced host that boots',
-		'during its evacuation is then no longer powered off again. It first lists the VMs that are still',
-		'down, and on a terminal then asks.',
-		'',
-		'  --reason "TEXT"  why; stored in the history',
-		'  --yes            do not ask',
-	].join('\n'),
+		[
+			'For an evacuation that has failed or is stuck, also after the host is back or may have',
+			'failed again. Also for a fenced host that still sends heartbeats, or that came back',
+			'before its VMs were moved, and for a host that is back with stopped VMs. The finding is',
+			'no longer critical. No VM is moved or started, and the incident stays open until the',
+			'host is back. A fenced host that boots during its evacuation is then no longer powered',
+			'off again. It first lists the VMs that are still down, and on a terminal then asks.',
+		],
+	],
 	run: runAcknowledge,
-};
+});

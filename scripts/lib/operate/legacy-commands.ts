@@ -11,15 +11,12 @@ import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { healthText } from '#core/messages/text.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { observeWithMasakari } from '#core/observe.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import {
-	type Call,
-	type Command,
-	parseOptionsWithReason,
-	parseRequiredReason,
-} from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
-import { explain, parseHealthVector } from './explain.ts';
+import { type Arguments, type Options, reasonOption } from '../cli/options.ts';
+import { table } from '../cli/output.ts';
+import { parseRequiredReason } from '../cli/override-arguments.ts';
+import { parseHealthVector, runExplain } from './explain.ts';
 import { requestRecovery } from './recover.ts';
 
 /**
@@ -40,16 +37,26 @@ function heldByStormGate({ world, hosts }: Plan): string[] {
 	);
 }
 
-async function runApprove(call: Call): Promise<CommandResult> {
-	const options = { all: { type: 'boolean' }, yes: { type: 'boolean' } } as const;
-	const takesHosts = !call.argv.includes('--all');
-	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts });
-	if (takesHosts !== positionals.length > 0) throw new UsageError('expected either HOST or --all');
-	if (positionals.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
+const approveOptions = {
+	all: {
+		replacesOperands: true,
+		help: 'all hosts that are held by the limits on simultaneous and hourly failures',
+	},
+	yes: { help: 'proceed even if a host is up on some network and fencing is disabled' },
+	reason: reasonOption,
+} as const satisfies Options;
+
+async function runApprove(
+	call: Call,
+	{ values, operands }: Arguments<typeof approveOptions>,
+): Promise<Result> {
+	if (values.all ? operands.length > 0 : operands.length === 0)
+		throw new UsageError('expected either HOST or --all');
+	if (operands.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
 	const why = parseRequiredReason(values.reason);
 	const currentPlan = plan(await observeWithMasakari(await call.open(call, values)));
 	const known = knownHosts(currentPlan.world);
-	const requested = values.all ? heldByStormGate(currentPlan) : resolveHosts(positionals, known);
+	const requested = values.all ? heldByStormGate(currentPlan) : resolveHosts(operands, known);
 	const approved = requested.filter((host) => mayApprove(host, currentPlan));
 	const notApproved = requested.filter((host) => !approved.includes(host));
 	const lines = [
@@ -63,50 +70,59 @@ async function runApprove(call: Call): Promise<CommandResult> {
 		),
 		'approve is now called: hostmonitor recover HOST --reason "TEXT"',
 	];
-	return { text: lines.join('\n') };
+	return { output: lines };
 }
 
 /** Like `recover`, but only for failed hosts that the storm gate holds. */
-export const approve: Command = {
-	usage: ['HOST... --reason "TEXT" [--yes]', '--all --reason "TEXT" [--yes]'],
+export const approve = defineCommand({
 	summary: 'the earlier name of recover',
+	options: approveOptions,
+	operands: { usage: 'HOST...', offers: 'hosts' },
+	usage: ({ reason, yes, all }, operands) => [
+		[operands, reason, `[${yes}]`],
+		[all, reason, `[${yes}]`],
+	],
+	isAudited: true,
 	help: [
-		'The earlier name of `hostmonitor recover`, for hosts that count as failed under the matrix. Use it',
-		'only for hosts that are powered off. A host that left Consul gracefully, or whose BMC is in doubt,',
-		'stays held.',
-		'',
-		'  --all            all hosts that are held by the limits on simultaneous and hourly failures',
-		'  --yes            proceed even if a host is up on some network and fencing is disabled',
-		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
-	].join('\n'),
+		[
+			'The earlier name of `hostmonitor recover`, for hosts that count as failed under the',
+			'matrix. Use it only for hosts that are powered off. A host that left Consul gracefully,',
+			'or whose BMC is in doubt, stays held.',
+		],
+	],
 	run: runApprove,
-};
+});
 
 const isHealthArgument = (arg: string) => arg.includes('=');
 
-async function runSimulate(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {});
+async function runSimulate(call: Call, { values, operands }: Arguments): Promise<Result> {
 	const renameNotice = 'simulate is now called: hostmonitor explain HOST --if NETWORK=HEALTH';
-	if (!positionals.every(isHealthArgument)) {
-		const argv = positionals.map((arg) => (isHealthArgument(arg) ? `--if=${arg}` : arg));
-		if (values.config !== undefined) argv.push(`--config=${values.config}`);
-		const { text } = await explain.run({ ...call, argv });
-		return { text: `${text}\n${renameNotice}` };
+	const hosts = operands.filter((arg) => !isHealthArgument(arg));
+	if (hosts.length > 0) {
+		const assumed = operands.filter(isHealthArgument);
+		const { output } = await runExplain(call, {
+			values: { ...values, ...(assumed.length > 0 && { if: assumed }) },
+			operands: hosts,
+		});
+		return { output: [output, renameNotice] };
 	}
 	const { settings } = await loadConfig(configPath(values.config, call.env));
 	const allUp = settings.networks.map((network) => `${network}=up`);
-	const vector = parseHealthVector([...allUp, ...positionals], settings);
+	const vector = parseHealthVector([...allUp, ...operands], settings);
 	const verdict = decideVerdict(settings.matrix, vector);
-	return { text: `vector   ${healthText(vector)}\nverdict  ${verdict}\n${renameNotice}` };
+	const rows = Object.entries({ vector: healthText(vector), verdict });
+	return { output: [table(rows, ''), renameNotice] };
 }
 
 /** Like `explain`. Without a host, it prints the matrix's verdict for a vector. */
-export const simulate: Command = {
-	usage: ['[HOST] [NETWORK=HEALTH...]'],
+export const simulate = defineCommand({
 	summary: 'the earlier name of explain',
+	operands: { usage: '[HOST] [NETWORK=HEALTH...]', offers: 'hosts' },
 	help: [
-		'The earlier name of `hostmonitor explain HOST --if NETWORK=HEALTH`. Without HOST it prints the',
-		"matrix's verdict for these states, assuming that all other networks are up.",
-	].join('\n'),
+		[
+			'The earlier name of `hostmonitor explain HOST --if NETWORK=HEALTH`. Without HOST it',
+			"prints the matrix's verdict for these states, assuming that all other networks are up.",
+		],
+	],
 	run: runSimulate,
-};
+});

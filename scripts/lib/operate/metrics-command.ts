@@ -9,14 +9,12 @@ import { notifierFaults } from '#core/report/checks/masakari-check.ts';
 import { decideMetrics, masakariMetrics } from '#core/report/metrics/metrics.ts';
 import { metricsText } from '#core/report/metrics/prometheus.ts';
 import { decideProtection } from '#core/report/status/protection.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import manifest from '#package.json' with { type: 'json' };
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
+import type { Arguments } from '../cli/options.ts';
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {});
-	rejectArguments(positionals);
+async function run(call: Call, { values }: Arguments): Promise<Result> {
 	const operator = await call.open(call, values);
 	const world = await observeAsCommand(operator);
 	const currentPlan = plan(world);
@@ -30,16 +28,18 @@ async function run(call: Call): Promise<CommandResult> {
 		...masakariMetrics(world.masakari, protection),
 		...(capacity ? capacityMetrics(capacity) : []),
 	];
-	return { text: metricsText(allMetrics) };
+	return { output: metricsText(allMetrics) };
 }
 
-export const metrics: Command = {
-	usage: [''],
+export const metrics = defineCommand({
 	summary: 'print the current metrics for Prometheus',
+	printsData: true,
 	help: [
-		"Prints this controller's current metrics in Prometheus' text format. If `metrics_dir` is set in",
-		'hostmonitor.yaml, the checks write the same metrics there for node_exporter, and add',
-		'hostmonitor_check_* about their own runs.',
-	].join('\n'),
+		[
+			"Prints this controller's current metrics in Prometheus' text format. If `metrics_dir` is",
+			'set in hostmonitor.yaml, the checks write the same metrics there for node_exporter, and',
+			'add hostmonitor_check_* about their own runs.',
+		],
+	],
 	run,
-};
+});

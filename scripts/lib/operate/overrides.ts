@@ -11,21 +11,9 @@ import type { Override, Pauses } from '#core/model/kv.ts';
 import { pauseNameOf } from '#core/model/names.ts';
 import { isInForce, type Stored, type World } from '#core/model/world.ts';
 import { observeWithMasakari } from '#core/observe.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
 import { readStored } from '#core/store.ts';
-import {
-	type Call,
-	type Command,
-	createOverride,
-	operatorUserName,
-	parseDurationOption,
-	parseOptionsWithReason,
-	parseRequiredReason,
-	printResolvedHosts,
-	rejectArguments,
-	requireHosts,
-} from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, knownHosts, resolveHosts } from '../cli/host-arguments.ts';
 import {
 	maintenanceKey,
@@ -34,6 +22,22 @@ import {
 	withDryRunKv,
 	writePauseOrMaintenance,
 } from '../cli/operator.ts';
+import {
+	type Arguments,
+	dryRunOption,
+	type Options,
+	reasonOption,
+	rejectArguments,
+	requireHosts,
+	type Values,
+} from '../cli/options.ts';
+import {
+	createOverride,
+	operatorUserName,
+	parseDurationOption,
+	parseRequiredReason,
+	printResolvedHosts,
+} from '../cli/override-arguments.ts';
 import { untilText } from '../cli/tables.ts';
 import { remainingCapacityLines } from './capacity.ts';
 
@@ -67,12 +71,10 @@ function immediateRecoveryWarning(world: World): string | null {
 	);
 }
 
-const releaseOptions = { 'dry-run': { type: 'boolean' }, yes: { type: 'boolean' } } as const;
-
-const releaseOptionsHelp = [
-	'  --yes           proceed even if failed hosts are then evacuated at once',
-	'  --dry-run       print what would happen, and change nothing',
-];
+const releaseOptions = {
+	yes: { help: 'proceed even if failed hosts are then evacuated at once' },
+	'dry-run': dryRunOption,
+} as const satisfies Options;
 
 /**
  * Ends a hold by calling `removeHold`, which returns whether there was one. A dry run comes first:
@@ -81,7 +83,7 @@ const releaseOptionsHelp = [
  */
 async function releaseHoldIfConfirmed(
 	operator: OperatorContext,
-	values: { readonly yes?: boolean | undefined; readonly 'dry-run'?: boolean | undefined },
+	values: Values<typeof releaseOptions>,
 	removeHold: (operator: OperatorContext) => Promise<boolean>,
 ): Promise<string[]> {
 	const dryRun = withDryRunKv(operator);
@@ -105,13 +107,13 @@ function activePauses(pauses: Pauses | null, now: number): PausesByName {
 const pauseLines = (prefix: string, pauses: PausesByName) =>
 	Object.entries(pauses).map(([name, pause]) => `${prefix}${name}, by ${overrideText(pause)}`);
 
-async function runPause(call: Call): Promise<CommandResult> {
-	const options = { name: { type: 'string' }, for: { type: 'string' } } as const;
-	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts: false });
-	rejectArguments(
-		positionals,
-		'a pause applies to all hosts, and takes only options, such as --for 30m --reason "TEXT"',
-	);
+const pauseOptions = {
+	reason: reasonOption,
+	name: { value: 'NAME', help: 'the name of the pause. Default: your user name' },
+	for: { value: 'DURATION', help: 'such as 30m or 2h. Default: until resume' },
+} as const satisfies Options;
+
+async function runPause(call: Call, { values }: Arguments<typeof pauseOptions>): Promise<Result> {
 	const name = values.name ?? pauseNameOf(operatorUserName(call.env));
 	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
@@ -132,24 +134,26 @@ async function runPause(call: Call): Promise<CommandResult> {
 		...pauseLines('Also paused: ', others),
 		`To end it, run: hostmonitor resume ${name}`,
 	];
-	return { text: lines.join('\n') };
+	return { output: lines };
 }
 
 /** Holds the recovery of all hosts. */
-export const pause: Command = {
-	usage: ['--reason "TEXT" [--name NAME] [--for DURATION]'],
+export const pause = defineCommand({
 	summary: 'stop all evacuations and power-offs until resume',
+	options: pauseOptions,
+	isAudited: true,
+	insteadOfOperands:
+		'a pause applies to all hosts, and takes only options, such as --for 30m --reason "TEXT"',
 	help: [
-		'No failed host is powered off or reported to Masakari until `hostmonitor resume NAME`, or until',
-		'DURATION is over. Evacuations that Masakari has already accepted go on. Pauses with different',
-		'names are independent. Repeating the command replaces the reason and the end.',
-		'',
-		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
-		'  --name NAME      the name of the pause. Default: your user name',
-		'  --for DURATION   such as 30m or 2h. Default: until resume',
-	].join('\n'),
+		[
+			'No failed host is powered off or reported to Masakari until `hostmonitor resume NAME`,',
+			'or until DURATION is over. Evacuations that Masakari has already accepted go on. Pauses',
+			'with different names are independent. Repeating the command replaces the reason and the',
+			'end.',
+		],
+	],
 	run: runPause,
-};
+});
 
 /**
  * Returns the name of the pause to end, or null if there is no such pause. The name may be omitted
@@ -166,9 +170,11 @@ function choosePause(pauses: PausesByName, requestedName: string | undefined): s
 	);
 }
 
-async function runResume(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, releaseOptions);
-	const [requestedName, ...rest] = positionals;
+async function runResume(
+	call: Call,
+	{ values, operands }: Arguments<typeof releaseOptions>,
+): Promise<Result> {
+	const [requestedName, ...rest] = operands;
 	rejectArguments(rest);
 	const operator = await call.open(call, values);
 	let [name, others]: [string | null, PausesByName] = [null, {}];
@@ -185,21 +191,23 @@ async function runResume(call: Call): Promise<CommandResult> {
 		name === null
 			? `There is no pause${requestedName ? ` ${requestedName}` : ''}.`
 			: `Ended the pause ${name}.`;
-	return { text: [ended, ...pauseLines('Still paused: ', others), ...warnings].join('\n') };
+	return { output: [ended, ...pauseLines('Still paused: ', others), ...warnings] };
 }
 
-export const resume: Command = {
-	usage: ['[NAME] [--yes] [--dry-run]'],
+export const resume = defineCommand({
 	summary: 'end a pause',
+	options: releaseOptions,
+	operands: { usage: '[NAME]', offers: 'pauses' },
+	isAudited: true,
 	help: [
-		'Ends the pause NAME. Without NAME it ends the only pause, or lists them if there are several. It',
-		'is no error if there is none. If failed hosts would then be evacuated at once, the command names',
-		'them and changes nothing, unless you add --yes.',
-		'',
-		...releaseOptionsHelp,
-	].join('\n'),
+		[
+			'Ends the pause NAME. Without NAME it ends the only pause, or lists them if there are',
+			'several. It is no error if there is none. If failed hosts would then be evacuated at',
+			'once, the command names them and changes nothing, unless you add --yes.',
+		],
+	],
 	run: runResume,
-};
+});
 
 /** Names the hosts that are still held by `consul maint`, which hostmonitor cannot end. */
 function consulMaintenanceLines(hosts: readonly string[], { snapshots }: Stored): string[] {
@@ -219,8 +227,8 @@ const readKnownHosts = async ({ readNetworks }: OperatorContext, stored: Stored)
 async function clearMaintenance(
 	hostArguments: readonly string[],
 	call: Call,
-	values: Parameters<Call['open']>[1] & Parameters<typeof releaseHoldIfConfirmed>[1],
-): Promise<CommandResult> {
+	values: Values<typeof releaseOptions>,
+): Promise<Result> {
 	const operator = await call.open(call, values);
 	const stored = await readStored(operator);
 	const known = await readKnownHosts(operator, stored);
@@ -239,21 +247,26 @@ async function clearMaintenance(
 		cleared.size > 0
 			? `No longer in maintenance: ${nameListText([...cleared])}.`
 			: `Not in maintenance: ${nameListText(hosts)}.`;
-	return { text: [text, ...consulMaintenanceLines(hosts, stored), ...warnings].join('\n') };
+	return { output: [text, ...consulMaintenanceLines(hosts, stored), ...warnings] };
 }
 
-async function runMaintenance(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptionsWithReason(call.argv, {
-		...releaseOptions,
-		clear: { type: 'boolean' },
-		for: { type: 'string' },
-		force: { type: 'boolean' },
-	});
+const maintenanceOptions = {
+	reason: reasonOption,
+	for: { value: 'DURATION', help: 'such as 30m or 2h. Default: until it is cleared' },
+	force: { help: 'accept a host that Consul does not list yet' },
+	clear: { help: 'end the maintenance. It is no error if there is none' },
+	...releaseOptions,
+} as const satisfies Options;
+
+async function runMaintenance(
+	call: Call,
+	{ values, operands }: Arguments<typeof maintenanceOptions>,
+): Promise<Result> {
 	if (call.argv.length === 0)
 		throw new UsageError(
 			'HOST is missing. To see which hosts are in maintenance, run: hostmonitor status',
 		);
-	const hostArguments = requireHosts(positionals);
+	const hostArguments = requireHosts(operands);
 	if (
 		!values.clear &&
 		hostArguments.length > 1 &&
@@ -307,28 +320,28 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		...(capacity ? remainingCapacityLines([...hosts, ...alreadyInMaintenance], capacity) : []),
 		`To end it, run: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellQuote).join(' ')}`,
 	];
-	return { text: lines.join('\n') };
+	return { output: lines };
 }
 
 /** Keeps hosts from being recovered, whatever their health. */
-export const maintenance: Command = {
-	usage: [
-		'HOST... --reason "TEXT" [--for DURATION] [--force] [--dry-run]',
-		'--clear HOST... [--yes] [--dry-run]',
-	],
+export const maintenance = defineCommand({
 	summary: 'exempt hosts from evacuation during planned work, or end that',
+	options: maintenanceOptions,
+	operands: { usage: 'HOST...', offers: 'hosts' },
+	usage: ({ reason, for: duration, force, 'dry-run': dryRun, clear, yes }, operands) => [
+		[operands, reason, `[${duration}]`, `[${force}]`, `[${dryRun}]`],
+		[clear, operands, `[${yes}]`, `[${dryRun}]`],
+	],
+	isAudited: true,
 	help: [
-		"HOST is a name, or a pattern such as 'rack1-*'. It is neither powered off nor evacuated until the",
-		'maintenance is cleared, or DURATION is over. `consul maint` on any of its agents has the same',
-		'effect. Repeating the command replaces the reason and the end. A host that is down when DURATION',
-		'is over stays held, and the check becomes critical. The command also shows whether the remaining',
-		'hosts have the capacity for another failure once all hosts in maintenance are drained.',
-		'',
-		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
-		'  --for DURATION   such as 30m or 2h. Default: until it is cleared',
-		'  --force          accept a host that Consul does not list yet',
-		'  --clear          end the maintenance. It is no error if there is none',
-		...releaseOptionsHelp,
-	].join('\n'),
+		[
+			"HOST is a name, or a pattern such as 'rack1-*'. It is neither powered off nor evacuated",
+			'until the maintenance is cleared, or DURATION is over. `consul maint` on any of its',
+			'agents has the same effect. Repeating the command replaces the reason and the end. A',
+			'host that is down when DURATION is over stays held, and the check becomes critical. The',
+			'command also shows whether the remaining hosts have the capacity for another failure',
+			'once all hosts in maintenance are drained.',
+		],
+	],
 	run: runMaintenance,
-};
+});

@@ -24,20 +24,24 @@ import { observe, observeWithMasakari } from '#core/observe.ts';
 import { finding } from '#core/report/findings/findings.ts';
 import { addressChangeFinding, remedyFactsOf } from '#core/report/findings/host-findings.ts';
 import { inSituation } from '#core/report/findings/situation.ts';
-import type { CommandResult } from '#core/run.ts';
 import { annotationParsers, parseHostOverride } from '#core/schema/kv/stored.ts';
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
-import {
-	type Call,
-	type Command,
-	createOverride,
-	parseOptionsWithReason,
-	parseRequiredReason,
-	printResolvedHosts,
-	requireHosts,
-} from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
+import {
+	type Arguments,
+	type Options,
+	reasonOption,
+	requireHosts,
+	type Values,
+} from '../cli/options.ts';
+import type { Output } from '../cli/output.ts';
+import {
+	createOverride,
+	parseRequiredReason,
+	printResolvedHosts,
+} from '../cli/override-arguments.ts';
 import { diskLossLines } from './capacity.ts';
 
 /**
@@ -182,12 +186,8 @@ export async function requestRecovery(
 	hostArguments: readonly string[],
 	why: string,
 	call: Call,
-	values: Parameters<Call['open']>[1] & {
-		readonly yes?: boolean;
-		readonly 'is-off'?: boolean;
-		readonly 'dry-run'?: boolean;
-	},
-): Promise<string> {
+	values: Values<typeof options>,
+): Promise<Output> {
 	const { 'is-off': isOff = false } = values;
 	const operator = await call.open(call, values);
 	const observed = await observeWithMasakari(operator);
@@ -252,41 +252,59 @@ export async function requestRecovery(
 		...warnings,
 		...(operator.config.vmDisks === 'local' ? diskLossLines('local') : []),
 		...facts.map((hostFacts) => whatHappensNextText(hostFacts, currentPlan)),
-	].join('\n');
+	];
 }
 
-async function runRecover(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptionsWithReason(call.argv, {
-		'dry-run': { type: 'boolean' },
-		'is-off': { type: 'boolean' },
-		yes: { type: 'boolean' },
-	});
-	const names = requireHosts(positionals);
-	return { text: await requestRecovery(names, parseRequiredReason(values.reason), call, values) };
+const options = {
+	'is-off': {
+		help: [
+			'you have seen that the host has no power. With fencing, this replaces the confirmation',
+			'of a BMC that does not answer',
+		],
+	},
+	yes: {
+		help: [
+			"proceed even if HOST is a pattern such as 'rack1-*', if the host is up on some network",
+			'and fencing is disabled, if Nova receives its heartbeats, or if VMs would lose disks',
+			'(vm_disks: ask)',
+		],
+	},
+	reason: reasonOption,
+	'dry-run': {
+		help: 'print what would happen, with all warnings and refusals, and change nothing',
+	},
+} as const satisfies Options;
+
+async function runRecover(
+	call: Call,
+	{ values, operands }: Arguments<typeof options>,
+): Promise<Result> {
+	const names = requireHosts(operands);
+	return { output: await requestRecovery(names, parseRequiredReason(values.reason), call, values) };
 }
 
 /** Overrides the gates that have `isOpenedByRecover`. */
-export const recover: Command = {
-	usage: ['HOST... --reason "TEXT" [--is-off] [--yes] [--dry-run]'],
+export const recover = defineCommand({
 	summary: 'have failed hosts evacuated although a safety rule holds them',
+	options,
+	operands: { usage: 'HOST...', offers: 'hosts' },
+	isAudited: true,
 	help: [
-		'Use this only for a host that is powered off. If it is still running, two copies of each VM write',
-		'to the same disk. With `fencing.mode: power-off`, the host is powered off first.',
-		'With `fencing.block`, a host that is down on all networks and whose BMC fails is blocked in Ceph.',
-		'',
-		'It overrides these holds: simultaneous failures, the hourly limit, a graceful leave, an expired',
-		"maintenance, a BMC in doubt, heartbeats in Nova, the controllers' vote, local disks, and a host that Consul no longer",
-		'lists. A pause, a maintenance, `mode: observe`, the need for a Consul quorum and a refusal by Masakari still apply, and are',
-		'named. The request lasts 15 minutes, or until Masakari is notified. It is refused if the matrix',
-		'prescribes no recovery for the host, or its address answers: power the host off first.',
-		'',
-		'  --is-off         you have seen that the host has no power. With fencing, this replaces the',
-		'                   confirmation of a BMC that does not answer',
-		"  --yes            proceed even if HOST is a pattern such as 'rack1-*', if the host is up on some",
-		'                   network and fencing is disabled, if Nova receives its heartbeats, or if VMs',
-		'                   would lose disks (vm_disks: ask)',
-		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
-		'  --dry-run        print what would happen, with all warnings and refusals, and change nothing',
-	].join('\n'),
+		[
+			'Use this only for a host that is powered off. If it is still running, two copies of each',
+			'VM write to the same disk. With `fencing.mode: power-off`, the host is powered off',
+			'first. With `fencing.block`, a host that is down on all networks and whose BMC fails is',
+			'blocked in Ceph.',
+		],
+		[
+			'It overrides these holds: simultaneous failures, the hourly limit, a graceful leave, an',
+			'expired maintenance, a BMC in doubt, heartbeats in Nova, a Nova that could move no VM',
+			"(`held-by-nova`), the controllers' vote, local disks, and a host that Consul no longer",
+			'lists. A pause, a maintenance, `mode: observe`, the need for a Consul quorum and a',
+			'refusal by Masakari still apply, and are named. The request lasts 15 minutes, or until',
+			'Masakari is notified. It is refused if the matrix prescribes no recovery for the host,',
+			'or its address answers: power the host off first.',
+		],
+	],
 	run: runRecover,
-};
+});

@@ -10,10 +10,10 @@ import { InputError, WriteError } from '#core/errors.ts';
 import { healthText } from '#core/messages/text.ts';
 import type { World } from '#core/model/world.ts';
 import { observeWithMasakari } from '#core/observe.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import type { OperatorContext } from '../cli/operator.ts';
+import { type Arguments, requireOneArgument } from '../cli/options.ts';
 import { printToStdout } from '../cli/terminal.ts';
 
 /** The interval between attempts, and how long the command keeps trying. */
@@ -59,9 +59,8 @@ async function tryToReturn(
 	return next.kind === 'wait' ? next.why : null;
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {});
-	const name = requireOneArgument(positionals, 'HOST');
+async function run(call: Call, { values, operands }: Arguments): Promise<Result> {
+	const name = requireOneArgument(operands, 'HOST');
 	const operator = await call.open(call, values);
 	const { clock } = operator;
 	const { printProgress = printToStdout } = call;
@@ -74,7 +73,7 @@ async function run(call: Call): Promise<CommandResult> {
 		const waitingFor = await tryToReturn(host, world, operator, printProgress);
 		if (waitingFor === null)
 			return {
-				text: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
+				output: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
 			};
 		if (clock.uptime() >= deadline)
 			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
@@ -85,16 +84,23 @@ async function run(call: Call): Promise<CommandResult> {
 }
 
 /** Undoes what a recovery changed about its host in Nova and Masakari. */
-export const returnHost: Command = {
-	usage: ['HOST'],
+export const returnHost = defineCommand({
 	summary: 'return a repaired host to service after its evacuation',
+	operands: { usage: 'HOST', offers: 'hosts' },
+	deadlineSeconds: slowDeadlineSeconds,
+	isAudited: true,
 	help: [
-		'During an evacuation, Masakari disables the host in Nova and sets it on maintenance. The host then',
-		'gets no VMs, and its next failure is ignored. This command undoes both, and clears forced_down. It',
-		'first waits up to 10 minutes for nova-compute to remove the old copies of the evacuated VMs. It',
-		'refuses a host that an operator disabled for another reason. It is safe to repeat.',
-		'',
-		'If the host is blocked in Ceph, the block is lifted first, once those old copies are gone.',
-	].join('\n'),
+		[
+			'During an evacuation, Masakari disables the host in Nova and sets it on maintenance. The',
+			'host then gets no VMs, and its next failure is ignored. This command undoes both, and',
+			'clears forced_down. It first waits up to 10 minutes for nova-compute to remove the old',
+			'copies of the evacuated VMs. It refuses a host that an operator disabled for another',
+			'reason. It is safe to repeat.',
+		],
+		[
+			'If the host is blocked in Ceph, the block is lifted first, once those old copies are',
+			'gone.',
+		],
+	],
 	run,
-};
+});

@@ -6,11 +6,11 @@
 import { shutdownMaintenance } from '#core/decide/host/shutdown.ts';
 import { ConsulError } from '#core/errors.ts';
 import { isPowerOffCommitted } from '#core/model/incident.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { parseHostOverride } from '#core/schema/kv/stored.ts';
 import { readStored } from '#core/store.ts';
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { maintenanceKey, updateKvValue } from '../cli/operator.ts';
+import type { Arguments } from '../cli/options.ts';
 
 /**
  * How long KV requests are retried. Another controller may just have rebooted, and the hub needs up
@@ -19,13 +19,11 @@ import { maintenanceKey, updateKvValue } from '../cli/operator.ts';
  */
 const retrySeconds = 25;
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, {});
-	rejectArguments(positionals);
+async function run(call: Call, { values }: Arguments): Promise<Result> {
 	const operator = await call.open(call, values);
 	const { self, settings, clock } = operator;
 	if (!settings.hosts.servers)
-		return { text: `${self} is not monitored, so it needs no maintenance.` };
+		return { output: `${self} is not monitored, so it needs no maintenance.` };
 	const deadline = clock.uptime() + retrySeconds;
 	for (;;) {
 		try {
@@ -33,11 +31,11 @@ async function run(call: Call): Promise<CommandResult> {
 			// hold the recovery that caused it.
 			const { incidents } = await readStored(operator);
 			if (isPowerOffCommitted(incidents[self]?.value))
-				return { text: `${self} is being fenced, so it is not put into maintenance.` };
+				return { output: `${self} is being fenced, so it is not put into maintenance.` };
 			await updateKvValue(operator, maintenanceKey(self), parseHostOverride, (current) =>
 				shutdownMaintenance(current, clock.now()),
 			);
-			return { text: `${self} is in maintenance until it is back.` };
+			return { output: `${self} is in maintenance until it is back.` };
 		} catch (error) {
 			if (!(error instanceof ConsulError) || clock.uptime() > deadline) throw error;
 			await clock.sleep(500);
@@ -46,14 +44,16 @@ async function run(call: Call): Promise<CommandResult> {
 }
 
 /** Keeps a controller that is also a compute host from being recovered while it reboots. */
-export const shuttingDown: Command = {
-	usage: ['[--config FILE]'],
+export const shuttingDown = defineCommand({
 	summary: "mark this controller's shutdown as planned",
+	usage: ({ config }) => [[`[${config}]`]],
 	help: [
-		'The unit consul@.service runs this command. If you start the agents another way, run it before',
-		'they stop for a shutdown. With `hosts: { servers: true }` it puts this controller into maintenance',
-		'until its own check runs again, so that it is not evacuated. If it is not back after two hours,',
-		'the check becomes critical.',
-	].join('\n'),
+		[
+			'The unit consul@.service runs this command. If you start the agents another way, run it',
+			'before they stop for a shutdown. With `hosts: { servers: true }` it puts this controller',
+			'into maintenance until its own check runs again, so that it is not evacuated. If it is',
+			'not back after two hours, the check becomes critical.',
+		],
+	],
 	run,
-};
+});

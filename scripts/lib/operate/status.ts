@@ -9,7 +9,7 @@ import { otherViews } from '#core/decide/host/vote.ts';
 import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '#core/errors.ts';
-import { findingBlock, levelNames } from '#core/messages/findings.ts';
+import { levelNames } from '#core/messages/findings.ts';
 import { groupNamesText } from '#core/messages/groups.ts';
 import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
 import type { Finding, GroupFacts } from '#core/model/finding.ts';
@@ -22,16 +22,17 @@ import { withHostGroups } from '#core/report/findings/host-groups.ts';
 import { type Note, powerOffNotes } from '#core/report/status/notes.ts';
 import { decideOverview, type FindingGroup, groupFindings } from '#core/report/status/overview.ts';
 import type { UnprotectedFinding } from '#core/report/status/protection.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import { encodeHolds, type StoredHolds } from '#core/schema/kv/codecs/holds.ts';
 import { incidentCodec, type StoredIncident } from '#core/schema/kv/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
-import { tableText } from '../cli/tables.ts';
+import type { Arguments, Options, Values } from '../cli/options.ts';
+import { findingBlock, type Output, table } from '../cli/output.ts';
+import { jsonText } from '../cli/tables.ts';
 import { textFor } from '../cli/terminal.ts';
-import { hostTableLines, withServices } from './affected.ts';
+import { hostTable, withServices } from './affected.ts';
 import { capacityLines } from './capacity.ts';
 
 /** One network's hosts, grouped by their state in its last snapshot. */
@@ -125,8 +126,8 @@ export function composeJsonStatus(
 	};
 }
 
-/** Returns the lines of a problem. `showAll` adds its details, and cuts no list of names. */
-export function problemLines({ first, others }: FindingGroup, showAll = false): string[] {
+/** Shows a problem. `showAll` adds its details, and cuts no list of names. */
+export function problemBlock({ first, others }: FindingGroup, showAll = false): Output {
 	const names = first.group?.names.join(', ');
 	const isCut = first.group !== undefined && groupNamesText(first.group.names) !== names;
 	const lead =
@@ -141,12 +142,12 @@ export function problemLines({ first, others }: FindingGroup, showAll = false): 
 const [maxProblems, maxHostRows] = [5, 4];
 
 /** Returns the problems, the worst first. If Masakari is unreadable here, the peers join that one. */
-function problemsText(findings: readonly Finding[], { world }: Plan, showAll: boolean): string[] {
+function problemBlocks(findings: readonly Finding[], { world }: Plan, showAll: boolean): Output {
 	const problems = groupFindings(findings);
 	const own = problems.find(({ first }) => first.code === 'masakari-unreadable');
 	for (const [name] of otherViews(world))
 		if (world.stored.notifiers[name]?.value.faults.length) own?.others.push(name);
-	if (showAll) return problems.flatMap((problem) => problemLines(problem, true));
+	if (showAll) return problems.map((problem) => problemBlock(problem, true));
 	const distinct = problems.filter(
 		({ first }) => !own || first.code !== 'controller-cannot-notify',
 	);
@@ -155,18 +156,18 @@ function problemsText(findings: readonly Finding[], { world }: Plan, showAll: bo
 		.map(({ first }) => `${first.code} (${levelNames[first.level]})`);
 	const hint = `Not shown: ${[...new Set(hidden)].join(', ')}. To see ${countText(hidden.length, 'more finding')}, run: hostmonitor status --all`;
 	return [
-		...distinct.slice(0, maxProblems).flatMap((problem) => problemLines(problem)),
+		...distinct.slice(0, maxProblems).map((problem) => problemBlock(problem)),
 		...(hidden.length > 0 ? [hint] : []),
 	];
 }
 
-function networksText({ settings, snapshots }: Plan['world']): string {
+function networksTable({ settings, snapshots }: Plan['world']): Output {
 	const rows = settings.networks.map((network) => {
 		const snapshot = snapshots[network] ?? emptySnapshot;
 		const counts = snapshotLists.map((state) => `${Object.keys(snapshot[state]).length}`);
 		return [network, ...counts];
 	});
-	return tableText([['', ...snapshotLists], ...rows], '');
+	return table([['', ...snapshotLists], ...rows], '');
 }
 
 /**
@@ -195,15 +196,17 @@ function lastOutageLines({ history, held }: Stored): string[] {
 	];
 }
 
+type StatusOutput = readonly [headline: string, ...rest: Output[]];
+
 /**
- * Returns the status as text: the number of protected hosts, the problems, the hosts in trouble, and
+ * Returns the status for people: the number of protected hosts, the problems, the hosts in trouble, and
  * the host counts of each network.
  */
-export function statusText(
+export function statusOutput(
 	currentPlan: Plan,
 	extraFindings: readonly Finding[] = [],
 	{ showAll = false, kvPrefix }: Readonly<{ showAll?: boolean; kvPrefix?: string }> = {},
-): string {
+): StatusOutput {
 	const { world } = currentPlan;
 	const { stored } = world;
 	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
@@ -215,10 +218,10 @@ export function statusText(
 		protectedCount === 0 && hasLessAccessThanChecks(world)
 			? 'Cannot tell which hosts are protected: this command has less access than the checks.'
 			: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`,
-		...problemsText(grouped, currentPlan, showAll),
-		...hostTableLines(findings, currentPlan, showAll ? Infinity : maxHostRows),
+		problemBlocks(grouped, currentPlan, showAll),
+		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',
-		networksText(world),
+		networksTable(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
 		...(unmonitored > 0
 			? [`not monitored, and not counted above: ${countText(unmonitored, 'compute host')}`]
@@ -228,7 +231,7 @@ export function statusText(
 		...(showAll || findings[0]?.level !== 2 ? powerOffNotes(world.settings) : []).map(
 			({ text }) => `note: ${text}`,
 		),
-	].join('\n');
+	];
 }
 
 /**
@@ -253,30 +256,30 @@ async function observeWithFindings(operator: OperatorContext) {
 	return { world, findings };
 }
 
-async function readStatusJson(operator: OperatorContext): Promise<CommandResult> {
+async function readStatusJson(operator: OperatorContext): Promise<Result> {
 	const { world, findings } = await observeWithFindings(operator);
 	const { stored } = world;
 	const { kvPrefix, vmDisks = null } = operator.config;
 	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
-	const output = {
+	const json = {
 		...composeJsonStatus(await withServices(plan(world), operator), findings, kvPrefix),
 		room: capacity,
 		vm_disks: vmDisks,
 	};
-	const text = JSON.stringify(output, null, 2);
-	if (stored.unreadable.length === 0) return { text };
+	const output = jsonText(json);
+	if (stored.unreadable.length === 0) return { output };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
 	const message = `these KV values cannot be parsed, and were left out:\n${lines.join('\n')}`;
-	return { text, error: new InputError(message) };
+	return { output, error: new InputError(message) };
 }
 
-type StatusOptions = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined };
+type StatusOptions = Values<typeof options>;
 
 /**
- * Reads the status as text. If the hub cannot be read, the error says that protection is unknown,
+ * Reads the status for people. If the hub cannot be read, the error says that protection is unknown,
  * because the controllers may still be working.
  */
-async function readStatusText(call: Call, values: StatusOptions): Promise<string> {
+async function readStatus(call: Call, values: StatusOptions): Promise<StatusOutput> {
 	try {
 		const operator = await call.open(call, values);
 		const { world, findings } = await observeWithFindings(operator);
@@ -291,9 +294,9 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
 		const isShown = report?.outlook || values.all || !hasIncident;
 		return [
-			statusText(currentPlan, findings, { showAll: values.all === true, kvPrefix }),
+			...statusOutput(currentPlan, findings, { showAll: values.all === true, kvPrefix }),
 			...capacityLines(isShown ? report : null, vmDisks, world.now),
-		].join('\n');
+		];
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(
@@ -306,44 +309,55 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 const refreshIntervalMs = 10_000;
 
 /** Prints the status repeatedly until the command is interrupted. */
-async function watch(call: Call, values: StatusOptions): Promise<CommandResult> {
+async function watchStatus(call: Call, values: StatusOptions): Promise<Result> {
 	const { stdout } = process;
 	while (!call.signal.aborted && stdout.writable) {
 		const signal = AbortSignal.any([call.signal, AbortSignal.timeout(refreshIntervalMs * 3)]);
-		const text = await readStatusText({ ...call, signal }, values).catch(messageOf);
+		const [headline, ...rest] = await readStatus({ ...call, signal }, values).catch((error) => [
+			messageOf(error),
+		]);
 		if (call.signal.aborted) break;
+		const output = [`${timeText(Date.now())}  ${headline}`, rest];
 		const clearScreen = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
-		stdout.write(`${clearScreen}${textFor(stdout, `${timeText(Date.now())}  ${text}`)}\n`);
+		stdout.write(`${clearScreen}${textFor(stdout, output)}\n`);
 		await sleep(refreshIntervalMs, undefined, { signal: call.signal }).catch(() => {});
 	}
-	return { text: '' };
+	return { output: '' };
+}
+
+const options = {
+	all: { help: 'show all findings, their details and all hosts in trouble' },
+	watch: { help: 'refresh every 10 s' },
+	json: {
+		help: [
+			'print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
+			'blocked, room, vm_disks}. The runbook lists the keys of a finding. If a KV value cannot',
+			'be parsed, it is named on stderr, and the exit code is 65',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
+	if (values.json) return readStatusJson(await call.open(call, values));
+	return values.watch ? watchStatus(call, values) : { output: await readStatus(call, values) };
 }
 
 /** Shows the controllers' shared state and their findings. */
-export const status: Command = {
-	usage: ['[--all] [--watch]', '--json'],
+export const status = defineCommand({
 	summary: 'show which hosts are protected, what is wrong, and what to do',
+	options,
+	usage: ({ all, watch, json }) => [[`[${all}]`, `[${watch}]`], [json]],
+	deadlineSeconds: ({ watch }) => (watch ? 14 * 86_400 : undefined),
+	printsData: ({ json }) => json,
 	help: [
-		'A host is protected if Masakari would be notified if it alone failed now, unless Ceph shows that',
-		'its VMs could not write afterwards. The findings follow that count, the worst first. The [code] of',
-		'each is an entry of the runbook, docs/runbook.md. Hosts in trouble have a row each. The line `capacity:` shows whether',
-		'the VMs of a failed host would fit on the other hosts, and is updated every 10 min. For one host,',
-		'use `hostmonitor explain HOST`.',
-		'',
-		'  --all    show all findings, their details and all hosts in trouble',
-		'  --watch  refresh every 10 s',
-		'  --json   print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
-		'           blocked, room, vm_disks}. The runbook lists the keys of a finding. If a KV value',
-		'           cannot be parsed, it is named on stderr, and the exit code is 65',
-	].join('\n'),
-	run: async (call) => {
-		const { values, positionals } = parseOptions(call.argv, {
-			all: { type: 'boolean' },
-			watch: { type: 'boolean' },
-			json: { type: 'boolean' },
-		});
-		rejectArguments(positionals);
-		if (values.json) return readStatusJson(await call.open(call, values));
-		return values.watch ? watch(call, values) : { text: await readStatusText(call, values) };
-	},
-};
+		[
+			'A host is protected if Masakari would be notified if it alone failed now, unless Ceph',
+			'shows that its VMs could not write afterwards. The findings follow that count, the worst',
+			'first. The [code] of each is an entry of the runbook, docs/runbook.md. Hosts in trouble',
+			'have a row each. The line `capacity:` shows whether the VMs of a failed host would fit',
+			'on the other hosts, and is updated every 10 min. For one host, use `hostmonitor explain',
+			'HOST`.',
+		],
+	],
+	run,
+});

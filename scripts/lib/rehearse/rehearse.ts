@@ -11,13 +11,14 @@ import { parseYaml } from '#core/io/yaml/yaml.ts';
 import { nameListText } from '#core/messages/text.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { isSameJson, type Stored } from '#core/model/world.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { isObject } from '#core/schema/parse.ts';
 import { readStored } from '#core/store.ts';
-import { type Call, type Command, rejectArguments } from '../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import { resolveOneHost } from '../cli/host-arguments.ts';
-import { tableText } from '../cli/tables.ts';
+import type { Arguments, Options, Values } from '../cli/options.ts';
+import { table } from '../cli/output.ts';
+import { textFor } from '../cli/terminal.ts';
 import { failureReportOf } from './failure-report.ts';
 import { type Failure, failuresOf } from './failures.ts';
 import {
@@ -31,21 +32,64 @@ import { readExport } from './kv-export.ts';
 import { pageOf } from './page/html.ts';
 import { type FailureRow, reportOf } from './report.ts';
 import { runFailure } from './run-failure.ts';
-import { reportText } from './text-report.ts';
+import { reportOutput } from './text-report.ts';
 
 const options = {
-	set: { type: 'string', multiple: true },
-	failure: { type: 'string' },
-	host: { type: 'string' },
-	rack: { type: 'string' },
-	'all-well': { type: 'boolean' },
-	kv: { type: 'string' },
-	hosts: { type: 'string' },
-	html: { type: 'string' },
-	json: { type: 'boolean' },
-} as const;
-
-type Values = ReturnType<typeof parseOptions<typeof options>>['values'];
+	set: {
+		value: 'KEY=VALUE',
+		isRepeatable: true,
+		help: [
+			'compare the current settings with this one, such as confirm=60s or storm.at_once=3; can',
+			'be repeated',
+		],
+	},
+	failure: {
+		value: 'WORDS',
+		help: [
+			'simulate only the failure with this id, or those with these words in their title; a',
+			'single failure is shown with its timeline',
+		],
+	},
+	html: {
+		value: 'FILE',
+		offers: 'files',
+		help: [
+			'also write an interactive HTML report that works offline; with - it replaces the text on',
+			'stdout',
+		],
+	},
+	json: { help: 'print the full report as JSON' },
+	kv: {
+		value: 'FILE',
+		offers: 'files',
+		help: [
+			'read the output of "consul kv export hostmonitor/" instead of querying Consul; - is',
+			'stdin. Export with -token-file /etc/hostmonitor/consul.token, or most keys are missing',
+		],
+	},
+	host: {
+		value: 'NAME',
+		offers: 'hosts',
+		help: [
+			'the host that fails, which also selects the rack; default: a monitored host in the',
+			'largest rack',
+		],
+	},
+	rack: {
+		value: 'NUMBER',
+		help: [
+			'hosts per rack, in the order of their names; default: derive racks from the host names,',
+			'or else 10',
+		],
+	},
+	'all-well': {
+		help: [
+			'treat all hosts as healthy: ignore current outages, pauses, maintenance, incidents and',
+			'broken BMCs',
+		],
+	},
+	hosts: { value: 'NUMBER', help: 'simulate this many example hosts, without reading KV' },
+} as const satisfies Options;
 
 function parseCount(option: string, text: string | undefined, max: number): number | undefined {
 	if (text === undefined) return undefined;
@@ -98,7 +142,11 @@ async function readChangedSettings(config: Config, set: readonly string[]): Prom
 const hasControllerKeys = ({ views, unreadable }: Stored): boolean =>
 	Object.keys(views).length > 0 || unreadable.some(({ key }) => key.startsWith('controllers/'));
 
-async function readInput(config: Config, values: Values, call: Call): Promise<RehearsalInput> {
+async function readInput(
+	config: Config,
+	values: Values<typeof options>,
+	call: Call,
+): Promise<RehearsalInput> {
 	const { settings, agents } = config;
 	const hostCount = parseCount('--hosts', values.hosts, 5000);
 	const rackSize = parseCount('--rack', values.rack, 100);
@@ -163,7 +211,7 @@ function findFailures(query: string, all: readonly Failure[]): readonly Failure[
 	);
 	if (exact.length > 0) return exact;
 	if (partial.length > 0 && words.length > 0) return partial;
-	const list = tableText(all.map(({ id, name }) => [id, name]));
+	const list = textFor(process.stderr, table(all.map(({ id, name }) => [id, name])));
 	throw new UsageError(
 		`--failure ${query}: no failure matches. Give one of these ids, or words from its title:\n${list}`,
 	);
@@ -192,12 +240,7 @@ async function simulateAll(
 	return rows;
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, options);
-	rejectArguments(
-		positionals,
-		'select a failure with --failure "WORDS", and a host with --host NAME',
-	);
+async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
 	const { set = [], html } = values;
 	const config = await loadConfig(configPath(values.config, call.env));
 	const changedSettings = set.length > 0 ? await readChangedSettings(config, set) : null;
@@ -210,44 +253,39 @@ async function run(call: Call): Promise<CommandResult> {
 	const failures = values.failure === undefined ? all : findFailures(values.failure, all);
 	const rows = await simulateAll(failures, input, changedInput, call);
 	const report = reportOf(input, rows, set, rows.length === all.length);
-	const text = values.json
-		? JSON.stringify(report)
-		: reportText(report, { isWrappedLater: call.screen?.columns !== undefined });
-	if (html === undefined) return { text };
-	if (html === '-') return { text: pageOf(report) };
+	const output = values.json ? JSON.stringify(report) : reportOutput(report);
+	if (html === undefined) return { output };
+	if (html === '-') return { output: pageOf(report) };
 	try {
 		await writeFile(html, pageOf(report), { signal: call.signal });
 	} catch (error) {
 		return {
-			text,
+			output,
 			error: new InputError(`--html ${html}: cannot be written: ${fileErrorText(error)}`),
 		};
 	}
 	call.printToStderr(`Wrote the HTML report to ${html}.`);
-	return { text };
+	return { output };
 }
 
-export const rehearse: Command = {
-	usage: [
-		'[--set KEY=VALUE]... [--failure WORDS] [--html FILE] [--json]',
-		'[--kv FILE] [--host NAME] [--rack NUMBER] [--all-well]',
-		'--hosts NUMBER',
-	],
+export const rehearse = defineCommand({
 	summary: 'simulate host, rack and switch failures with your settings',
+	options,
+	usage: ({ set, failure, html, json, kv, host, rack, 'all-well': allWell, hosts }) => [
+		[`[${set}]...`, `[${failure}]`, `[${html}]`, `[${json}]`],
+		[`[${kv}]`, `[${host}]`, `[${rack}]`, `[${allWell}]`],
+		[hosts],
+	],
+	deadlineSeconds: slowDeadlineSeconds,
+	printsData: ({ json, html }) => json || html === '-',
+	insteadOfOperands: 'select a failure with --failure "WORDS", and a host with --host NAME',
 	help: [
-		"Simulates up to 18 failures with this cloud's hosts and settings, and shows which hosts would be",
-		"reported to Masakari, how soon, and which would need an operator. It runs the controllers' own",
-		'code in simulated time. It reads the configuration and Consul KV, and changes nothing.',
-		'',
-		'  --set KEY=VALUE  compare the current settings with this one, such as confirm=60s or storm.at_once=3; can be repeated',
-		'  --failure WORDS  simulate only the failure with this id, or those with these words in their title; a single failure is shown with its timeline',
-		'  --html FILE      also write an interactive HTML report that works offline; with - it replaces the text on stdout',
-		'  --json           print the full report as JSON',
-		'  --kv FILE        read the output of "consul kv export hostmonitor/" instead of querying Consul; - is stdin. Export with -token-file /etc/hostmonitor/consul.token, or most keys are missing',
-		'  --host NAME      the host that fails, which also selects the rack; default: a monitored host in the largest rack',
-		'  --rack NUMBER    hosts per rack, in the order of their names; default: derive racks from the host names, or else 10',
-		'  --all-well       treat all hosts as healthy: ignore current outages, pauses, maintenance, incidents and broken BMCs',
-		'  --hosts NUMBER   simulate this many example hosts, without reading KV',
-	].join('\n'),
+		[
+			"Simulates up to 18 failures with this cloud's hosts and settings, and shows which hosts",
+			'would be reported to Masakari, how soon, and which would need an operator. It runs the',
+			"controllers' own code in simulated time. It reads the configuration and Consul KV, and",
+			'changes nothing.',
+		],
+	],
 	run,
-};
+});

@@ -9,10 +9,11 @@ import { pausesInForce } from '#core/model/world.ts';
 import { powerOffNotes } from '#core/report/status/notes.ts';
 import { durationText } from '../cli/tables.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
-import { type FailureReport, roughDurationText } from './failure-report.ts';
+import type { FailureReport } from './failure-report.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 import { tokenFile } from './kv-export.ts';
+import { roughDurationText } from './phrases.ts';
 import type { HostOutcome } from './run-failure.ts';
 
 /** One failure with the current settings (`now`), and with those of `--set` (`changed`). */

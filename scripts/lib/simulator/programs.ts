@@ -18,6 +18,7 @@ import { outboxKey, parseOutbox } from '#core/schema/kv/outbox.ts';
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { incidentKey } from '#core/store.ts';
 import type { Command } from '../cli/command.ts';
+import { type Output, plainText } from '../cli/output.ts';
 import type { Cloud, Controller, Executable } from './cloud.ts';
 import { eventCausesOf } from './idle-cycles.ts';
 import type { Process } from './process.ts';
@@ -55,7 +56,7 @@ export class Programs {
 		user = 'ann',
 	): Promise<{ ok: boolean; text: string }> {
 		const lines: string[] = [];
-		const print = (line: string) => void lines.push(line);
+		const print = (printed: Output) => void lines.push(plainText(printed));
 		const ok = await this.#run(controller, 'command', async (context) => {
 			const open = async () => ({ ...context, config: this.#config, requester: null });
 			const output = { log: context.log, printToStderr: print, printProgress: print };

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { knownHosts, resolveOneHost } from '#cli/cli/host-arguments.ts';
+import { plainText } from '#cli/cli/output.ts';
 import { findBadHostEntries } from '#cli/configure/online-checks.ts';
 import { dispatch } from '#cli/main.ts';
 import { rekeyMasakariHosts } from '#core/decide/network/host-match.ts';
@@ -42,7 +43,7 @@ async function runCommand(command: string) {
 	await dispatch(
 		call,
 		async () => operatorOf(sandbox),
-		(line) => stderrLines.push(line),
+		(line) => stderrLines.push(plainText(line)),
 	);
 	const { maintenance, recover } = storedIn(sandbox);
 	return { stored: { ...maintenance, ...recover }, stderrLines };

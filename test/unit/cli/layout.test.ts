@@ -3,21 +3,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
-import { displayWidth, layOut } from '#cli/cli/layout.ts';
-import { tableText } from '#cli/cli/tables.ts';
+import { layOut } from '#cli/cli/layout.ts';
+import { findingParagraph, type Output, plainText, table, withLevel } from '#cli/cli/output.ts';
 import { terminalOf } from '#cli/cli/terminal.ts';
-import { printsData } from '#cli/main.ts';
+import { displayWidth } from '#cli/cli/wrap.ts';
 import { findingLine } from '#core/messages/findings.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 
-const fitted = (text: string, columns: number) => layOut(text, { columns, hasColour: false });
+const fitted = (output: Output, columns: number) => layOut(output, { columns, hasColour: false });
 
 for (const columns of [40, 80]) {
 	test(`every finding fits ${columns} columns, loses no word, and keeps its command on one line`, () => {
 		const wordsOf = (text: string) => text.split(/\.?\s+/);
 		for (const found of everyFinding) {
 			const line = findingLine(found);
-			const text = fitted(line, columns);
+			const text = fitted(findingParagraph(found), columns);
 			assert.deepEqual(wordsOf(text), wordsOf(line));
 			if (found.fix && line.includes(`: ${found.fix}`)) assert.ok(text.includes(found.fix), text);
 			for (const long of text.split('\n').filter(({ length }) => length > columns))
@@ -36,26 +36,30 @@ test('a command stands alone on its line, with the spaces in its quotes', () => 
 });
 
 test('the parts of a finding wrap beside their labels, and its command stays whole', () => {
-	const block = `WARNING   n1 is up, but on maintenance [x]\n    Next: if it is fit, run: hostmonitor return n1\n\nend`;
+	const block: Output = {
+		kind: 'finding',
+		rows: [
+			['WARNING', 'n1 is up, but on maintenance [x]'],
+			['    Next:', 'if it is fit, run: hostmonitor return n1'],
+		],
+	};
 	assert.equal(
 		fitted(block, 32),
 		`WARNING   n1 is up, but on
           maintenance [x]
     Next: if it is fit, run:
-            hostmonitor return n1
-
-end`,
+            hostmonitor return n1`,
 	);
 });
 
 test('the cells of a table wrap within their columns', () => {
-	const table = tableText([
+	const gates = table([
 		['paused', 'ok', 'recoveries are not paused'],
 		['together', 'HOLDS', 'it failed at about the same time as n2'],
 		['', '', 'Only if it is powered off, run: hostmonitor recover n1 --reason "TEXT"'],
 	]);
 	assert.equal(
-		fitted(table, 44),
+		fitted(gates, 44),
 		`  paused    ok     recoveries are not paused
   together  HOLDS  it failed at about the
                    same time as n2
@@ -63,14 +67,14 @@ test('the cells of a table wrap within their columns', () => {
                    off, run:
                      hostmonitor recover n1 --reason "TEXT"`,
 	);
-	assert.equal(fitted(table, 200), table);
+	assert.equal(fitted(gates, 200), plainText(gates));
 });
 
 test("two spaces in a user's text make no column", () => {
 	const reason = 'by ann: the switch is replaced today.  Call Bob before you resume anything';
 	for (const text of [
 		`paused ${reason}`,
-		tableText([
+		table([
 			['mode', 'ok'],
 			['paused', reason],
 		]),
@@ -84,7 +88,11 @@ test('a wide character counts as two columns, and a combining mark as none', () 
 });
 
 test('levels get colours, which move nothing', () => {
-	const text = `critical: n1 is down, and this is no warning: it is serious\nwarning: n2 left`;
+	const text = [
+		withLevel('critical', 'n1 is down, and this is no warning: it is serious'),
+		withLevel('warning', 'n2 left'),
+		table([['ok', 'is the name of a VM']]),
+	];
 	const coloured = layOut(text, { columns: 37, hasColour: true });
 	assert.equal(stripVTControlCharacters(coloured), fitted(text, 37));
 	assert.deepEqual(
@@ -103,11 +111,3 @@ for (const [stream, env, expected] of [
 		assert.deepEqual(terminalOf(stream, env), expected);
 	});
 }
-
-test('JSON, files and scripts are never wrapped', () => {
-	const isData = (line: string) => printsData(line.split(' '));
-	for (const line of ['status --json', 'import a.conf', 'installer n1', 'rehearse --html -'])
-		assert.ok(isData(line), line);
-	for (const line of ['status', 'import --help', 'rehearse --html a.html'])
-		assert.ok(!isData(line), line);
-});

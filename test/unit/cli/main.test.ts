@@ -52,6 +52,7 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['maintenance end n1', /use --clear/],
 	['pause 30m new switch', /--for 30m --reason/],
 	['validate new.yaml', /by --config FILE/],
+	['approve --all --reason no power', /quotes.* --reason 'no power'/],
 	['approve n? --reason x', /no pattern/],
 	[
 		'maintenance',
@@ -77,6 +78,7 @@ for (const [command, expectedMessage] of usageErrors) {
 for (const [command, seconds] of [
 	['status', 40],
 	['status --watch', 14 * 86_400],
+	['status --watch --yaml', 40],
 	['validate', 40],
 	['--config a.yaml validate --online', 700],
 	['n1 return', 700],
@@ -89,11 +91,19 @@ for (const [command, seconds] of [
 	});
 }
 
-for (const [name, { usage }] of Object.entries(commands)) {
-	test(`${name} --help shows each of its forms within 80 columns`, async () => {
+for (const [name, { forms, options }] of Object.entries(commands)) {
+	test(`${name} --help shows each of its forms and options within 80 columns`, async () => {
 		const { text } = await run(name, '--help');
-		for (const form of usage)
-			assert.ok(text.replace(/\n +/g, ' ').includes(`hostmonitor ${name} ${form}`.trimEnd()));
+		for (const form of forms)
+			assert.ok(
+				text.replace(/\n +/g, ' ').includes(`hostmonitor ${name} ${form.join(' ')}`.trimEnd()),
+			);
+		const inUsage: string[] =
+			forms
+				.flat()
+				.join(' ')
+				.match(/(?<=--)[\w-]+/g) ?? [];
+		for (const option of Object.keys(options)) assert.ok(inUsage.includes(option), option);
 		for (const line of text.split('\n')) assert.ok(line.length <= 80, line);
 		assert.equal((await run('help', name)).text, text);
 	});

@@ -3,7 +3,12 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { type ChecklistFacts, checklistText, decideChecklist } from '#cli/configure/checklist.ts';
+import { plainText } from '#cli/cli/output.ts';
+import {
+	type ChecklistFacts,
+	checklistSection,
+	decideChecklist,
+} from '#cli/configure/checklist.ts';
 import { fromRoot } from '#cli/repository.ts';
 import type { CloudForecast } from '#core/capacity/forecast.ts';
 import { reportWithoutForecast } from '#core/report/checks/capacity-check.ts';
@@ -149,8 +154,8 @@ test('a cloud that is ready is told what keeps it from acting', () => {
 });
 
 test('the manual shows a real checklist', () => {
-	const text = checklistText(
-		decide({ keys: { mode: 'observe', vm_disks: undefined, masakari: {} } }),
+	const text = plainText(
+		checklistSection(decide({ keys: { mode: 'observe', vm_disks: undefined, masakari: {} } })),
 	);
 	const page = readFileSync(fromRoot('docs/checklist.md'), 'utf8');
 	assert.ok(page.includes(text), text);

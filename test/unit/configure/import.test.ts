@@ -11,7 +11,7 @@ import { parseConfigFile } from '#core/schema/files/config.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';
 const importText = (text: string) => {
-	const { text: yaml = '', error } = convertMonitorsConfig(file, text, (path) =>
+	const { output: yaml, error } = convertMonitorsConfig(file, text, (path) =>
 		path.endsWith('/matrix.yaml'),
 	);
 	return { yaml, error, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
@@ -152,7 +152,7 @@ for (const [what, text, variables] of [
 	],
 ] as const) {
 	test(`--ansible prints the playbook's variables for the ${what} driver`, () => {
-		const { text: yaml = '', error } = convertMonitorsConfig(file, text, () => true, {
+		const { output: yaml, error } = convertMonitorsConfig(file, text, () => true, {
 			ansible: true,
 		});
 		assert.equal(error, undefined);

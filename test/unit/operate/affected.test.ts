@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
@@ -60,12 +61,12 @@ for (const [title, answer, options, isAcknowledged] of [
 		const { signal } = new AbortController();
 		const call = { argv: ['acknowledge', 'n1', ...options], env: {}, signal, log: () => {} };
 		const confirm = answer === null ? undefined : async () => answer;
-		const screen = { columns: 80, showProgress: () => {}, confirm };
+		const screen = { terminal: null, showProgress: () => {}, confirm };
 		const printed: string[] = [];
 		const result = dispatch(
 			call,
 			async () => operatorOf(sandbox),
-			(line) => printed.push(line),
+			(output) => printed.push(plainText(output)),
 			screen,
 		);
 		await (isAcknowledged ? result : assert.rejects(result, /Nothing was changed/));

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { capacityLines, placementsText, remainingCapacityLines } from '#cli/operate/capacity.ts';
+import { plainText } from '#cli/cli/output.ts';
+import { capacityLines, placementsOutput, remainingCapacityLines } from '#cli/operate/capacity.ts';
 import type { Cloud } from '#core/capacity/cloud.ts';
 import { forecastCloud } from '#core/capacity/forecast.ts';
 import { cloudOf, host, vm, withServerGroup, withSettings } from '#test/support/memory/capacity.ts';
@@ -53,22 +54,27 @@ test('explain names each VM that would not run again, and the setting that chang
 		...withServerGroup('affinity', ['IDt']),
 		...withSettings({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
 	});
-	assert.deepEqual(placementsText('n1', readingOf(cloud), 'local').split('\n').slice(0, -1), [
-		'If it were evacuated now, 2 of 6 VMs would run again.',
-		'  plain  IDp  skipped: it lacks HA_Enabled=True, and evacuate_all_instances is false',
-		'  big    IDb  capacity: no eligible host has 32768 MB of memory free',
-		'  tied   IDt  affinity: Nova does not evacuate a server group with this policy; use soft-affinity',
-		'  idle   IDi  moved, but then stopped, because it is PAUSED now',
-		'Would lose the data on their local disks (vm_disks: local): web, idle',
-		"Would fail if a volume is encrypted, unless Barbican's policy gives Masakari the key: db",
-		'Would have to wait, because Masakari moves 2 at a time (host_failure_recovery_threads; since release 15, HA_Enabled last): idle',
-	]);
+	assert.deepEqual(
+		plainText(placementsOutput('n1', readingOf(cloud), 'local'))
+			.split('\n')
+			.slice(0, -1),
+		[
+			'If it were evacuated now, 2 of 6 VMs would run again.',
+			'  plain  IDp  skipped: it lacks HA_Enabled=True, and evacuate_all_instances is false',
+			'  big    IDb  capacity: no eligible host has 32768 MB of memory free',
+			'  tied   IDt  affinity: Nova does not evacuate a server group with this policy; use soft-affinity',
+			'  idle   IDi  moved, but then stopped, because it is PAUSED now',
+			'Would lose the data on their local disks (vm_disks: local): web, idle',
+			"Would fail if a volume is encrypted, unless Barbican's policy gives Masakari the key: db",
+			'Would have to wait, because Masakari moves 2 at a time (host_failure_recovery_threads; since release 15, HA_Enabled last): idle',
+		],
+	);
 });
 
 test('a VM name cannot inject line breaks or control codes', () => {
 	const cloud = cloudOf([], [vm('a', 1, { name: 'Bücher\n\u001b[2J\u202ex' })]);
 	assert.match(
-		placementsText('n1', readingOf(cloud), 'shared'),
+		plainText(placementsOutput('n1', readingOf(cloud), 'shared')),
 		/^ {2}Bücher \[2J\\u202ex {2}a {2}capacity: /m,
 	);
 });
@@ -83,7 +89,7 @@ test('maintenance shows the remaining capacity, even if Nova spells the host dif
 
 test('a host that is not in Nova is not reported as empty', () => {
 	assert.match(
-		placementsText('n9', readingOf(cloudWithFreeGb(8)), 'shared'),
+		plainText(placementsOutput('n9', readingOf(cloudWithFreeGb(8)), 'shared')),
 		/^Nova has no host called n9/,
 	);
 });

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decisionText, outagesText, parseHealthVector } from '#cli/operate/explain.ts';
+import { plainText } from '#cli/cli/output.ts';
+import { decisionOutput, outageTimelines, parseHealthVector } from '#cli/operate/explain.ts';
 import { explainHost } from '#cli/operate/explanation.ts';
 import { outagesIn } from '#cli/operate/outages.ts';
 import { masakariWaitAdvice } from '#core/messages/evacuations.ts';
@@ -79,7 +80,9 @@ test('controllers that hold a host for the same reason are not shown as disagree
 		[{}, causeText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
-		const output = decisionText(explainHost('n1', {}, planAfter(60, twoFailed, views)));
+		const output = plainText(
+			decisionOutput(explainHost('n1', {}, planAfter(60, twoFailed, views))),
+		);
 		assert.match(
 			output,
 			new RegExp(`^ {2}outvoted +HOLDS +${literalPattern(expected).source}$`, 'm'),
@@ -144,7 +147,7 @@ test('explain --json has the health, the decision, each gate and the outages', a
 });
 
 const timelinesOf = (contents: Parameters<typeof storedOf>[0]) =>
-	outagesText(outagesIn(storedOf(contents), now));
+	plainText(outageTimelines(outagesIn(storedOf(contents), now)));
 
 test('outages are shown as timelines, the newest first', () => {
 	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };

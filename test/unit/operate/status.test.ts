@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { composeJsonStatus, statusText } from '#cli/operate/status.ts';
+import { plainText } from '#cli/cli/output.ts';
+import { composeJsonStatus, statusOutput } from '#cli/operate/status.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { InputError, MasakariError } from '#core/errors.ts';
@@ -120,17 +121,17 @@ test('I8: status --json names the values that it cannot parse, after the rest of
 const healthyView = viewOf({ hosts: healthyHosts });
 const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
 /** Returns the text of `status`, including the findings about Masakari. */
-function statusTextOfPlan(currentPlan: Plan, { showAll = false } = {}): string {
+function statusOutputOfPlan(currentPlan: Plan, { showAll = false } = {}): string {
 	const { world } = currentPlan;
 	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
-	return statusText(currentPlan, found, { showAll });
+	return plainText(statusOutput(currentPlan, found, { showAll }));
 }
-const statusTextAfterOneMinute = (spec: WorldSpec, views = controllers) =>
-	statusTextOfPlan(planAfter(60, spec, views));
+const statusOutputAfterOneMinute = (spec: WorldSpec, views = controllers) =>
+	statusOutputOfPlan(planAfter(60, spec, views));
 
 test('a healthy cloud is shown in a few short lines', () => {
 	assert.equal(
-		statusTextAfterOneMinute({}),
+		statusOutputAfterOneMinute({}),
 		`23 of 23 hosts are protected.
 
             up  down  left  vanished  unknown
@@ -147,7 +148,7 @@ test('every host that is not protected is named, with the reason and the command
 		...healthyExcept({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
 		kv: { maintenance: { w001: overrideOf(), w002: overrideOf(), w003: overrideOf() } },
 	};
-	const text = statusTextAfterOneMinute(spec, {
+	const text = statusOutputAfterOneMinute(spec, {
 		...controllers,
 		c2: viewOf(spec),
 		c3: viewOf(spec),
@@ -176,7 +177,7 @@ test('each host in trouble has a row, the unreachable first, and a group adds up
 		...world.stored,
 		annotations: { ...world.stored.annotations, 'vm-watch': watches },
 	};
-	const text = statusText({ ...currentPlan, world: { ...world, stored } });
+	const text = plainText(statusOutput({ ...currentPlan, world: { ...world, stored } }));
 	assert.match(text, findingLinePattern('held-by-together', 2, '9 VMs'));
 	const table = `
 host  management  tenant  storage  power  VMs  for    what happens next
@@ -189,7 +190,7 @@ n2    up          up      down     on     5    2 min  held (together)
 
 test('an expired password is one finding, with all its controllers', () => {
 	const notifiers = { c2: ['c2/clouds.yaml: 401'], c3: ['c3/clouds.yaml: 401'] };
-	const text = statusTextAfterOneMinute({
+	const text = statusOutputAfterOneMinute({
 		masakari: { ok: false, error: '401' },
 		kv: { notifiers },
 	});
@@ -199,7 +200,7 @@ test('an expired password is one finding, with all its controllers', () => {
 
 test('a pause is shown once, not once for each host', () => {
 	const { version: _, ...pause } = overrideOf();
-	const text = statusTextAfterOneMinute({ kv: { pauses: { night: pause } } });
+	const text = statusOutputAfterOneMinute({ kv: { pauses: { night: pause } } });
 	assert.match(text, /^0 of 23 hosts are protected\.\nWARNING +.* \[paused\]\n( {4}.*\n)+\n/);
 });
 
@@ -207,7 +208,7 @@ test('status names other controllers that have no view, cannot read a network, o
 	const yielding = { until: 9999, reason: 'Masakari does not answer' };
 	const networkErrors = { ...healthyView.networkErrors, storage: 'no leader' };
 	const { c3: _, ...others } = controllers;
-	const text = statusTextAfterOneMinute(
+	const text = statusOutputAfterOneMinute(
 		{},
 		{ ...others, c2: { ...healthyView, networkErrors, yielding } },
 	);
@@ -233,7 +234,7 @@ test('the status of a thousand hosts fits on a screen when a whole switch is dea
 		...withSameHealth(hostNames(48), 'down/down/down'),
 	};
 	const currentPlan = planAfter(60, { hosts }, controllers);
-	const text = statusText(currentPlan);
+	const text = plainText(statusOutput(currentPlan));
 	assert.match(text, /^952 of 1000 hosts are protected\.\nCRITICAL +.* \[held-by-together\]\n/);
 	assert.match(text, literalPattern(hostNames(48).join(', ')));
 	assert.ok(text.split('\n').length <= 24, text);
@@ -247,10 +248,10 @@ test('lines that do not fit are counted, and --all shows them', () => {
 		return [host, { ...entry, segment: `rack ${i}`, segment_enabled: false }] as const;
 	});
 	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
-	const text = statusTextOfPlan({ ...currentPlan, world: disabled });
+	const text = statusOutputOfPlan({ ...currentPlan, world: disabled });
 	assert.match(text, /^Not shown: segment-disabled \(\w+\)\. To see 25 more findings, run: /m);
 	assert.doesNotMatch(
-		statusTextOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),
+		statusOutputOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),
 		/more findings/,
 	);
 });

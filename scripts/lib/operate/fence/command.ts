@@ -10,16 +10,13 @@ import { InputError, UsageError } from '#core/errors.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
 import type { World } from '#core/model/world.ts';
 import { observeWithMasakari, readVmsCheckingCell } from '#core/observe.ts';
-import { type CommandResult, parseOptions } from '#core/run.ts';
-import {
-	type Call,
-	type Command,
-	operatorUserName,
-	requireOneArgument,
-} from '../../cli/command.ts';
+import { type Call, defineCommand, type Result } from '../../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
-import { durationText, tableText } from '../../cli/tables.ts';
+import { type Arguments, type Options, requireOneArgument } from '../../cli/options.ts';
+import { table } from '../../cli/output.ts';
+import { operatorUserName } from '../../cli/override-arguments.ts';
+import { durationText } from '../../cli/tables.ts';
 import { type FenceTestHolds, maintenanceMs, openFenceTestHolds, pauseName } from './holds.ts';
 import {
 	awaitReturn,
@@ -113,10 +110,7 @@ async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToSt
 	return { problems, notes: isEnded ? [] : [`${host} is still in an operator's maintenance.`] };
 }
 
-async function runTest(
-	subject: Omit<PowerTest, 'onStep' | 'signal'>,
-	call: Call,
-): Promise<CommandResult> {
+async function runTest(subject: Omit<PowerTest, 'onStep' | 'signal'>, call: Call): Promise<Result> {
 	const { host, settings, operator } = subject;
 	const rows: string[][] = [];
 	const onStep = (step: string, seconds: number) => {
@@ -141,27 +135,26 @@ async function runTest(
 	call.log(hasPassed ? 'info' : 'warn', [headline, ...problems].join(' '));
 	const lines = [
 		headline,
-		tableText(rows),
+		table(rows),
 		`fencing.timeout is ${durationText(settings.timeoutMs)}. ${host} is still disabled in Nova.`,
 		...problems,
 		...notes,
 	];
-	return { text: lines.join('\n'), ...(!hasPassed && { exit: 1 }) };
+	return { output: lines, ...(!hasPassed && { exit: 1 }) };
 }
 
 const options = {
-	test: { type: 'boolean' },
-	yes: { type: 'boolean' },
-	'dry-run': { type: 'boolean' },
-} as const;
+	test: { help: null },
+	yes: { help: 'run the test' },
+	'dry-run': { help: 'only show every refusal and warning' },
+} as const satisfies Options;
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, options);
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
 	if (!values.test)
 		throw new UsageError(
 			'--test is missing. To evacuate a failed host, see: hostmonitor recover --help',
 		);
-	const name = requireOneArgument(positionals, 'HOST');
+	const name = requireOneArgument(operands, 'HOST');
 	const operator = await call.open(call, values);
 	const { fencing: settings } = operator.settings;
 	const host = resolveOneHost(name, knownHosts(await observeWithMasakari(operator)));
@@ -179,7 +172,7 @@ async function run(call: Call): Promise<CommandResult> {
 	if (values['dry-run']) {
 		// A dry run does not store the pause. This only tests that the ACL token may write it.
 		await openFenceTestHolds(operator, call).pause();
-		return { text: values.yes ? warning : refusal };
+		return { output: values.yes ? warning : refusal };
 	}
 	if (!values.yes) throw new InputError(refusal);
 	call.printToStderr(warning);
@@ -187,23 +180,33 @@ async function run(call: Call): Promise<CommandResult> {
 }
 
 /** Tests the power-off that a recovery would depend on. */
-export const fence: Command = {
-	usage: ['--test HOST [--yes] [--dry-run]'],
+export const fence = defineCommand({
 	summary: 'test fencing: power an empty host off and on',
+	options,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	usage: ({ test, yes, 'dry-run': dryRun }, operands) => [
+		[test, operands, `[${yes}]`, `[${dryRun}]`],
+	],
+	// It waits for a host to boot.
+	deadlineSeconds: 3600,
 	help: [
-		'Powers HOST off with the fence agents, timeout and number of readings of a recovery, checks that it is',
-		'this host that goes down, powers it on, and waits up to 15 minutes for it. It prints the time of each',
-		'step. If the entry of HOST in fencing.yaml is wrong, another machine loses its power. The test reports',
-		'that, and switches it on again. The exit code is 1 if the test fails.',
-		'',
-		'HOST must be up, disabled in Nova and without VMs. It must not be this controller, and Consul must keep',
-		'its quorum without it. The test needs fencing.mode: power-off, and also works with mode: observe.',
-		'',
-		'Masakari is not notified. HOST is in maintenance until it is back, and all recoveries are paused until',
-		'it is down. If the command is interrupted, HOST may stay off, and both expire by themselves.',
-		'',
-		'  --yes      run the test',
-		'  --dry-run  only show every refusal and warning',
-	].join('\n'),
+		[
+			'Powers HOST off with the fence agents, timeout and number of readings of a recovery,',
+			'checks that it is this host that goes down, powers it on, and waits up to 15 minutes for',
+			'it. It prints the time of each step. If the entry of HOST in fencing.yaml is wrong,',
+			'another machine loses its power. The test reports that, and switches it on again. The',
+			'exit code is 1 if the test fails.',
+		],
+		[
+			'HOST must be up, disabled in Nova and without VMs. It must not be this controller, and',
+			'Consul must keep its quorum without it. The test needs fencing.mode: power-off, and also',
+			'works with mode: observe.',
+		],
+		[
+			'Masakari is not notified. HOST is in maintenance until it is back, and all recoveries',
+			'are paused until it is down. If the command is interrupted, HOST may stay off, and both',
+			'expire by themselves.',
+		],
+	],
 	run,
-};
+});

@@ -12,8 +12,9 @@ import { InputError } from '#core/errors.ts';
 import type { HostOverride, Override, Pauses } from '#core/model/kv.ts';
 import { isInForce } from '#core/model/world.ts';
 import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
-import { type Call, createOverride } from '../../cli/command.ts';
+import type { Call } from '../../cli/command.ts';
 import { maintenanceKey, type OperatorContext, updateKvValue } from '../../cli/operator.ts';
+import { createOverride } from '../../cli/override-arguments.ts';
 
 /**
  * All tests use one pause, so only one runs at a time. Two at once could power off two Consul

@@ -4,15 +4,16 @@
  */
 
 import { escapeBidiControls } from '#core/messages/text.ts';
+import { plainText } from '../../cli/output.ts';
 import type { Report } from '../report.ts';
-import { reportText } from '../text-report.ts';
+import { reportOutput } from '../text-report.ts';
 import { readAssets } from './assets.ts';
 
 const contentSecurityPolicy =
 	"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
 
 export function pageOf(report: Report): string {
-	const text = escapeBidiControls(reportText(report));
+	const text = escapeBidiControls(plainText(reportOutput(report)));
 	const json = JSON.stringify(report, (_, value: unknown) =>
 		typeof value === 'string' ? escapeBidiControls(value) : value,
 	);

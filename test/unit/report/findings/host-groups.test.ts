@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { composeJsonStatus, statusText } from '#cli/operate/status.ts';
+import { plainText } from '#cli/cli/output.ts';
+import { composeJsonStatus, statusOutput } from '#cli/operate/status.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { checkOutput } from '#core/report/checks/check-output.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
@@ -69,11 +70,11 @@ test('1,000 hosts without storage are one line, one trigger and one series, and 
 		[500, crash],
 	]);
 
-	assert.equal(statusText(plan).match(/^CRITICAL/gm)?.length, 2);
+	assert.equal(plainText(statusOutput(plan)).match(/^CRITICAL/gm)?.length, 2);
 	const lines = checkOutput(groupedIn(plan), '').text.split('\n');
 	assert.match(lines[1] ?? '', findingLinePattern('to-be-reported', 2, 'z'));
 	assert.match(lines[2] ?? '', findingLinePattern('held-by-together', 2, '952 more'));
-	assert.ok(statusText(plan, [], { showAll: true }).includes('n999, n1000'));
+	assert.ok(plainText(statusOutput(plan, [], { showAll: true })).includes('n999, n1000'));
 
 	const { triggers } = decideTriggers(plan);
 	assert.deepEqual(
