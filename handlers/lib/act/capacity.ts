@@ -12,11 +12,8 @@ import { hostsOmittedByPlacement, hostsWithMissingVms } from '../capacity/resour
 import { messageOf } from '../errors.ts';
 import { forecastFile } from '../io/forecast-file.ts';
 import { codeOf } from '../io/http/connection.ts';
-import {
-	type ReadCloudOptions,
-	readCloud,
-	unknownReasonOf,
-} from '../io/openstack/capacity-client.ts';
+import { unknownReasonOf } from '../io/openstack/capacity-client.ts';
+import { type ReadCloudOptions, readCloud } from '../io/openstack/capacity-inventory.ts';
 import { loadCloud } from '../io/openstack/credentials.ts';
 import { openKeystoneSession } from '../io/openstack/keystone-client.ts';
 import { cacheDirProblem, writePrivateFile } from '../io/openstack/token-file.ts';
