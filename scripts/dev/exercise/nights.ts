@@ -10,7 +10,7 @@ import { parseYaml } from '#core/io/yaml/yaml.ts';
 import type { Code } from '#core/model/finding.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
-import { masakariDisabledReason } from '#test/support/stand-in/fake-openstack.ts';
+import { masakariDisabledReason, monitorUser } from '#test/support/stand-in/openstack.ts';
 import { anchorOf } from '../docs/markdown.ts';
 import { type Testbed, untilOnAllNetworks } from './testbed.ts';
 
@@ -54,7 +54,7 @@ export const nights: Readonly<Record<string, Night>> = {
 	'password-expired': {
 		alert: 'NobodyWorks',
 		breakCloud: async (testbed) => {
-			testbed.openstack.setPassword('summer');
+			testbed.openstack.keystone.setPassword(monitorUser.name, 'summer');
 			await untilCritical(testbed, 'masakari', 'masakari-unreadable');
 		},
 	},

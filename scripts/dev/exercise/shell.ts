@@ -11,6 +11,7 @@ import { tableText } from '#cli/cli/tables.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import type { Host } from '#test/support/consul/cloud.ts';
+import { runOpenstackCommand } from './openstack-command.ts';
 import {
 	controllerPaths,
 	hasPower,
@@ -143,7 +144,8 @@ async function runFakeCommand(
 	const { cloud, openstack } = testbed;
 	if (command === 'remote') return await runRemote(testbed, argv);
 	if (command === 'openstack') {
-		return openstack.runCommand(
+		return runOpenstackCommand(
+			openstack,
 			argv,
 			usesMonitorCredentials ? readMonitorPassword(cloud.host(hostName)) : null,
 		);

@@ -10,13 +10,13 @@ import { fromRoot } from '#cli/repository.ts';
 import { untilSerfHealth } from '#test/support/consul/api.ts';
 import { type Cloud, type Host, startCloud } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
-import { type FakeOpenStack, startFakeOpenStack } from '#test/support/stand-in/fake-openstack.ts';
+import { monitorUser, type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { type Journal, openJournal } from './fake-journal.ts';
 
 /** A cloud with one rack, and the controls that break and repair it. */
 export interface Testbed {
 	readonly cloud: Cloud;
-	readonly openstack: FakeOpenStack;
+	readonly openstack: StandIn;
 	/** The hosts whose storage network goes through the rack's switch. */
 	readonly rackHosts: readonly Host[];
 	/** Whether the rack's storage switch forwards traffic. */
@@ -38,7 +38,6 @@ export interface Testbed {
 }
 
 const dist = fromRoot('dist');
-const initialPassword = 'spring';
 
 /** Whether a host has power, which here means that any of its agents runs. */
 export const hasPower = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
@@ -88,10 +87,10 @@ export async function openTestbed(
 ): Promise<Testbed> {
 	const cloud = await startCloud({ computes: 3, gossip: 'fast' });
 	const { controllers, computes } = cloud;
-	const names = computes.map(({ name }) => name);
-	const openstack = await startFakeOpenStack(names, initialPassword, (name) =>
-		hasPower(cloud.host(name)),
-	);
+	const openstack = await startStandIn({
+		hosts: computes.map(({ name }) => name),
+		sendsHeartbeats: (name) => hasPower(cloud.host(name)),
+	});
 	const clockOffsets = new Map<string, number>();
 	const journals = new Map<string, Journal>();
 	const rackHosts = computes.slice(0, 2);
@@ -185,8 +184,8 @@ function writeEnvironmentAndClouds(controller: Host, cloud: Cloud, keystoneUrl: 
   monitor:
     auth:
       auth_url: ${keystoneUrl}
-      username: hostmonitor
-      password: ${initialPassword}
+      username: ${monitorUser.name}
+      password: ${monitorUser.password}
       project_name: service
       user_domain_name: Default
       project_domain_name: Default

@@ -1,6 +1,6 @@
 /**
  * The block in a real Ceph, with real RBD writers, real Consul on real networks, the real
- * fence_ipmilan and default timers. OpenStack is the fake of the on-call exercises.
+ * fence_ipmilan and default timers. OpenStack is the stand-in.
  */
 
 import assert from 'node:assert/strict';
@@ -20,7 +20,7 @@ import { startCloud } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
-import { startFakeOpenStack } from '#test/support/stand-in/fake-openstack.ts';
+import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { makeNets } from '../partition/nets.ts';
 
 const computes = ['compute-1', 'compute-2', 'compute-3'] as const;
@@ -37,15 +37,22 @@ async function startTestbed() {
 	const ceph = await startCeph(dir, nets.address(2, 254));
 	const bmc = await startBmc(nets.bridgeAddress);
 	const isolated = new Set<string>();
-	const isConnected = (host: string) => !isolated.has(host);
-	const openstack = await startFakeOpenStack(computes, 'pw', isConnected, nets.bridgeAddress);
+	const openstack = await startStandIn({
+		hosts: computes,
+		sendsHeartbeats: (host) => !isolated.has(host),
+		address: nets.bridgeAddress,
+	});
 	closers.push(ceph.close, bmc.close, openstack.close);
 
 	const [file, cloudsFile] = [join(dir, 'fencing.yaml'), join(dir, 'clouds.yaml')];
 	writeFencingFile(file, { [silentHost]: bmc.options });
 	const content = { ...JSON.parse(readFileSync(file, 'utf8')), block: ceph.access };
 	writeFileSync(file, JSON.stringify(content));
-	const user = { username: 'hostmonitor', password: 'pw', project_name: 'service' };
+	const user = {
+		username: monitorUser.name,
+		password: monitorUser.password,
+		project_name: 'service',
+	};
 	const domains = { user_domain_name: 'Default', project_domain_name: 'Default' };
 	const auth = { auth_url: openstack.keystoneUrl, ...user, ...domains };
 	writeFileSync(cloudsFile, JSON.stringify({ clouds: { monitor: { auth } } }), { mode: 0o600 });

@@ -28,7 +28,7 @@ let setMaintenance = (_verb: 'set' | 'clear', _host: string) => {};
 /** The files, users and groups of each host before the installation. */
 const initialStates = new Map<string, string>();
 /**
- * The lines that the fake OpenStack prints: one at its start, and one for each credential or
+ * The lines that the stand-in prints: one at its start, and one for each credential or
  * notification.
  */
 const openStackLog: string[] = [];
@@ -200,7 +200,7 @@ before(async () => {
 	await hosts.sh('h2', 'systemd-run -q --unit kolla-masakari_hostmonitor-container sleep infinity');
 	for (const host of ['h1', 'h2', 'h6'])
 		initialStates.set(host, await hosts.sh(host, listSystemState));
-	const openstack = join(root, 'test/system/hosts/openstack-alone.ts');
+	const openstack = join(root, 'test/system/hosts/stand-in-process.ts');
 	const names = [password, ...computes, addedHost];
 	const start = [process.execPath, '--import', 'tsx', openstack, '10.77.0.1', ...names];
 	const [file = '', ...args] = hosts.commandOnBridge(...start);
@@ -354,11 +354,8 @@ test('one command brings bare hosts to a protected cloud, and says what it found
 
 test('each controller reads the capacity soon after the installation', async () => {
 	for (const host of controllers) {
-		// The fake Nova lists no aggregates, so a reading ends with that error instead of a forecast.
 		const hasRead = async () =>
-			/os-aggregates/.test(
-				JSON.parse(await hosts.sh(host, 'hostmonitor status --json')).room.doubt.about,
-			);
+			JSON.parse(await hosts.sh(host, 'hostmonitor status --json')).room.outlook !== null;
 		await eventually(hasRead, { timeoutMs: 120_000, everyMs: 1000, what: `a reading on ${host}` });
 	}
 });
@@ -455,7 +452,7 @@ test('a compute host whose power is cut is reported once', async () => {
 	const hasRecoveryFinished = async () =>
 		/finished/.test(await hosts.sh('h1', 'hostmonitor status'));
 	await eventually(hasRecoveryFinished, { everyMs: 1000, what: 'the end of its recovery' });
-	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
+	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4']);
 });
 
 test('a host that dies during an upgrade is reported once the pause is over, and no other host is', async () => {
@@ -467,10 +464,10 @@ test('a host that dies during an upgrade is reported once the pause is over, and
 	const { exitCode, all } = await playbookRun;
 	assert.notEqual(exitCode, 0, all);
 	assert.match(all, /hostmonitor\s+resume\s+ansible/);
-	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
+	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4']);
 	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
 	await eventually(() => openStackLog.includes('STOPPED h5'), { what: 'the notification' });
-	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4', 'STOPPED h5']);
+	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4', 'STOPPED h5']);
 });
 
 test('the same playbook rolls back to the earlier package', async () => {

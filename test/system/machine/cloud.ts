@@ -1,6 +1,6 @@
 /**
  * The cloud around the virtual machine. h1 and h2 are controllers, h3 is a compute host, and the
- * machine h4 is both. The fake OpenStack and the BMCs run in this process, on the hosts' bridge.
+ * machine h4 is both. The stand-in and the BMCs run in this process, on the hosts' bridge.
  */
 
 import assert from 'node:assert/strict';
@@ -12,7 +12,7 @@ import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type BmcIdentity, bmcPassword, startBmc } from '#test/support/fence/bmc.ts';
-import { startFakeOpenStack } from '#test/support/stand-in/fake-openstack.ts';
+import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { identityOf, setHardware } from '../hosts/hardware.ts';
 import { type Hosts, openHosts } from '../hosts/hosts.ts';
 import {
@@ -34,7 +34,7 @@ export const isKept = existsSync(pathOf('hostmonitor.keys'));
 
 /** Writes an inventory without the BMCs' addresses, which the playbook has to find. */
 function writeInventory(): void {
-	const user = { username: 'hostmonitor', password, user_domain_name: 'Default' };
+	const user = { username: monitorUser.name, password, user_domain_name: 'Default' };
 	const project = { project_name: 'admin', project_domain_name: 'Default' };
 	const auth = { auth_url: `http://${bridgeAddress}:${ports.keystone}/v3`, ...user, ...project };
 	writeFileSync(pathOf('clouds.yaml'), JSON.stringify({ clouds: { monitor: { auth } } }));
@@ -126,14 +126,14 @@ export async function startCloud() {
 	// A kept cloud would fence the machine during its boot, if it could reach OpenStack.
 	await machine.untilBooted();
 	if (!isKept) await slowDownConsul(hosts, machine);
-	const computes = Object.keys(bmcs);
-	const openstack = await startFakeOpenStack(
-		computes,
-		password,
+	const openstack = await startStandIn({
+		hosts: Object.keys(bmcs),
+		users: [{ ...monitorUser, password }],
 		sendsHeartbeats,
-		bridgeAddress,
-		ports,
-	);
+		address: bridgeAddress,
+		port: ports.keystone,
+		masakari: { port: ports.masakari },
+	});
 	const close = async () => {
 		machine.cutPower();
 		await eventually(() => !machine.hasPower(), { what: 'the end of QEMU' });

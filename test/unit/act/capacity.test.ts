@@ -1,5 +1,5 @@
 /**
- * Tests reading the cloud's capacity from a mock OpenStack, and the cached report and inventory.
+ * Tests reading the cloud's capacity from the stand-in, and the cached report and inventory.
  */
 
 import assert from 'node:assert/strict';
@@ -18,22 +18,37 @@ import { shortageFindings } from '#core/report/checks/capacity-check.ts';
 import { placedVmOf } from '#core/schema/answers/capacity-answers.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { defaultCapacitySettings } from '#test/support/memory/capacity.ts';
-import { type CloudListings, listedVm, serveCloud } from '#test/support/servers/listed-cloud.ts';
+import type { ApiResponse } from '#test/support/stand-in/http.ts';
+import type { User } from '#test/support/stand-in/keystone.ts';
+import { serverFields } from '#test/support/stand-in/nova/fields.ts';
+import { newServer, type Server } from '#test/support/stand-in/nova/state.ts';
+import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
+
+interface CloudChanges {
+	/** The memory of each host in MB. */
+	readonly hosts?: Readonly<Record<string, number>>;
+	readonly vms?: readonly Server[];
+	readonly role?: User['role'];
+	readonly forcedResponses?: Readonly<Record<string, ApiResponse>>;
+}
 
 /**
  * Starts a cloud in which `n1` is full with three VMs, and `n2` has capacity for two. Lists have
  * two rows per page.
  */
-async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) {
+async function startCloud(t: TestContext, changes: CloudChanges = {}) {
 	extendTimeouts(t);
-	const vms = [3, 2, 1].map((number) => listedVm(number, 'n1', 1024));
-	const { listed, env, close } = await serveCloud({
-		hosts: { n1: 3072, n2: 2048 },
-		vms,
-		pageSize: 2,
-		...changes,
+	const { hosts = { n1: 3072, n2: 2048 }, role = 'admin' } = changes;
+	const { nova, forcedResponses, env, close } = await startStandIn({
+		hosts: Object.keys(hosts),
+		servers: changes.vms ?? [1, 2, 3].map((number) => newServer(number, 'n1', 1024)),
+		users: [{ ...monitorUser, role }],
 	});
+	nova.pageSize = 2;
+	for (const [host, memoryMb] of Object.entries(hosts)) nova.service(host).memoryMb = memoryMb;
+	for (const [path, response] of Object.entries(changes.forcedResponses ?? {}))
+		forcedResponses.set(path, response);
 	const cacheDir = mkdtempSync(join(tmpdir(), 'hostmonitor-room-'));
 	t.after(close);
 	t.after(() => rmSync(cacheDir, { recursive: true }));
@@ -49,7 +64,7 @@ async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) 
 		const reading = await readCapacity(config, run, host);
 		return reading.ok ? reading.cloud : assert.fail(JSON.stringify(reading));
 	};
-	return { listed, config, read, check: () => renewCapacityReport(config, run) };
+	return { nova, forcedResponses, config, read, check: () => renewCapacityReport(config, run) };
 }
 
 test('the check caches its report, which is valid for 40 minutes', async (t) => {
@@ -85,18 +100,18 @@ test('a reading without a forecast is repeated soon, and then less often', async
 });
 
 test('a list that lacks a cell gives no forecast, and the next reading completes it', async (t) => {
-	const { listed, check } = await startCloud(t, {
+	const { forcedResponses, check } = await startCloud(t, {
 		hosts: { n1: 4096, n2: 2048 },
 		forcedResponses: { '/v2.1/servers/detail': { json: { servers: [] } } },
 	});
 	assert.deepEqual((await check()).doubt, { kind: 'missing-vms', about: ['n1'] });
-	listed.forcedResponses = {};
+	forcedResponses.clear();
 	const { vms, short, not_counted } = (await check()).outlook ?? {};
 	assert.deepEqual([vms, short?.length, not_counted], [3, 1, []]);
 });
 
 test('a small allocation without a VM is named, and does not prevent the forecast', async (t) => {
-	const vms = [listedVm(2, 'n1', 256, { status: 'SOFT_DELETED' }), listedVm(1, 'n1', 4096)];
+	const vms = [newServer(2, 'n1', 256, { status: 'SOFT_DELETED' }), newServer(1, 'n1', 4096)];
 	const { check } = await startCloud(t, { hosts: { n1: 8192, n2: 8192 }, vms });
 	assert.deepEqual((await check()).outlook?.not_counted, ['unlisted-vms']);
 });
@@ -105,38 +120,38 @@ test("the lowest valid limit of a host's aggregates counts", async (t) => {
 	const aggregates = ['7', '1', 'many'].map((max_instances_per_host) => {
 		return { availability_zone: null, hosts: ['n2'], metadata: { max_instances_per_host } };
 	});
-	const forcedResponses = { '/v2.1/os-aggregates': { json: { aggregates } } };
-	const { check } = await startCloud(t, { forcedResponses });
+	const { nova, check } = await startCloud(t);
+	nova.aggregates = aggregates;
 	assert.equal((await check()).outlook?.short[0]?.without_room, 2);
 });
 
 test('the forecast names what it cannot count', async (t) => {
 	const extra_specs = { 'hw:cpu_policy': 'dedicated', 'resources:VGPU': '1' };
-	const vms = [listedVm(1, 'n1', 0, { flavor: { vcpus: 4, ram: 1024, extra_specs } })];
+	const vms = [newServer(1, 'n1', 0, { flavor: { vcpus: 4, ram: 1024, extra_specs } })];
 	const { check } = await startCloud(t, { vms });
 	assert.match(capacityText(await check()), /^enough .*; not counted: GPUs .*, pinned CPUs$/);
 });
 
 test('a later reading fetches only the VMs that are new, moved or deleted', async (t) => {
-	const { listed, check, read } = await startCloud(t);
+	const { nova, check, read } = await startCloud(t);
 	await check();
-	const updated = new Date().toISOString();
-	listed.rowsSent = 0;
-	listed.vms = [
-		listedVm(4, 'n1', 512, { updated }),
-		listedVm(3, 'n1', 0, { updated, status: 'DELETED' }),
-		listedVm(2, 'n1', 1024),
-		listedVm(1, 'n2', 1024, { updated }),
+	const updatedAt = Date.now();
+	nova.rowsSent = 0;
+	nova.servers = [
+		newServer(1, 'n2', 1024, { updatedAt }),
+		newServer(2, 'n1', 1024),
+		newServer(3, 'n1', 1024, { updatedAt, status: 'DELETED' }),
+		newServer(4, 'n1', 512, { updatedAt }),
 	];
-	listed.hosts['n1'] = 1536;
+	nova.service('n1').memoryMb = 1536;
 	const places = (await read()).vms.map(({ name, host }) => `${name} on ${host}`);
-	assert.deepEqual([places, listed.rowsSent], [['vm-1 on n2', 'vm-2 on n1', 'vm-4 on n1'], 3]);
+	assert.deepEqual([places, nova.rowsSent], [['vm-1 on n2', 'vm-2 on n1', 'vm-4 on n1'], 3]);
 });
 
 test('a new host is seen by the next reading', async (t) => {
-	const { listed, check } = await startCloud(t);
+	const { nova, check } = await startCloud(t);
 	await check();
-	listed.hosts['n3'] = 1024;
+	nova.addHost('n3', 1024);
 	assert.deepEqual((await check()).outlook?.short, []);
 });
 
@@ -146,28 +161,28 @@ for (const [what, change] of [
 	['from another Nova', { source: 'other' }],
 ] as const) {
 	test(`all VMs are listed again if the cached inventory is ${what}`, async (t) => {
-		const { listed, config, check } = await startCloud(t);
+		const { nova, config, check } = await startCloud(t);
 		await check();
 		const file = join(config.cacheDir, 'room-inventory.json');
 		writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }));
-		listed.vms.pop();
+		nova.servers.shift();
 		assert.equal((await check()).outlook?.vms, 2);
 	});
 }
 
 test('a command caches nothing, and sees new metadata on the host that it is given', async (t) => {
-	const { listed, config, check, read } = await startCloud(t);
+	const { nova, config, check, read } = await startCloud(t);
 	await read();
 	assert.deepEqual(readdirSync(config.cacheDir), []);
 	await check();
-	listed.vms[2] = listedVm(1, 'n1', 1024, { metadata: { HA_Enabled: 'yes', '': null } });
+	nova.servers[0] = newServer(1, 'n1', 1024, { metadata: { HA_Enabled: 'yes', '': null } });
 	assert.equal((await read('n1')).vms[0]?.isMarked, true);
 });
 
 test('a command drops a VM that has vanished from its host without a deletion record', async (t) => {
-	const { listed, check, read } = await startCloud(t);
+	const { nova, check, read } = await startCloud(t);
 	await check();
-	listed.vms.pop();
+	nova.servers.shift();
 	assert.deepEqual(
 		(await read('n1')).vms.map(({ name }) => name),
 		['vm-2', 'vm-3'],
@@ -176,21 +191,21 @@ test('a command drops a VM that has vanished from its host without a deletion re
 
 test('in a large cloud only the check may list all VMs', async (t) => {
 	const hosts = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [`n${i + 1}`, 4096]));
-	const { listed, read } = await startCloud(t, { hosts });
+	const { nova, read } = await startCloud(t, { hosts });
 	await assert.rejects(read(), /not-read/);
-	assert.equal(listed.rowsSent, 0);
+	assert.equal(nova.rowsSent, 0);
 });
 
 test('GPUs and network cards do not make a cloud large', async (t) => {
+	const { nova, forcedResponses, read } = await startCloud(t);
 	const resources = { MEMORY_MB: { capacity: 4096, used: 0 } };
 	const provider_summaries = Object.fromEntries(
 		Array.from({ length: 60 }, (_, i) => [
-			listedVm(i, '', 0).id,
+			nova.services[i]?.hypervisorId ?? `device-${i}`,
 			{ resources: i < 2 ? resources : {}, traits: [] },
 		]),
 	);
-	const forcedResponses = { '/allocation_candidates': { json: { provider_summaries } } };
-	const { read } = await startCloud(t, { forcedResponses });
+	forcedResponses.set('/allocation_candidates', { json: { provider_summaries } });
 	assert.equal((await read()).hosts.length, 2);
 });
 
@@ -200,7 +215,8 @@ test('server groups are read beyond the first page', async (t) => {
 		members: [],
 		rules: { max_server_per_host: max },
 	}));
-	const { read } = await startCloud(t, { groups });
+	const { nova, read } = await startCloud(t);
+	nova.groups = groups;
 	assert.deepEqual(
 		(await read()).groups.map(({ maxPerHost }) => maxPerHost),
 		[1, 2, 3],
@@ -222,24 +238,27 @@ for (const [kind, changes] of [
 }
 
 test('an unreachable cell is named, even if the listing of VMs fails', async (t) => {
-	const { listed, check } = await startCloud(t);
+	const { forcedResponses, check } = await startCloud(t);
 	await check();
-	listed.forcedResponses = {
-		'/v2.1/servers/detail': { status: 500 },
-		'/v2.1/os-services': { json: { services: [{ host: 'n2', status: 'UNKNOWN' }] } },
-	};
+	forcedResponses.set('/v2.1/servers/detail', { status: 500 });
+	forcedResponses.set('/v2.1/os-services', {
+		json: { services: [{ host: 'n2', status: 'UNKNOWN' }] },
+	});
 	assert.deepEqual((await check()).doubt, { kind: 'silent-cell', about: ['n2'] });
 });
 
 test('no VMs are listed if a permission is missing or the cache cannot be used', async (t) => {
-	const { listed, config, check } = await startCloud(t, {
+	const { nova, forcedResponses, config, check } = await startCloud(t, {
 		forcedResponses: { '/allocation_candidates': { status: 401 } },
 	});
 	assert.equal((await check()).doubt?.kind, 'refused');
-	listed.forcedResponses = {};
+	forcedResponses.clear();
 	chmodSync(config.cacheDir, 0o777);
-	assert.deepEqual([(await check()).doubt?.kind, listed.rowsSent], ['unreadable', 0]);
+	assert.deepEqual([(await check()).doubt?.kind, nova.rowsSent], ['unreadable', 0]);
 });
+
+/** Returns a VM as Nova lists it, with these fields replaced. */
+const listedVm = (fields: object = {}) => ({ ...serverFields(newServer(1, 'n1')), ...fields });
 
 test('a VM that boots from a volume needs no root disk, and extra specs are counted', () => {
 	const extra_specs = {
@@ -248,11 +267,11 @@ test('a VM that boots from a volume needs no root disk, and extra specs are coun
 		'trait:CUSTOM_OLD': 'forbidden',
 	};
 	const flavor = { vcpus: 4, ram: 512, disk: 10, ephemeral: 0, swap: 1025, extra_specs };
-	const listed = listedVm(1, 'n1', 0, { image: '', flavor, pinned_availability_zone: 'east' });
+	const listed = listedVm({ image: '', flavor, pinned_availability_zone: 'east' });
 	const { needs, traits, zone, hasOwnDisk } = placedVmOf(listed, 'HA_Enabled') ?? {};
 	assert.deepEqual(needs, { MEMORY_MB: 512, PCPU: 4, DISK_GB: 2, CUSTOM_LICENCE: 2 });
 	assert.deepEqual([traits, zone, hasOwnDisk], [{ CUSTOM_OLD: false }, 'east', false]);
-	const vms = parseVms({ servers: [listed, listedVm(2, 'n1', 0)] }, 'servers');
+	const vms = parseVms({ servers: [listed, listedVm()] }, 'servers');
 	assert.deepEqual(
 		vms.map(({ bootsFromVolume }) => bootsFromVolume),
 		[true, undefined],
@@ -273,7 +292,7 @@ for (const [extra_specs, cpus, uncounted] of [
 	],
 ] as const) {
 	test(`a flavor with 8 vCPUs and ${JSON.stringify(extra_specs)}`, () => {
-		const vm = placedVmOf(listedVm(1, 'n1', 0, { flavor: { vcpus: 8, extra_specs } }), '');
+		const vm = placedVmOf(listedVm({ flavor: { vcpus: 8, extra_specs } }), '');
 		assert.deepEqual(
 			[vm?.needs, vm?.uncounted],
 			[{ MEMORY_MB: 0, DISK_GB: 0, ...cpus }, uncounted],

@@ -1,21 +1,23 @@
-/** Tests the pager texts and the fake OpenStack of the on-call exercises (`npm run night`). */
+/** Tests the pager texts and the `openstack` command of the on-call exercises (`npm run night`). */
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { nights, pagerText } from '#dev/exercise/nights.ts';
-import { type FakeOpenStack, startFakeOpenStack } from '#test/support/stand-in/fake-openstack.ts';
+import { runOpenstackCommand } from '#dev/exercise/openstack-command.ts';
+import { type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
 
 const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);
-let openstack: FakeOpenStack;
+let openstack: StandIn;
 before(async () => {
-	openstack = await startFakeOpenStack([...poweredHosts], 'spring', (host) =>
-		poweredHosts.has(host),
-	);
+	openstack = await startStandIn({
+		hosts: [...poweredHosts],
+		sendsHeartbeats: (host) => poweredHosts.has(host),
+	});
 });
 after(() => openstack?.close());
 
 const runOpenstack = (line: string, password: string | null = null) =>
-	openstack.runCommand(line.split(' '), password);
+	runOpenstackCommand(openstack, line.split(' '), password);
 
 for (const [name, { alert }] of Object.entries(nights)) {
 	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {

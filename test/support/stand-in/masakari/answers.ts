@@ -12,7 +12,8 @@ export interface Answer {
 	readonly body: string;
 }
 
-const errorNames: Readonly<Record<number, string>> = {
+/** The key of an error in the body, by status. Nova has the same. */
+export const errorNames: Readonly<Record<number, string>> = {
 	400: 'badRequest',
 	401: 'unauthorized',
 	403: 'forbidden',

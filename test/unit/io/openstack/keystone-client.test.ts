@@ -1,5 +1,5 @@
 /**
- * Tests the Keystone client against a fake Keystone: token requests, renewal and caching, and the
+ * Tests the Keystone client against the stand-in: token requests, renewal and caching, and the
  * lookup of endpoints in the catalog.
  */
 
@@ -24,15 +24,49 @@ import {
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { cloudAt, directory, secret } from '#test/fixtures/samples/clouds.ts';
 import { now } from '#test/support/memory/world.ts';
-import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
-import { catalogOf, type Keystone, startKeystone } from '#test/support/servers/keystone.ts';
+import { serveJson } from '#test/support/servers/json-server.ts';
 import { listen, type Peer, tlsFile } from '#test/support/servers/loopback.ts';
+import type { ApiResponse } from '#test/support/stand-in/http.ts';
+import { catalogOf } from '#test/support/stand-in/keystone.ts';
+import { type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
 
 const { signal } = new AbortController();
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: () => now };
 const domain = { id: 'default' };
 const credential = { method: 'application_credential', id: 'a' } as const;
+const loginPath = '/v3/auth/tokens';
+const [passwordExpiry, credentialExpiry] = [Date.UTC(2036, 0), Date.UTC(2037, 0)];
+
+const catalogWith = (masakariUrl: string) =>
+	catalogOf({ identity: 'http://ks/v3', compute: 'http://nova', 'instance-ha': masakariUrl });
+
+/** Starts the stand-in. The password of the user `u` expires, and so does its credential `a`. */
+async function startKeystone(
+	t: TestContext,
+	masakariUrl = 'http://masakari:15868/v1/%p',
+	clock = Date.now,
+) {
+	const account = { password: secret, role: 'admin' } as const;
+	const standIn = await startStandIn({
+		users: [
+			{ ...account, name: 'monitor' },
+			{ ...account, name: 'u', passwordExpiresAt: passwordExpiry },
+		],
+		now: clock,
+	});
+	t.after(standIn.close);
+	const { keystone } = standIn;
+	keystone.catalog = catalogWith(masakariUrl);
+	keystone.credentials.push({
+		id: 'a',
+		name: 'a',
+		secret,
+		user: keystone.user('u'),
+		expiresAt: credentialExpiry,
+	});
+	return standIn;
+}
 
 // --- Requesting one token
 
@@ -63,31 +97,31 @@ const bodies: readonly (readonly [
 ];
 for (const [name, changes, identity, project] of bodies) {
 	test(`requests a token with ${name}`, async (t) => {
-		const keystone = await startKeystone(t);
-		await issueToken(cloudAt(keystone.url, changes), limits);
+		const standIn = await startKeystone(t);
+		await issueToken(cloudAt(standIn.keystoneUrl, changes), limits);
 		const methods = Object.keys(identity);
 		const auth = { identity: { methods, ...identity }, ...(project && { scope: { project } }) };
-		assert.deepEqual(keystone.requests, [{ url: '/v3/auth/tokens', body: { auth } }]);
+		assert.deepEqual(standIn.requests, [{ url: '/v3/auth/tokens', body: { auth } }]);
 	});
 }
 
 test('a login is repeated after a server error', async (t) => {
-	const issued = { token: { ...expiry, catalog: catalogOf('http://m') } };
+	const issued = { token: { ...expiry, catalog: catalogWith('http://m') } };
 	const answers = [{ status: 201, headers, json: issued }, fault(500, 'No database.')];
 	const { endpoint } = await serveJson(t, () => answers.pop() ?? {});
 	assert.equal((await issueToken(cloudAt(endpoint), limits)).token, 'x');
 });
 
 test("if the cloud overrides Masakari's endpoint, only Nova's is taken from the catalog", async (t) => {
-	const keystone = await startKeystone(t);
-	const cloud = cloudAt(keystone.url, { endpoint: 'http://m' });
+	const standIn = await startKeystone(t);
+	const cloud = cloudAt(standIn.keystoneUrl, { endpoint: 'http://m' });
 	const { endpoint, nova } = await issueToken(cloud, limits);
 	assert.deepEqual([endpoint, nova], ['http://m/v1', 'http://nova/v2.1']);
 });
 
 test("a token keeps the lifetime that Keystone gave it, and records our clock's offset from Keystone's", async (t) => {
-	const slowClockKeystone = await startKeystone(t, 'http://m/v1/p', () => now - 900_000);
-	assert.deepEqual(await issueToken(cloudAt(slowClockKeystone.url), limits), {
+	const slowClock = await startKeystone(t, 'http://m/v1/p', () => now - 900_000);
+	assert.deepEqual(await issueToken(cloudAt(slowClock.keystoneUrl), limits), {
 		version: 1,
 		token: 't1',
 		endpoint: 'http://m/v1/p',
@@ -103,7 +137,7 @@ const fault = (code: number, message: string) => {
 const expiry = { expires_at: '2026-11-22T13:00:00.000000Z' };
 const headers = { 'X-Subject-Token': 'x' };
 const echoedPassword = `Invalid input for password: ${secret}`;
-const refusals: readonly (readonly [string, Answer, string, Partial<CloudConfig>?])[] = [
+const refusals: readonly (readonly [string, ApiResponse, string, Partial<CloudConfig>?])[] = [
 	[
 		'a wrong password',
 		fault(401, 'The request you have made requires authentication.'),
@@ -168,16 +202,16 @@ const refusals: readonly (readonly [string, Answer, string, Partial<CloudConfig>
 	],
 	[
 		'an address with a password in the catalog (I7)',
-		{ json: { token: { ...expiry, catalog: catalogOf(`http://u:${secret}@m/v1`) } }, headers },
+		{ json: { token: { ...expiry, catalog: catalogWith(`http://u:${secret}@m/v1`) } }, headers },
 		"the catalog's URL for instance-ha is invalid",
 	],
 ];
 for (const [name, response, expected, changes] of refusals) {
 	test(`the error names Keystone and the reason: ${name}`, async (t) => {
-		const keystone = await startKeystone(t);
-		keystone.forcedResponse = response;
-		const { host } = new URL(keystone.url);
-		await assert.rejects(issueToken(cloudAt(keystone.url, changes), limits), (thrown) => {
+		const standIn = await startKeystone(t);
+		standIn.forcedResponses.set(loginPath, { status: 201, ...response });
+		const { host } = new URL(standIn.keystoneUrl);
+		await assert.rejects(issueToken(cloudAt(standIn.keystoneUrl, changes), limits), (thrown) => {
 			assert.ok(thrown instanceof MasakariError);
 			assert.equal(thrown.message, `Keystone ${host}: ${expected.replace('HOST', host)}`);
 			assert.ok(!inspect(thrown, { depth: 9, showHidden: true }).includes(secret), 'I7');
@@ -215,7 +249,7 @@ const tokenOf = ({ headers: sentHeaders }: Authorization) => sentHeaders['X-Auth
 
 /** A Keystone, a clock, and the token cache that the processes of one controller share. */
 interface Testbed {
-	readonly keystone: Keystone;
+	readonly standIn: StandIn;
 	readonly clock: { now: number };
 	readonly file: TokenFile;
 	/** Simulates the start of another process. */
@@ -226,17 +260,17 @@ let testbedCount = 0;
 async function openTestbed(t: TestContext, { isCached = true } = {}): Promise<Testbed> {
 	extendTimeouts(t);
 	const clock = { now };
-	const keystone = await startKeystone(t, 'http://m:15868/v1', () => clock.now);
-	const cloud = cloudAt(keystone.url, { tls: { caFile: '/ca.pem' } });
+	const standIn = await startKeystone(t, 'http://m:15868/v1', () => clock.now);
+	const cloud = cloudAt(standIn.keystoneUrl, { tls: { caFile: '/ca.pem' } });
 	const file = isCached
 		? openTokenFile(join(directory, `testbed-${testbedCount++}`), cloud)
 		: noTokenFile;
 	const requestOptions = { ...limits, now: () => clock.now };
-	return { keystone, clock, file, start: () => openAuthorize(cloud, file, requestOptions) };
+	return { standIn, clock, file, start: () => openAuthorize(cloud, file, requestOptions) };
 }
 
 test('a token is requested once, returned with the endpoints and the TLS files, and cached for the next run', async (t) => {
-	const { keystone, start } = await openTestbed(t);
+	const { standIn, start } = await openTestbed(t);
 	const authorize = start();
 	const first = await Promise.all(Array.from({ length: 8 }, authorize));
 	const { discardToken: _, refreshCatalog: __, ...shown } = first[0] ?? assert.fail();
@@ -248,7 +282,7 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 		clockOffsetMs: 0,
 	});
 	assert.equal(tokenOf(await start()()), 't1');
-	assert.equal(keystone.requests.length, 1);
+	assert.equal(standIn.requests.length, 1);
 });
 
 for (const [seconds, expected] of [
@@ -266,7 +300,7 @@ for (const [seconds, expected] of [
 }
 
 test('a refused token is dropped immediately for every process, and a late refusal causes no further request', async (t) => {
-	const { keystone, file, start } = await openTestbed(t);
+	const { standIn, file, start } = await openTestbed(t);
 	const [firstProcess, secondProcess] = [start(), start()];
 	const [early, late] = [await firstProcess(), await secondProcess()];
 	const refusedToken = file.read() ?? assert.fail();
@@ -276,7 +310,7 @@ test('a refused token is dropped immediately for every process, and a late refus
 	assert.equal(tokenOf(await firstProcess()), 't2');
 	late.discardToken?.();
 	assert.deepEqual([tokenOf(await firstProcess()), tokenOf(await secondProcess())], ['t2', 't2']);
-	assert.equal(keystone.requests.length, 2);
+	assert.equal(standIn.requests.length, 2);
 });
 
 test('without a cache each process has its own token', async (t) => {
@@ -289,10 +323,10 @@ test('without a cache each process has its own token', async (t) => {
 });
 
 test('while Keystone is down a token is used into its last minute, but never after it was refused', async (t) => {
-	const { clock, keystone, start } = await openTestbed(t);
+	const { clock, standIn, start } = await openTestbed(t);
 	const authorize = start();
 	await authorize();
-	keystone.forcedResponse = { status: 503, raw: '<html>' };
+	standIn.forcedResponses.set(loginPath, { status: 503, raw: '<html>' });
 	clock.now += 3_590_000;
 	const last = await start()();
 	assert.equal(tokenOf(last), 't1');
@@ -318,7 +352,7 @@ test('after a large clock offset the next run gets a new token, so that a correc
 // --- The requester's identity
 
 const byPassword = {
-	OS_USERNAME: 'm',
+	OS_USERNAME: 'monitor',
 	OS_PASSWORD: secret,
 	OS_PROJECT_ID: 'p',
 	OS_DOMAIN_ID: 'd',
@@ -327,57 +361,33 @@ const byCredential = {
 	OS_APPLICATION_CREDENTIAL_ID: 'a',
 	OS_APPLICATION_CREDENTIAL_SECRET: secret,
 };
-const requester = ({ url }: Keystone, credentials: object) =>
+const requester = ({ keystoneUrl }: StandIn, credentials: object) =>
 	loadMasakariIdentity(
 		{ masakari: { auth: 'keystone' }, file: '/no/hostmonitor.yaml' },
-		{ OS_AUTH_URL: url, ...credentials },
+		{ OS_AUTH_URL: keystoneUrl, ...credentials },
 		signal,
 	);
 
-const expiryText = '2026-12-01T00:00:00.000000';
-const expiryMs = Date.parse('2026-12-01T00:00:00Z');
-const expiryCases: readonly (readonly [string, object, Keystone['extraFields'], number | null])[] =
-	[
-		[
-			'a password that expires',
-			byPassword,
-			{ user: { id: 'u', password_expires_at: expiryText } },
-			expiryMs,
-		],
-		[
-			'a password that never expires',
-			byPassword,
-			{ user: { id: 'u', password_expires_at: null } },
-			null,
-		],
-		[
-			'an application credential',
-			byCredential,
-			{ user: { id: 'u' }, application_credential: { id: 'a', expires_at: expiryText } },
-			expiryMs,
-		],
-		[
-			'an application credential that may not read itself',
-			byCredential,
-			{ user: { id: 'u' }, application_credential: { id: 'a' } },
-			null,
-		],
-	];
-for (const [name, credentials, more, expectedExpiry] of expiryCases) {
+const credentialPath = '/v3/users/u/application_credentials/a';
+const expiryCases: readonly (readonly [string, object, number | null, ApiResponse?])[] = [
+	['a password that expires', { ...byPassword, OS_USERNAME: 'u' }, passwordExpiry],
+	['a password that never expires', byPassword, null],
+	['an application credential', byCredential, credentialExpiry],
+	['an application credential that may not read itself', byCredential, null, fault(403, 'No.')],
+];
+for (const [name, credentials, expectedExpiry, refusal] of expiryCases) {
 	test(`the expiry of the credentials is read from Keystone: ${name}`, async (t) => {
-		const keystone = await startKeystone(t);
-		keystone.extraFields = more;
-		assert.equal(await requester(keystone, credentials).readCredentialsExpiry(), expectedExpiry);
-		const credentialPaths =
-			credentials === byCredential ? ['/v3/users/u/application_credentials/a'] : [];
-		const paths = keystone.requests.map(({ url }) => url);
-		assert.deepEqual(paths, ['/v3/auth/tokens', ...credentialPaths]);
+		const standIn = await startKeystone(t);
+		if (refusal) standIn.forcedResponses.set(credentialPath, refusal);
+		assert.equal(await requester(standIn, credentials).readCredentialsExpiry(), expectedExpiry);
+		const paths = standIn.requests.map(({ url }) => url);
+		assert.deepEqual(paths, [loginPath, ...(credentials === byCredential ? [credentialPath] : [])]);
 	});
 }
 
 test("the requester's digest changes with the user, but not with the password (I7)", async (t) => {
-	const keystone = await startKeystone(t);
-	const digestOf = (credentials: object) => requester(keystone, credentials).digest;
+	const standIn = await startKeystone(t);
+	const digestOf = (credentials: object) => requester(standIn, credentials).digest;
 	assert.equal(digestOf(byPassword), digestOf({ ...byPassword, OS_PASSWORD: 'other' }));
 	assert.notEqual(digestOf(byPassword), digestOf({ ...byPassword, OS_USERNAME: 'other' }));
 	assert.notEqual(digestOf(byPassword), digestOf(byCredential));
@@ -468,7 +478,7 @@ const oldEndpointBehaviours: Readonly<Record<string, (peer: Peer) => void>> = {
 };
 for (const [what, onConnection] of Object.entries(oldEndpointBehaviours)) {
 	test(`the catalog is refreshed once if ${what} at Masakari's old endpoint`, async (t) => {
-		const { keystone, file, start } = await openTestbed(t);
+		const { standIn, file, start } = await openTestbed(t);
 		const old = await listen(t, 'http', onConnection);
 		const endpoint = `${old.url}/v1`;
 		await start()();
@@ -483,7 +493,7 @@ for (const [what, onConnection] of Object.entries(oldEndpointBehaviours)) {
 			'http://m:15868/v1',
 			'the next run uses the new endpoint too',
 		);
-		assert.equal(keystone.requests.length, 2);
+		assert.equal(standIn.requests.length, 2);
 	});
 }
 

@@ -1,0 +1,155 @@
+/** The `openstack` command of the on-call exercises, which works on the stand-in. */
+
+import { tableText } from '#cli/cli/tables.ts';
+import { passwordExpiredMessage } from '#test/support/stand-in/keystone.ts';
+import type { NotificationRow } from '#test/support/stand-in/masakari/state.ts';
+import { hostOf, noValidHost, type Server } from '#test/support/stand-in/nova/state.ts';
+import { monitorUser, type StandIn, segmentName } from '#test/support/stand-in/openstack.ts';
+
+/**
+ * Returns the output of an `openstack` command. As with the real one, options may be anywhere in
+ * the line. `password` is that of hostmonitor's user, or null for an administrator.
+ */
+export function runOpenstackCommand(
+	openstack: StandIn,
+	argv: readonly string[],
+	password: string | null,
+): string {
+	if (password !== null && password !== openstack.keystone.user(monitorUser.name).password)
+		throw new Error(`${passwordExpiredMessage(monitorUser.name)} (HTTP 401)`);
+	const line = argv
+		.join(' ')
+		.replace(/--os-compute-api-version \S+ ?/, '')
+		.trimEnd();
+	for (const [, pattern, handler] of commands) {
+		const match = pattern.exec(line);
+		if (match && !argv.includes('--help')) return handler(openstack, match.groups ?? {});
+	}
+	const usages = commands.map(([usage]) => `  openstack ${usage}`).join('\n');
+	throw new Error(`In this exercise, openstack supports only these commands:\n${usages}`);
+}
+
+type CommandHandler = (openstack: StandIn, args: Readonly<Record<string, string>>) => string;
+
+function findServer({ nova }: StandIn, name: string | undefined): Server {
+	const server = nova.servers.find((candidate) => candidate.name === name || candidate.id === name);
+	if (!server) throw new Error(`No server with a name or ID of '${name}' exists.`);
+	return server;
+}
+
+const serverRow = (server: Server) => [server.id, server.name, server.status, hostOf(server)];
+const serverColumns = ['ID', 'Name', 'Status', 'Host'];
+
+/** Formats one VM as the real command does. All VMs in these exercises boot from volumes. */
+const serverText = (server: Server) =>
+	tableText([
+		['OS-EXT-SRV-ATTR:host', hostOf(server)],
+		['id', server.id],
+		['image', 'N/A (booted from volume)'],
+		['name', server.name],
+		['status', server.status],
+	]);
+
+const notificationColumns = ['UUID', 'Host', 'Event', 'Status'];
+const notificationRow = ({ uuid, host, status, payload }: NotificationRow): string[] => [
+	uuid,
+	host.name,
+	String(payload['event']),
+	status,
+];
+
+/** The supported commands: the usage text, the pattern that recognises it, and its handler. */
+const commands: readonly (readonly [usage: string, pattern: RegExp, handler: CommandHandler])[] = [
+	[
+		'segment list',
+		/^segment list/,
+		() =>
+			tableText([
+				['Name', 'Recovery Method'],
+				[segmentName, 'auto'],
+			]),
+	],
+	[
+		'segment host update --on_maintenance False SEGMENT HOST',
+		/^segment host update (?=.*--on_maintenance (?<on>true|false)).*?(?<host>compute-\d+)/i,
+		({ masakari }, { host = '', on = '' }) => {
+			if (/true/i.test(on)) masakari.setMaintenance(host);
+			else masakari.clearMaintenance(host);
+			return `${host}: on_maintenance ${on}`;
+		},
+	],
+	[
+		'notification list',
+		/^notification list/,
+		({ masakari }) =>
+			tableText([notificationColumns, ...masakari.notifications.map(notificationRow)]),
+	],
+	[
+		'notification show UUID',
+		/^notification show (?<uuid>\S+)/,
+		({ masakari }, { uuid }) => {
+			const row = masakari.notifications.find((candidate) => candidate.uuid === uuid);
+			if (!row) throw new Error(`No notification with id ${uuid}. (HTTP 404)`);
+			const details = row.status === 'failed' ? noValidHost : '';
+			const fields = notificationRow(row).map((text, i) => [notificationColumns[i] ?? '', text]);
+			return tableText([...fields, ['Details', details]]);
+		},
+	],
+	[
+		'compute service list [--long]',
+		/^compute service list(?<long> --long)?/,
+		({ nova }, { long }) => {
+			const columns = ['Binary', 'Host', 'Status', 'State', ...(long ? ['Disabled Reason'] : [])];
+			const rows = nova.services.map((service) => [
+				...['nova-compute', service.host, service.disabledReason === null ? 'enabled' : 'disabled'],
+				nova.isUp(service) ? 'up' : 'down',
+				...(long ? [service.disabledReason ?? ''] : []),
+			]);
+			return tableText([columns, ...rows]);
+		},
+	],
+	[
+		'compute service set --enable|--disable HOST nova-compute',
+		/^compute service set (?=.*--(?<how>enable|disable)).*?(?<host>compute-\d+) nova-compute/,
+		({ nova }, { how, host = '' }) => {
+			nova.service(host).disabledReason = how === 'enable' ? null : 'by hand';
+			return '';
+		},
+	],
+	[
+		'server list --all-projects [--host HOST]',
+		/^server list(.*--host (?<host>\S+))?/,
+		({ nova }, { host }) => {
+			const matching = nova.servers.filter(
+				(server) => host === undefined || hostOf(server) === host,
+			);
+			return tableText([serverColumns, ...matching.map(serverRow)]);
+		},
+	],
+	[
+		'server show SERVER',
+		/^server show (?<name>[\w-]+)/,
+		(openstack, { name }) => serverText(findServer(openstack, name)),
+	],
+	[
+		'--os-compute-api-version 2.14 server evacuate SERVER',
+		/^server evacuate (?<name>[\w-]+)$/,
+		(openstack, { name }) => {
+			const server = findServer(openstack, name);
+			const [{ nova }, host] = [openstack, hostOf(server)];
+			if (nova.isUp(nova.service(host)))
+				throw new Error(`Compute service of ${host} is still in use. (HTTP 400)`);
+			if (nova.evacuate(server, 'admin').result === 'Error')
+				throw new Error(`${server.name}: ${noValidHost} (HTTP 400)`);
+			return serverText(server);
+		},
+	],
+	[
+		'user set --password-prompt USER',
+		/^user set (?=.*--password (?<password>\S+)).*hostmonitor/,
+		({ keystone }, { password = '' }) => {
+			keystone.setPassword(monitorUser.name, password);
+			return '';
+		},
+	],
+];

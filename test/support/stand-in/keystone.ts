@@ -1,0 +1,181 @@
+/**
+ * The stand-in's Keystone: users, application credentials, tokens and the catalog. It enforces no
+ * expiry and no access rules.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import { valueAt } from '../servers/raw-request.ts';
+import { type ApiRequest, type ApiResponse, findRoute, timeText } from './http.ts';
+
+export interface User {
+	/** It is also the user's id. */
+	readonly name: string;
+	password: string;
+	readonly passwordExpiresAt?: number;
+	/**
+	 * A `reader` may read everything, as under an operator's own policy. A `member` is an ordinary
+	 * user of a project without VMs.
+	 */
+	readonly role: 'admin' | 'reader' | 'member';
+}
+
+export interface Credential {
+	readonly id: string;
+	readonly name: string;
+	readonly secret: string;
+	readonly user: User;
+	readonly expiresAt?: number;
+}
+
+/** The message for every password that is not the current one. */
+export const passwordExpiredMessage = (user: string) =>
+	`The password is expired and needs to be changed for user: ${user}.`;
+
+const refusal = (code: number, message: string) => ({
+	status: code,
+	json: { error: { code, message } },
+});
+
+/** What every service responds to a request without a valid token. */
+export const unauthorized = refusal(401, 'The request you have made requires authentication.');
+
+/** Returns a catalog with one public endpoint for each service type. */
+export const catalogOf = (urlByType: Readonly<Record<string, string>>) =>
+	Object.entries(urlByType).map(([type, url]) => ({
+		type,
+		endpoints: [{ interface: 'public', region: 'RegionOne', url }],
+	}));
+
+const tokenLifetimeMs = 3_600_000;
+const expiryText = (ms: number | undefined) => (ms === undefined ? null : timeText(ms));
+const credentialFields = ({ id, name, expiresAt }: Credential) => ({
+	id,
+	name,
+	expires_at: expiryText(expiresAt),
+});
+
+type Handler = (user: User, request: ApiRequest, credentialId: string) => ApiResponse;
+
+export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted'] }> {
+	catalog = catalogOf({});
+	readonly credentials: Credential[] = [];
+	readonly #users: readonly User[];
+	readonly #now: () => number;
+	readonly #userByToken = new Map<string, User>();
+	#tokenCount = 0;
+
+	constructor(users: readonly User[], now: () => number) {
+		super();
+		this.#users = structuredClone(users);
+		this.#now = now;
+	}
+
+	user(name: string): User {
+		const user = this.#users.find((candidate) => candidate.name === name);
+		if (!user) throw new Error(`Keystone has no user ${name}`);
+		return user;
+	}
+
+	/** Changes a user's password, which revokes the user's tokens. */
+	setPassword(name: string, password: string): void {
+		this.user(name).password = password;
+		for (const [token, user] of this.#userByToken)
+			if (user.name === name) this.#userByToken.delete(token);
+	}
+
+	/** Tokens are numbered: `t1`, `t2` … */
+	issueToken(name: string): string {
+		const token = `t${++this.#tokenCount}`;
+		this.#userByToken.set(token, this.user(name));
+		return token;
+	}
+
+	/** Returns the user whose valid token the request has. */
+	authenticate({ headers }: Pick<ApiRequest, 'headers'>): User | undefined {
+		return this.#userByToken.get(String(headers['x-auth-token']));
+	}
+
+	handle(request: ApiRequest): ApiResponse {
+		if (request.method === 'POST' && request.path === '/v3/auth/tokens') {
+			const identity = valueAt(request.body, 'auth', 'identity');
+			return valueAt(identity, 'methods', 0) === 'password'
+				? this.#logInByPassword(valueAt(identity, 'password', 'user'))
+				: this.#logInByCredential(valueAt(identity, 'application_credential'));
+		}
+		const [user, found] = [this.authenticate(request), findRoute(this.#routes, request)];
+		if (!user) return unauthorized;
+		return found?.route(user, request, found.ids[1] ?? '') ?? refusal(404, 'Not Found');
+	}
+
+	readonly #routes: Readonly<Record<string, Handler>> = {
+		'GET /v3/auth/tokens': (user) => ({ json: { token: this.#tokenFields(user) } }),
+		'GET /v3/users/*/application_credentials': (user, { query }) => {
+			const found = this.credentials.filter(
+				({ name, user: owner }) => owner === user && name === (query.get('name') ?? name),
+			);
+			return { json: { application_credentials: found.map(credentialFields) } };
+		},
+		'POST /v3/users/*/application_credentials': (user, { body }) => {
+			const sent = (key: string) => String(valueAt(body, 'application_credential', key));
+			const credential = { id: randomUUID(), name: sent('name'), secret: sent('secret'), user };
+			this.credentials.push(credential);
+			this.emit('credential', 'created');
+			return { status: 201, json: { application_credential: credentialFields(credential) } };
+		},
+		'GET /v3/users/*/application_credentials/*': (_user, _request, id) =>
+			this.#withCredential('id', id, (credential) => ({
+				json: { application_credential: credentialFields(credential) },
+			})),
+		'DELETE /v3/users/*/application_credentials/*': (_user, _request, id) =>
+			this.#withCredential('id', id, (credential) => {
+				this.credentials.splice(this.credentials.indexOf(credential), 1);
+				this.emit('credential', 'deleted');
+				return { status: 204 };
+			}),
+	};
+
+	#withCredential(key: 'id' | 'name', value: unknown, respond: (found: Credential) => ApiResponse) {
+		const found = this.credentials.find((credential) => credential[key] === value);
+		return found
+			? respond(found)
+			: refusal(404, `Could not find Application Credential: ${value}.`);
+	}
+
+	#logInByPassword(sent: unknown): ApiResponse {
+		const name = valueAt(sent, 'id') ?? valueAt(sent, 'name');
+		const user = this.#users.find((candidate) => candidate.name === name);
+		if (!user) return unauthorized;
+		return user.password === valueAt(sent, 'password')
+			? this.#newTokenResponse(user)
+			: refusal(401, passwordExpiredMessage(user.name));
+	}
+
+	#logInByCredential(sent: unknown): ApiResponse {
+		const key = valueAt(sent, 'id') === undefined ? 'name' : 'id';
+		return this.#withCredential(key, valueAt(sent, key), ({ id, secret, user }) =>
+			secret === valueAt(sent, 'secret')
+				? this.#newTokenResponse(user, { application_credential: { id } })
+				: unauthorized,
+		);
+	}
+
+	#newTokenResponse(user: User, extraFields: object = {}): ApiResponse {
+		return {
+			status: 201,
+			headers: { 'X-Subject-Token': this.issueToken(user.name) },
+			json: { token: { ...this.#tokenFields(user), ...extraFields } },
+		};
+	}
+
+	#tokenFields({ name, role, passwordExpiresAt }: User) {
+		const now = this.#now();
+		return {
+			issued_at: `${timeText(now)}Z`,
+			expires_at: `${timeText(now + tokenLifetimeMs)}Z`,
+			user: { id: name, password_expires_at: expiryText(passwordExpiresAt) },
+			roles: [{ name: role }],
+			catalog: this.catalog,
+		};
+	}
+}
