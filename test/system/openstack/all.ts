@@ -6,5 +6,6 @@
 import './dead-host.ts';
 import './vms.test.ts';
 import './nova.test.ts';
+import './nova-contract.test.ts';
 import './client.test.ts';
 import './contract.test.ts';

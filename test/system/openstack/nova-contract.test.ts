@@ -1,0 +1,34 @@
+/** Runs the Nova contract tests against the real Nova. They leave their hosts in service. */
+
+import { describeNovaContract } from '#test/support/contract/nova.ts';
+import { computeHosts } from '#test/support/openstack/with-consul.ts';
+import { hostsWithoutConsul, openTestbed } from './testbed.ts';
+import { createMemberUser } from './tokens.ts';
+
+describeNovaContract('the real Nova', async () => {
+	const { openstack, nova } = await openTestbed();
+	const { novaUrl: url, rest, issueToken } = openstack;
+	const [, , host] = computeHosts;
+	const [downHost = ''] = hostsWithoutConsul;
+	const compute = openstack.service(`nova-compute-${host}`);
+	await createMemberUser(openstack, 'tenant');
+	await rest('POST', `${url}/os-aggregates`, { aggregate: { name: 'contract' } });
+	const group = { server_group: { name: 'contract', policy: 'affinity' } };
+	await rest('POST', `${url}/os-server-groups`, group, { 'openstack-api-version': 'compute 2.64' });
+	return {
+		url,
+		tokens: {
+			admin: await issueToken('monitor', 'service'),
+			member: await issueToken('tenant', 'service'),
+		},
+		host,
+		downHost,
+		strandedVm: await nova.bootVm('stranded', host),
+		olderVm: await nova.bootVm('older', host),
+		newerVm: await nova.bootVm('newer', host),
+		killCompute: () => compute.kill(),
+		startCompute: () => compute.start(),
+		deleteVm: async (id) => void (await rest('DELETE', `${url}/servers/${id}`)),
+		close: async () => {},
+	};
+});
