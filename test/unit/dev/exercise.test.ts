@@ -22,7 +22,7 @@ const runOpenstack = (line: string, password: string | null = null) =>
 for (const [name, { alert }] of Object.entries(nights)) {
 	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {
 		const text = pagerText(alert, 'compute-1');
-		assert.match(text, /^[^{}]+\n[^{}]+\nRunbook: less \+[1-9]\d* \/.*\/checks\/README\.md$/);
+		assert.match(text, /^[^{}]+\n[^{}]+\nRunbook: less \+[1-9]\d* \/.*\/docs\/runbook\.md$/);
 	});
 }
 
