@@ -6,7 +6,7 @@
 
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
-import { surveyDarkHosts } from './act/survey-dark-hosts.ts';
+import { surveyForBlockAfter } from './act/survey-for-block-after.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
@@ -89,8 +89,8 @@ async function hasConcurrentIncidentWrite(
 }
 
 /**
- * Whether this cycle tried to force down a host that was proven off in a storm, or has blocked dark
- * hosts. `checks/pipeline` then takes further steps in the same run. Such a proof comes minutes after
+ * Whether this cycle tried to force down a host that was proven off in a storm, or has blocked hosts
+ * for `block_after`. `checks/pipeline` then takes further steps in the same run. Such a proof comes minutes after
  * the failure, when no watch handler is running, and with one step per run a rack's last host would
  * wait for minutes.
  */
@@ -98,8 +98,8 @@ function hasActedInStorm(current: Plan, { attemptedFenceOrForceDown }: ActResult
 	const step = recoveryStepIn(current.steps);
 	if (!step || attemptedFenceOrForceDown.length === 0) return false;
 	if (step.kind === 'fence') return step.alongWith !== undefined;
-	const isDark = step.proof === 'block' && !step.host.incident?.fencing?.offs;
-	return isDark || isProvenOffInStorm(step.host.host, contextOf(current));
+	const usesBlockAfter = step.proof === 'block' && !step.host.incident?.fencing?.offs;
+	return usesBlockAfter || isProvenOffInStorm(step.host.host, contextOf(current));
 }
 
 /**
@@ -124,7 +124,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (isCheck && hasActedInStorm(cyclePlan, result))
 			await takeDueStepsUntilDeadline(context, world);
 		const asked = isCheck
-			? Promise.allSettled([watchVms(cyclePlan, context), surveyDarkHosts(cyclePlan, context)])
+			? Promise.allSettled([watchVms(cyclePlan, context), surveyForBlockAfter(cyclePlan, context)])
 			: null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);

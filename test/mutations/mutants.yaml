@@ -156,8 +156,8 @@
 
 - name: refence-without-busy-nova
   breaks: "A host is powered off again before a busy Nova has answered."
-  find: "const deadline = awaitsNova ? 0 : committed.deadline;"
-  replace: "const { deadline } = committed;"
+  find: "const commitExpiresAt = awaitsNova ? 0 : committed.commitExpiresAt;"
+  replace: "const { commitExpiresAt } = committed;"
   test: "a fenced host that boots during its evacuation pages, and keeps its power, if a busy Nova shows that its forced_down was withdrawn"
 
 - name: late-force-down-unobserved
@@ -207,8 +207,8 @@
 
 - name: stopped-vms-unchecked
   breaks: "A host that is back gets an all-clear although its VMs are stopped."
-  find: "[watchVms(cyclePlan, context), surveyDarkHosts"
-  replace: "[surveyDarkHosts"
+  find: "[watchVms(cyclePlan, context), surveyForBlockAfter"
+  replace: "[surveyForBlockAfter"
   test: "stopped VMs are reported if a host reboots within its grace period"
 
 - name: return-enables-first
@@ -842,7 +842,7 @@
 
 - name: late-write
   breaks: "A request is written however long its sender was stopped after the commit."
-  find: "Math.min(deadline, latestRequestStart))"
+  find: "Math.min(commitExpiresAt, latestRequestStart))"
   replace: "latestRequestStart)"
   test: "a process that is paused for more than 2 s after the commit sends nothing (I1)"
 
@@ -876,19 +876,19 @@
 
 - name: post-near-the-deadline
   breaks: "A POST begins though its own deadline may cut it."
-  find: "Math.min(deadline, latestRequestStart))"
-  replace: "deadline)"
+  find: "Math.min(commitExpiresAt, latestRequestStart))"
+  replace: "commitExpiresAt)"
   test: "a POST is not sent if the commit used up the remaining time"
 
 - name: proof-not-read-again
   breaks: "The BMC is not read again right before the POST."
-  find: "if (await withdrawProofIfPowerIsOn(step, world, context)) return notSent(`${name}:"
+  find: "if ((await recheckProof(step, world, context)) === 'contradicted') return notSent(`${name}:"
   replace: "if (false) return notSent(`${name}:"
   test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
 - name: recorded-after-post
   breaks: "The attempt is committed after its POST instead of before."
-  find: "committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure); const answer = await postUnlessExpired(incident, connection, committed.deadline, context);"
+  find: "committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure); const answer = await postUnlessExpired(incident, connection, committed.commitExpiresAt, context);"
   replace: "answer = await postUnlessExpired(incident, connection, Infinity, context); const committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure);"
   test:
     - "an attempt is in KV, with its generated time, before its request is sent (I2)"
@@ -916,7 +916,7 @@
 
 - name: left-for-ever
   breaks: "A host whose agent left one network and never returned is never recovered."
-  find: ">= timers.upElsewhereThreshold;"
+  find: ">= timers.longRunWithoutNetwork;"
   replace: ">= Infinity;"
   test: "a host that crashes 5 min after its management agent left is recovered"
 
@@ -1072,7 +1072,7 @@
 
 - name: planned-work-counts
   breaks: "Hosts in maintenance hold a host that crashes."
-  find: "name === host || (state.isPlanned && !isEmptiedWitness(name, state, candidate, context))"
+  find: "name === host || (state.isPlanned && !isEvacuatedWitness(name, state, candidate, context))"
   replace: "name === host"
   test: "planned outages do not count as correlated, but failures during a pause or outside a segment do"
 
@@ -1590,7 +1590,7 @@
 
 - name: emptied-host-no-witness
   breaks: "A host behind a failed switch is powered off beside an emptied one."
-  find: "state.isPlanned && !isEmptiedWitness(name, state, candidate, context)"
+  find: "state.isPlanned && !isEvacuatedWitness(name, state, candidate, context)"
   replace: "state.isPlanned"
   test: "is still out of service only warns, and holds"
 
@@ -1608,6 +1608,6 @@
 
 - name: dark-rack-stays-held
   breaks: "block_after opens no gate."
-  find: "if (gate.isOpenedByBlockAfter && isDark) continue;"
+  find: "if (gate.isOpenedByBlockAfter && usesBlockAfter) continue;"
   replace: ""
   test: "a dark rack is blocked in one round, and then reported although that exceeds the hourly limit"

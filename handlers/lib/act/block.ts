@@ -18,7 +18,7 @@ import {
 	wouldCephShowClients,
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
-import { isDarkForLongEnough } from '../decide/recovery/dark-hosts.ts';
+import { isReleasedByBlockAfter } from '../decide/recovery/block-after.ts';
 import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
 import { withNonPowerProof } from '../decide/recovery/proof.ts';
 import { countOldCopies } from '../decide/recovery/return-to-service.ts';
@@ -73,8 +73,9 @@ async function setBlock(job: FencingJob, { clients, current }: Observed, context
 		return reasons.blockWithdrawn;
 	const objection = addressObjection(host, world, clients);
 	if (objection !== null) return objection;
-	const isNewAndDark = isDarkForLongEnough(facts, world) && !hasConfirmedBlock(facts, world.stored);
-	if (isNewAndDark && clients.includes(address)) return reasons.stillConnectedToCeph;
+	const isNewBlockAfter =
+		isReleasedByBlockAfter(facts, world) && !hasConfirmedBlock(facts, world.stored);
+	if (isNewBlockAfter && clients.includes(address)) return reasons.stillConnectedToCeph;
 	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
 	if (isExpired()) return reasons.blockWithdrawn;
 	await updateBlock(context, host, (last) => newBlock(last, address, incident));

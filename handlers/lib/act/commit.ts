@@ -66,7 +66,7 @@ export function newAttemptStart({ masakari }: World, { self, clock }: Context): 
 }
 
 /**
- * Commits the incident that announces a request. That allows it until `deadline`, in seconds since
+ * Commits the incident that announces a request. That allows it until `commitExpiresAt`, in seconds since
  * boot. After that a notification is dropped, and other requests need `makeRequestGuard`'s consent.
  * Returns `failure` if nothing was committed.
  */
@@ -76,7 +76,7 @@ export async function commitIntent(
 	lock: Lock,
 	{ clock, kv }: Context,
 	earlyReturn?: EarlyReturn,
-): Promise<{ readonly deadline: number } | { readonly failure: string }> {
+): Promise<{ readonly commitExpiresAt: number } | { readonly failure: string }> {
 	const { host, name } = step.host;
 	const committedAt = clock.uptime();
 	if (committedAt - world.readsBeganAt > timers.observationLifetime) {
@@ -84,6 +84,6 @@ export async function commitIntent(
 	}
 	const committed = await commitIncident(kv, world, host, incident, lock, earlyReturn);
 	return committed.ok
-		? { deadline: committedAt + timers.commitLifetime }
+		? { commitExpiresAt: committedAt + timers.commitLifetime }
 		: { failure: `${name}: cannot record the action in KV: ${committed.error}` };
 }

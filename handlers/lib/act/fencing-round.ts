@@ -80,7 +80,7 @@ export function makeRequestGuard(
 	readFirst?: () => Promise<void>,
 ): () => Promise<boolean> {
 	const { clock } = context;
-	let { deadline } = job;
+	let { commitExpiresAt } = job;
 	const isStillPlanned = async (previous?: World): Promise<boolean> => {
 		const world = await observe(context, previous);
 		if (!(await allows(plan(world)))) return false;
@@ -89,10 +89,10 @@ export function makeRequestGuard(
 		return previous === undefined && isStillPlanned(world);
 	};
 	return async () => {
-		if (clock.uptime() <= deadline) return true;
+		if (clock.uptime() <= commitExpiresAt) return true;
 		await readFirst?.();
 		if (!(await isStillPlanned().catch(() => false))) return false;
-		deadline = clock.uptime() + timers.commitLifetime;
+		commitExpiresAt = clock.uptime() + timers.commitLifetime;
 		return true;
 	};
 }
@@ -107,7 +107,7 @@ function isStillFailed(job: FencingJob, current: Plan): boolean {
 	const facts = hosts.get(job.host);
 	if (facts?.verdict !== 'recovery' || !isCurrentRound(facts.incident, job)) return false;
 	if (verdictOn(facts, world) !== 'recovery' && !hasRecoverOverride(world, job.host)) return false;
-	if ((graceStartOf(view.hosts.get(job.host)) ?? Infinity) > job.deadline) return false;
+	if ((graceStartOf(view.hosts.get(job.host)) ?? Infinity) > job.commitExpiresAt) return false;
 	return evaluateGates(facts, contextOf(current), { hasCommittedPowerOff: false }).length === 0;
 }
 

@@ -25,7 +25,7 @@ import { refreshHeartbeats } from '../observe.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
 import { readStored, updateIncident } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { notStartedResult, type StartResult, withdrawProofIfPowerIsOn } from './fence.ts';
+import { notStartedResult, recheckProof, type StartResult } from './fence.ts';
 import { makeRequestGuard, whileLeased } from './fencing-round.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
@@ -91,7 +91,7 @@ async function isStillProven(job: FencingJob, current: Plan, context: Context): 
 	if (proof === null || holds.get(job.host)?.length !== 0) return false;
 	// The reading ends before `latestRequestStart`, which is always past in a process that sends no POST.
 	const reader = { ...context, latestRequestStart: context.fenceEndDeadline };
-	return !(await withdrawProofIfPowerIsOn({ kind: 'force-down', host, proof }, world, reader));
+	return (await recheckProof({ kind: 'force-down', host, proof }, world, reader)) === 'stands';
 }
 
 const guardOf = (job: FencingJob, context: Context) =>
@@ -122,18 +122,18 @@ async function forceDownAndRecord(
 	host: string,
 	incident: Incident,
 	world: World,
-	deadline: number,
+	commitExpiresAt: number,
 ) {
 	const { clock, settings } = context;
 	const { opened_at: openedAt } = incident;
-	const round = { host, openedAt, round: 0, vector: {}, deadline };
+	const round = { host, openedAt, round: 0, vector: {}, commitExpiresAt };
 	const job: FencingJob = { kind: 'force-down', next: 'read', ...round };
 	const outcome = await requestForceDown(job, incident, world, context, guardOf(job, context));
 	await recordOutcome(context, host, openedAt, outcome);
 	if (outcome.kind === 'down' || !outcome.isSlow || settings.fencing.mode === 'none') return;
 	if (!needsForceDown(incident, settings.fencing, clock.now() + timersMs.busyNovaResponse)) return;
 	await renewLease(context, job);
-	await context.startFencingProcess({ ...job, deadline: 0 }, 0);
+	await context.startFencingProcess({ ...job, commitExpiresAt: 0 }, 0);
 }
 
 /**
@@ -153,13 +153,13 @@ export async function startForceDown(
 	if (revalidated.step === null) return notStartedResult(revalidated.failure);
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await withdrawProofIfPowerIsOn(step, world, context))
+	if ((await recheckProof(step, world, context)) === 'contradicted')
 		return notStartedResult(`${name}: its BMC reports that the power is on`);
 	const incident = withForceDownBegun(step, world, newAttemptStart(world, context));
 	const committed = await commitIntent(incident, revalidated, lock, context);
 	if ('failure' in committed) return notStartedResult(committed.failure);
 	return {
-		completion: forceDownAndRecord(context, host, incident, world, committed.deadline),
+		completion: forceDownAndRecord(context, host, incident, world, committed.commitExpiresAt),
 		failure: null,
 	};
 }

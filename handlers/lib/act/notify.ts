@@ -5,7 +5,7 @@
  */
 
 import type { Context } from '../context.ts';
-import { datedOutages, outageIndexes } from '../decide/host/outage.ts';
+import { outageIndexes, outagesWithIndex } from '../decide/host/outage.ts';
 import {
 	type AttemptOutcome,
 	decideAttemptOutcome,
@@ -21,7 +21,7 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putYield, recordAttemptOutcome, yieldToPeers } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { withdrawProofIfPowerIsOn } from './fence.ts';
+import { recheckProof } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<ConnectResult, { ok: true }>;
@@ -59,7 +59,7 @@ function incidentForAttempt(step: NotifyStep, world: World, context: Context): I
 		...(failedAtMs !== null && { failed_at: failedAtMs }),
 		...(lastSeenAtMs !== null && { last_seen_at: lastSeenAtMs }),
 		...incident,
-		outages: datedOutages(outageIndexes(facts, world)),
+		outages: outagesWithIndex(outageIndexes(facts, world)),
 		...(recoverOverride && {
 			recover: { who: recoverOverride.who, why: recoverOverride.why, at: recoverOverride.at },
 		}),
@@ -74,10 +74,10 @@ function incidentForAttempt(step: NotifyStep, world: World, context: Context): I
 async function postUnlessExpired(
 	{ name, attempt }: Incident,
 	connection: Connection,
-	deadline: number,
+	commitExpiresAt: number,
 	{ clock, latestRequestStart }: Context,
 ): Promise<PostAnswer> {
-	if (clock.uptime() > Math.min(deadline, latestRequestStart)) {
+	if (clock.uptime() > Math.min(commitExpiresAt, latestRequestStart)) {
 		connection.close();
 		return {
 			kind: 'unsent',
@@ -131,13 +131,13 @@ async function commitAndPost(
 ): Promise<NotifyResult> {
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await withdrawProofIfPowerIsOn(step, world, context))
+	if ((await recheckProof(step, world, context)) === 'contradicted')
 		return notSent(`${name}: its BMC reports that the power is on`);
 	const incident = incidentForAttempt(step, world, context);
 	if (isTooLate(context)) return notSent(outOfTimeError(name));
 	const committed = await commitIntent(incident, revalidated, lock, context);
 	if ('failure' in committed) return notSent(committed.failure);
-	const answer = await postUnlessExpired(incident, connection, committed.deadline, context);
+	const answer = await postUnlessExpired(incident, connection, committed.commitExpiresAt, context);
 	const outcome = await resolveAnswer(answer, host, incident, world, context);
 	await recordAttemptOutcome(host, incident, outcome, world, context);
 	const isAccepted = outcome.kind === 'accepted';

@@ -4,7 +4,7 @@
  */
 
 import type { Context } from '../context.ts';
-import { stoppedNotifications } from '../decide/gates/gates.ts';
+import { stoppedNotifications } from '../decide/gates/masakari.ts';
 import { sendsHeartbeats, servicesOf } from '../decide/host/heartbeats.ts';
 import { disabledByOperator } from '../decide/recovery/baseline.ts';
 import { earlyReturnOf, newEarlyReturn } from '../decide/recovery/early-return.ts';

@@ -176,7 +176,7 @@ export async function startRefenceRound(
 	const target = { step: { host: { host, name } }, world };
 	const committed = await commitIntent(incident, target, lock, context, earlyReturn);
 	if ('failure' in committed) return notStartedResult(committed.failure);
-	const deadline = awaitsNova ? 0 : committed.deadline;
-	const round = { openedAt: earlyReturn.opened_at, round: earlyReturn.round, deadline };
+	const commitExpiresAt = awaitsNova ? 0 : committed.commitExpiresAt;
+	const round = { openedAt: earlyReturn.opened_at, round: earlyReturn.round, commitExpiresAt };
 	return startedInOwnProcess({ kind: 'refence', host, next, vector: {}, ...round }, context);
 }

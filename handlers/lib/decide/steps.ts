@@ -8,7 +8,7 @@ import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts'
 import type { NotificationRow } from '../model/openstack.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
-import { ownNotification } from './gates/gates.ts';
+import { ownNotification } from './gates/masakari.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import { vmsRunningBefore } from './recovery/baseline.ts';
 import {
@@ -28,7 +28,7 @@ export type Step =
 	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
 	/** Force the host down in Nova before the notification. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
-	/** Power the host off, read its BMC, or block it in Ceph. Dark hosts are blocked `alongWith` it. */
+	/** Power the host off, read its BMC, or block it in Ceph. `block_after` blocks others `alongWith` it. */
 	| {
 			readonly kind: 'fence';
 			readonly host: HostFacts;
@@ -114,7 +114,7 @@ export function followUpSteps(
 }
 
 /** Returns the STARTED notifications for hosts that are back, unless our clock would misdate them. */
-export const startedNotificationSteps = (world: World): Step[] =>
+export const notifyOfReturnSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
 		? pendingStartedNotifications(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];

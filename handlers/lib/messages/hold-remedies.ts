@@ -74,7 +74,7 @@ export const diskLossRemedy = (host: HeldHost) => ({
 });
 
 /** Returns what `fencing.block_after` changes in the wording of hosts that the storm gates hold. */
-export function withDarkHosts<W extends Pick<Wording, 'outlook' | 'evidence'>>(
+export function withBlockAfterOutlook<W extends Pick<Wording, 'outlook' | 'evidence'>>(
 	wording: W,
 	dark: readonly NonNullable<HeldHostFacts['dark']>[],
 ): W {

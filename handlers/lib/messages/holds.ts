@@ -14,7 +14,7 @@ import {
 	isHealthy,
 	lastResort,
 	releaseWarning,
-	withDarkHosts,
+	withBlockAfterOutlook,
 } from './hold-remedies.ts';
 import {
 	clearOnMaintenanceText,
@@ -314,5 +314,5 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 	const outlook = isHealthy(host) ? reason : `${action}${cause ? `: ${cause}` : ''}.`;
 	const wording = { ...remedy, summary, outlook, evidence };
 	const isOnlyStorm = hold.gate === 'together' && others.length === 0;
-	return withDarkHosts(wording, isOnlyStorm && host.dark ? [host.dark] : []);
+	return withBlockAfterOutlook(wording, isOnlyStorm && host.dark ? [host.dark] : []);
 }

@@ -45,7 +45,7 @@ export const timers = {
 	 * down. Otherwise an agent that left for good would make its next crash look planned. A host on
 	 * which only a kernel answers for this long is not booting.
 	 */
-	upElsewhereThreshold: 300,
+	longRunWithoutNetwork: 300,
 	/**
 	 * Probes follow a host to a new address once the old one has not answered for this long. Until
 	 * then the new address may belong to an impostor or a clone.
@@ -255,10 +255,10 @@ export const timers = {
 	 */
 	blockLifting: 60,
 	/**
-	 * What Ceph and the forecast have shown about dark hosts counts for this long. It is renewed after
+	 * What Ceph and the forecast have shown for `block_after` counts for this long. It is renewed after
 	 * a third of that time, which leaves room for `cephTimeout`.
 	 */
-	darkHostSurveyLifetime: 90,
+	blockAfterSurveyLifetime: 90,
 	/** A capacity forecast is renewed every 10 min, and may take 25. An older one counts as none. */
 	forecastLifetime: 2400,
 

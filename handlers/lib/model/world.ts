@@ -46,7 +46,7 @@ export interface Stored {
 	/** By controller, the faults that it found with BMCs. */
 	readonly bmcs: Readonly<Record<string, Entry<BmcFaults>>>;
 	/** By controller, why it cannot notify Masakari. Absent for one that can. */
-	readonly notifiers: Readonly<Record<string, Entry<NotifyFaults>>>;
+	readonly notifyFaults: Readonly<Record<string, Entry<NotifyFaults>>>;
 	readonly incidents: Readonly<Record<string, Entry<Incident>>>;
 	readonly history: Readonly<Record<string, Entry<ClosedIncident>>>;
 	/** The other kind of history record: outages in which gates held the host until it came back. */

@@ -5,7 +5,10 @@ import * as shape from '../shape.ts';
 import { parserOf } from './parse.ts';
 
 /** A round of fencing that is committed to KV. */
-export type FencingJob = shape.TypeOf<typeof jobShape>;
+export type FencingJob = Omit<shape.TypeOf<typeof jobShape>, 'deadline'> & {
+	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
+	readonly commitExpiresAt: number;
+};
 
 const jobShape = shape.object({
 	/**
@@ -24,7 +27,7 @@ const jobShape = shape.object({
 	alongWith: shape.optional(
 		shape.listOf(shape.object({ host: shape.name, openedAt: shape.time, round: shape.count })),
 	),
-	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
+	/** Compat 0.5.0: `commitExpiresAt`. During an upgrade, one release starts the other's process. */
 	deadline: shape.time,
 });
 
@@ -36,5 +39,19 @@ const inputShape = shape.object({
 });
 
 /** The stdin of `fence-host`. */
-export type FencingInput = shape.TypeOf<typeof inputShape>;
-export const parseFencingInput = parserOf('fencing-input', inputShape);
+export type FencingInput = Omit<shape.TypeOf<typeof inputShape>, 'job'> & {
+	readonly job: FencingJob;
+};
+
+const parseInput = parserOf('fencing-input', inputShape);
+
+export function parseFencingInput(json: unknown, source: string): FencingInput {
+	const input = parseInput(json, source);
+	const { deadline, ...job } = input.job;
+	return { ...input, job: { ...job, commitExpiresAt: deadline } };
+}
+
+export function fencingInputText(input: FencingInput): string {
+	const { commitExpiresAt, ...job } = input.job;
+	return JSON.stringify({ ...input, job: { ...job, deadline: commitExpiresAt } });
+}

@@ -146,7 +146,7 @@ function problemBlocks(findings: readonly Finding[], { world }: Plan, showAll: b
 	const problems = groupFindings(findings);
 	const own = problems.find(({ first }) => first.code === 'masakari-unreadable');
 	for (const [name] of otherViews(world))
-		if (world.stored.notifiers[name]?.value.faults.length) own?.others.push(name);
+		if (world.stored.notifyFaults[name]?.value.faults.length) own?.others.push(name);
 	if (showAll) return problems.map((problem) => problemBlock(problem, true));
 	const distinct = problems.filter(
 		({ first }) => !own || first.code !== 'controller-cannot-notify',
@@ -181,8 +181,7 @@ function hasLessAccessThanChecks({ self, stored, reads, masakari }: Plan['world'
 	const missesNetwork = Object.entries(reads).some(
 		([network, { ok }]) => !ok && checkReadErrors[network] === null,
 	);
-	// `notifiers` has an entry only for a controller that cannot notify Masakari.
-	return missesNetwork || (masakari?.ok === false && !stored.notifiers[self]);
+	return missesNetwork || (masakari?.ok === false && !stored.notifyFaults[self]);
 }
 
 /** Describes the most recent outage that has ended. */

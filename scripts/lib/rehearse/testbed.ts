@@ -8,9 +8,10 @@ import { bmcFaultsCodec } from '#core/schema/kv/codecs/bmc-faults.ts';
 import { closedIncidentCodec } from '#core/schema/kv/codecs/incident.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
-import { Cloud, type Controller } from '../simulator/cloud.ts';
+import { Cloud } from '../simulator/cloud.ts';
 import type { MachineState } from '../simulator/machine.ts';
 import { Programs } from '../simulator/programs.ts';
+import type { Controller } from '../simulator/scheduler.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 
 export interface InjectedEvent {

@@ -59,14 +59,14 @@ export function idleSeconds(current: Plan): number {
  */
 export function eventCausesOf(current: Plan): string {
 	const { view, world } = current;
-	const { incidents, history, views, notifiers } = world.stored;
+	const { incidents, history, views, notifyFaults } = world.stored;
 	const hasJustReturned = [...view.hosts.values()].some(
 		(state) =>
 			(world.uptime - (returnedAt(state) ?? -Infinity)) * 1000 < 2 * world.settings.confirmMs,
 	);
 	return [
 		decidePipelineFindings(current).map(({ code, level, host }) => `${code} ${level} ${host}`),
-		[incidents, history, notifiers].flatMap(Object.values).map(({ index }) => index),
+		[incidents, history, notifyFaults].flatMap(Object.values).map(({ index }) => index),
 		Object.values(views).map(({ value }) => Object.values(value.networkErrors)),
 		hasJustReturned && world.uptime,
 	].join();

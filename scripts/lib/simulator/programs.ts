@@ -19,9 +19,10 @@ import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { incidentKey } from '#core/store.ts';
 import type { Command } from '../cli/command.ts';
 import { type Output, plainText } from '../cli/output.ts';
-import type { Cloud, Controller, Executable } from './cloud.ts';
+import type { Cloud } from './cloud.ts';
 import { eventCausesOf } from './idle-cycles.ts';
 import type { Process } from './process.ts';
+import type { Controller, Executable } from './scheduler.ts';
 
 type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'>;
 
@@ -92,7 +93,7 @@ export class Programs {
 		const cloud = this.#cloud;
 		return new Promise((resolve) => {
 			let result: T | null = null;
-			const process = cloud.spawn(cloud.controller(name), executable, async (context) => {
+			const process = cloud.scheduler.spawn(cloud.controller(name), executable, async (context) => {
 				result = await body(context);
 			});
 			process.onEnd(() => {
@@ -116,7 +117,11 @@ export class Programs {
 			cloud.time.after(seconds, next);
 			if (previous?.isAlive || cloud.networks.stoppedControllers.has(controller.name)) return;
 			if (cloud.skipsIdleCycles && isIdle()) return;
-			previous = cloud.spawn(controller, check, async (context) => void (await body(context)));
+			previous = cloud.scheduler.spawn(
+				controller,
+				check,
+				async (context) => void (await body(context)),
+			);
 		};
 		cloud.time.after(cloud.randomOf(`${check} ${controller.name}`).between(0, seconds), next);
 	}

@@ -267,7 +267,8 @@ function scheduleFaults(
 	}
 	for (const { controller, at } of reloads) {
 		time.at(at, () => {
-			if (cloud.reloadHubAgent(nameOf(controller))) countCoverage('second handlers');
+			if (cloud.scheduler.reloadHubAgent(cloud.controller(nameOf(controller))))
+				countCoverage('second handlers');
 		});
 	}
 }

@@ -191,7 +191,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 		views: kvEntries(contents.views),
 		runs: kvEntries(contents.runs),
 		bmcs: kvEntries(contents.bmcs),
-		notifiers: kvEntries(
+		notifyFaults: kvEntries(
 			Object.fromEntries(
 				Object.entries(contents.notifiers ?? {}).map(([name, faults]) => [
 					name,

@@ -117,16 +117,16 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 /** `GUEST_SEED` decides the delays of gossip, and the phases of the checks. */
 export async function openLab(_: TestContext, settings: LabSettings): Promise<Lab> {
 	const { monitoring, masakariWaitSeconds = 0 } = settings;
-	const isDark = monitoring === 'block-after';
+	const usesBlockAfter = monitoring === 'block-after';
 	const config = await loadConfigFor({
 		fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
 		features: [
 			...(monitoring.includes('block') ? ['block' as const] : []),
-			...(isDark ? ['block-after' as const] : []),
+			...(usesBlockAfter ? ['block-after' as const] : []),
 		],
 	});
 	const seed = Number(process.env['GUEST_SEED'] ?? 1);
-	const hosts = Array.from({ length: isDark ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
+	const hosts = Array.from({ length: usesBlockAfter ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
 	const cloud = new Cloud(seed, hosts, config.settings);
 	const silentBmcs = new Set<string>();
 	cloud.power.bmcReading = (host) => (silentBmcs.has(host) ? 'nothing' : 'on');

@@ -210,7 +210,7 @@ test('after a panic without messages it is not protected, and critical once a bo
 	const warned = await untilOnlyKernelRuns(1);
 	await setGracePeriod(null);
 	const paged = await untilOnlyKernelRuns(2);
-	assert.ok(performance.now() - panickedAt >= timersMs.upElsewhereThreshold);
+	assert.ok(performance.now() - panickedAt >= timersMs.longRunWithoutNetwork);
 	for (const { findings, protection } of [warned, paged]) {
 		assert.ok(protection.h4, 'h4 counts as protected');
 		assert.ok(!findings.some(({ code }) => code === 'agent-dead'), 'h4 is called running');

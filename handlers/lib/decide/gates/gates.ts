@@ -7,23 +7,16 @@
  * name, a heading in the runbook, and a row in `gates.test.ts`.
  */
 
-import { isUpNowhere, type Reading } from '../../model/health.ts';
 import { type Cause, codeOfGate, type GateName, gateNames, type Hold } from '../../model/hold.ts';
-import { closedIncidentsOf, isPowerOffCommitted, wasPowerOffSent } from '../../model/incident.ts';
+import { isPowerOffCommitted, wasPowerOffSent } from '../../model/incident.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { isValidNotificationName } from '../../model/names.ts';
-import type { NotificationRow } from '../../model/openstack.ts';
-import { powerOffMode } from '../../model/settings.ts';
-import { timersMs } from '../../model/timers.ts';
 import {
 	type HostFacts,
 	isClockInSync,
 	isInForce,
 	type PlanContext,
-	type Stored,
 	type World,
 } from '../../model/world.ts';
-import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
@@ -34,14 +27,14 @@ import {
 	otherViews,
 	type Votes,
 } from '../host/vote.ts';
-import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
 import { hasConfirmedBlock, isWaitingForBlock } from '../recovery/block.ts';
-import { isDarkForLongEnough } from '../recovery/dark-hosts.ts';
-import { isOwnNotification } from '../recovery/notification.ts';
+import { isReleasedByBlockAfter } from '../recovery/block-after.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
+import { masakariHold } from './masakari.ts';
 import { heartbeatHold, novaHold } from './nova.ts';
+import { quorumHold } from './quorum.ts';
 import { gapHold, hourlyLimitHold, stormHold } from './storm.ts';
 
 interface Gate {
@@ -64,7 +57,7 @@ interface Gate {
 	 * force-down and the notification. It never does for a power-off.
 	 */
 	readonly isOpenedByPowerOff?: true;
-	/** The gate is open for a host that has been dark for `fencing.block_after` (I20). */
+	/** The gate is open for a host that `fencing.block_after` has released (I20). */
 	readonly isOpenedByBlockAfter?: true;
 	/**
 	 * An operator asked for this hold, so the host's finding is only a warning, unless we
@@ -275,14 +268,14 @@ export function evaluateGates(
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const isDark = isDarkForLongEnough(facts, context);
+	const usesBlockAfter = isReleasedByBlockAfter(facts, context);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
-		if (gate.isOpenedByBlockAfter && isDark) continue;
+		if (gate.isOpenedByBlockAfter && usesBlockAfter) continue;
 		// Operators see one cause for each code.
 		if (closedGates.some((hold) => codeOfGate(hold.gate) === codeOfGate(name))) continue;
 		const cause = gate.check(facts, context);
@@ -306,44 +299,6 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
 	return { kind, key: unreadable.key, error: unreadable.error };
 }
 
-// The gate `quorum`
-
-/**
- * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
- * host or of any other. Powering off a server that is already down on the hub loses no voter.
- */
-function quorumHold(
-	{ host, vector }: HostFacts,
-	{ settings, reads, snapshots, stored }: PlanContext,
-): Cause | null {
-	const { hub, fencing } = settings;
-	if (fencing.mode !== powerOffMode) return null;
-	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
-		return { kind: 'quorum-unknown', network: hub };
-	if (vector[hub] !== 'up') return null;
-	// Gossip takes seconds to detect a power-off.
-	const isGoingOff = (voter: string) => isPowerOffCommitted(stored.incidents[voter]?.value);
-	const loss = quorumLossWithout(host, reads[hub], isGoingOff);
-	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
-}
-
-/** Returns how many servers of a network would remain without this host, if that is no quorum. */
-export function quorumLossWithout(
-	host: string,
-	reading: Reading | undefined,
-	isGoingOff = (_voter: string) => false,
-): { readonly remaining: number; readonly servers: number } | null {
-	if (!reading?.ok) return null;
-	const { liveVoters, voterCount, servers } = reading;
-	const remaining = [...liveVoters.keys()].filter(
-		(name) => name !== host && !isGoingOff(name),
-	).length;
-	// A server that the catalog has as failed may still vote.
-	const mayVote = liveVoters.has(host) || servers.has(host);
-	if (!mayVote || 2 * remaining > voterCount) return null;
-	return { remaining, servers: voterCount };
-}
-
 // The gate `outvoted`
 
 /** Returns the votes on recovering a host that is failed for this controller. */
@@ -355,77 +310,3 @@ export const votesOnRecovery = (host: string, world: World): Votes =>
 		if (state === undefined || !isLastKnownFailed(state)) return 'no';
 		return state.holds.some(({ gate }) => gates[gate].votesNo) ? 'no' : 'yes';
 	});
-
-// The gate `masakari`
-
-function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
-	const { masakari, stored, now } = context;
-	// Masakari was not read in this cycle. The plan then postpones the recovery to the next one.
-	if (masakari === null) return null;
-	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
-	if (!isValidNotificationName(name)) return { kind: 'name-refused' };
-
-	const segmentHost = masakari.hosts.get(host);
-	if (segmentHost === undefined) {
-		const names = ambiguousNames(host, masakari.hosts, context.snapshots);
-		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
-	}
-	const { segment } = segmentHost;
-	if (!segmentHost.segment_enabled) return { kind: 'segment-disabled', segment };
-
-	// Masakari must get only one notification for each outage (I2).
-	if (ownNotification(context, host)) return { kind: 'told-already' };
-	const rows = stoppedNotifications(context, host);
-	const foreignRow = hasRecoverOverride(context, host)
-		? undefined
-		: rows.find((row) => !isAccountedFor(stored, host, row));
-	// In a what-if (`what-if.ts`) the first argument describes an imagined failure, so `isReachable`
-	// and `isHealthy` evaluate the real host.
-	if (foreignRow) {
-		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
-		const { uuid, generated_time } = foreignRow;
-		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
-	}
-	if (segmentHost.on_maintenance) {
-		// The command `return` accepts only a host whose verdict is `none`.
-		const isHealthy = evaluateHost(host, context).verdict === 'none';
-		return { kind: 'out-of-service', name, segment, alive: isHealthy };
-	}
-
-	const duplicateWindowEnds = rows.map(
-		(row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000,
-	);
-	const until = Math.max(0, ...duplicateWindowEnds);
-	// A notification is dated by our clock or by Masakari's, whichever is behind.
-	const generatedAt = Math.min(now, masakari.date);
-	return until > generatedAt ? { kind: 'too-soon', until } : null;
-}
-
-/** Returns Masakari's STOPPED notifications of this host, newest first. */
-export function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host: string) {
-	if (!masakari?.ok) return [];
-	const uuid = masakari.hosts.get(host)?.uuid;
-	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
-}
-
-/**
- * Returns the notification that the open incident created in Masakari, even if its answer was lost.
- */
-export function ownNotification(
-	world: Pick<World, 'stored' | 'masakari'>,
-	host: string,
-): NotificationRow | undefined {
-	const incident = world.stored.incidents[host]?.value;
-	return (
-		incident && stoppedNotifications(world, host).find((row) => isOwnNotification(row, incident))
-	);
-}
-
-/** Whether one of our incidents, open or closed, accounts for this notification. */
-function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
-	const open = stored.incidents[host]?.value;
-	const closed = closedIncidentsOf(host, stored.history).map(([, record]) => record);
-	return [...(open ? [open] : []), ...closed].some(
-		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
-	);
-}

@@ -12,7 +12,7 @@ import {
 	shouldBeSilent,
 	storedHeartbeats,
 } from '../host/heartbeats.ts';
-import { emptiedHosts } from '../host/out-of-service.ts';
+import { evacuatedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, phaseOf } from '../host/state.ts';
@@ -26,7 +26,7 @@ export const unreachableHosts = (hosts: ReadonlyMap<string, HostFacts>): string[
 
 /** Whether any decision about these hosts depends on Nova's services. */
 export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: World): boolean {
-	const emptied = hosts.size > 0 ? emptiedHosts(world.stored) : null;
+	const evacuated = hosts.size > 0 ? evacuatedHosts(world.stored) : null;
 	return [...hosts.values()].some((facts) => {
 		const { host, verdict, vector, incident } = facts;
 		// The check `masakari` watches the heartbeats of a host that stays down after its evacuation.
@@ -40,7 +40,7 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 		// Otherwise that hold would outlast the heartbeats during a maintenance.
 		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
-		return isFailed && (!isPlannedOutage(facts) || emptied?.has(host) === true);
+		return isFailed && (!isPlannedOutage(facts) || evacuated?.has(host) === true);
 	});
 }
 
@@ -57,7 +57,7 @@ export const heartbeatHold = (facts: HostFacts, world: World): Cause | null =>
  * Whether it is too early to know that the gate `heartbeat` stays open. It takes two intervals,
  * because after an outage of Nova's message bus the hosts reconnect one by one.
  */
-export const awaitsHeartbeat = (facts: HostFacts, world: World): boolean =>
+export const awaitsMissedHeartbeats = (facts: HostFacts, world: World): boolean =>
 	world.services?.ok === true &&
 	world.heartbeats.has(facts.host) &&
 	shouldBeSilent(facts, world) &&

@@ -33,12 +33,12 @@ import type { HostState, OutageStarts } from '../../model/view.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
-import { emptiedHosts } from '../host/out-of-service.ts';
+import { evacuatedHosts } from '../host/out-of-service.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
-	hasLongBeenUpElsewhere,
+	hasLongRunWithoutNetwork,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	lastOutageStart,
@@ -85,13 +85,13 @@ function isInStorm(host: string, context: PlanContext): boolean {
 
 /**
  * Returns up to `limit` other hosts whose failures are correlated with that of `host`. Planned
- * outages do not count. An emptied host does if it fails at the same moment: it shows a switch (I18).
+ * outages do not count. An evacuated host does if it fails at the same moment: it shows a switch (I18).
  */
 function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const correlated: string[] = [];
 	for (const [name, state] of context.states) {
-		if (name === host || (state.isPlanned && !isEmptiedWitness(name, state, candidate, context)))
+		if (name === host || (state.isPlanned && !isEvacuatedWitness(name, state, candidate, context)))
 			continue;
 		const neighbour = otherHostOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
@@ -107,14 +107,14 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 	return correlated;
 }
 
-const isEmptiedWitness = (
+const isEvacuatedWitness = (
 	host: string,
 	state: HostState,
 	{ latest }: Candidate,
 	context: PlanContext,
 ) =>
 	isSimultaneous(lastOutageStart(state) ?? -Infinity, latest) &&
-	emptiedHosts(context.stored).has(host) &&
+	evacuatedHosts(context.stored).has(host) &&
 	!isPlannedOutage(evaluateHost(host, context));
 
 function candidateOf(host: string, context: PlanContext): Candidate {
@@ -123,7 +123,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const hasLostAllNetworks =
 		state !== undefined &&
 		settings.networks.every(
-			(n) => hasCatalogOutageOn(n, state) && !hasLongBeenUpElsewhere(state, n, uptime),
+			(n) => hasCatalogOutageOn(n, state) && !hasLongRunWithoutNetwork(state, n, uptime),
 		);
 	const candidate = { ...failureStartsOf(host, context), hasLostAllNetworks };
 	// If the candidate has a live agent but no reach checks, one fault can fail it and only mask its
@@ -267,7 +267,7 @@ function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, 
  *   within `stormWindow` of its failure. A proof in a storm takes longer (`stormPowerOffProof`).
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
- *   other. Neither is a blocked host, unless it was dark: only then is no power-off tried first.
+ *   other. Neither is a blocked host, except by `block_after`, which tries no power-off first.
  */
 function isExemptPowerLoss(incident: Incident, records: readonly Incident[]): boolean {
 	const { fencing, failed_at = -Infinity } = incident;

@@ -19,7 +19,7 @@ import { hasRecoverOverride } from './recover-override.ts';
 import { withSignsOfLife } from './signs-of-life.ts';
 import {
 	awaitsNotification,
-	hasLongBeenUpElsewhere,
+	hasLongRunWithoutNetwork,
 	isLastKnownFailed,
 	isSeenAlive,
 	lastState,
@@ -116,7 +116,7 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	// If gossip has the host alive and the catalog does not, the catalog is late or wrong.
 	if (node?.health === 'up' || node?.alive) return 'up';
 	if (snapshot?.left[host] !== undefined) {
-		return hasLongBeenUpElsewhere(last, network, uptime) ? 'unknown' : 'left';
+		return hasLongRunWithoutNetwork(last, network, uptime) ? 'unknown' : 'left';
 	}
 	// The result `none` means that a probe was due, but no valid one was possible (I5). A host for
 	// which no probe was due has no result, and can be down.

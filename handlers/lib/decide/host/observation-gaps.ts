@@ -78,7 +78,7 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 }
 
 /** Whether a gap has ended so recently that the network has had no time to detect a power-off. */
-export const isCatchingUp = (network: string, world: World): boolean =>
+export const hasGapJustEnded = (network: string, world: World): boolean =>
 	observationGapsOn(network, world).some(
 		({ ended }) => ended !== null && world.uptime - ended < timers.powerOffDetection,
 	);

@@ -16,7 +16,7 @@ import type { Stored, World } from '../../model/world.ts';
  * Returns the hosts whose last recovery moved all VMs, and whose return to service is not recorded.
  * Its incident may still be open.
  */
-export function emptiedHosts({ history, incidents }: Stored): ReadonlySet<string> {
+export function evacuatedHosts({ history, incidents }: Stored): ReadonlySet<string> {
 	const lastRecoveries = new Map<string, Incident & Partial<ClosedIncident>>();
 	for (const [key, { value }] of Object.entries(history)) {
 		if (value.state !== 'notified') continue;
@@ -25,15 +25,15 @@ export function emptiedHosts({ history, incidents }: Stored): ReadonlySet<string
 			lastRecoveries.set(host, value);
 	}
 	for (const [host, { value }] of Object.entries(incidents)) lastRecoveries.set(host, value);
-	const emptied = [...lastRecoveries].filter(
+	const evacuated = [...lastRecoveries].filter(
 		([, recovery]) => hasMovedAllVms(recovery) && recovery.served_at === undefined,
 	);
-	return new Set(emptied.map(([host]) => host));
+	return new Set(evacuated.map(([host]) => host));
 }
 
 /**
  * An operator can return a host without our command, in Nova, in Masakari or in both. So a cycle
- * reads them, and lists its VMs, if an emptied host fails. While Nova is away, it may have some (I17).
+ * reads them, and lists its VMs, if an evacuated host fails. While Nova is away, it may have some (I17).
  */
 export function isOutOfService(host: string, { stored, masakari, services }: World): boolean {
 	if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;
@@ -41,5 +41,5 @@ export function isOutOfService(host: string, { stored, masakari, services }: Wor
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
 	const watch = stored.annotations['vm-watch'][host]?.value;
-	return !watch?.running.length && emptiedHosts(stored).has(host);
+	return !watch?.running.length && evacuatedHosts(stored).has(host);
 }

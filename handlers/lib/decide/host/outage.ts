@@ -78,7 +78,7 @@ export function outageIndexes(
 }
 
 /** Returns only those outages that an index identifies. */
-export const datedOutages = (outages: Outages): Record<string, number> =>
+export const outagesWithIndex = (outages: Outages): Record<string, number> =>
 	Object.fromEntries(
 		Object.entries(outages).filter(
 			(entry): entry is [string, number] => typeof entry[1] === 'number',
@@ -112,7 +112,7 @@ export const markAllRegained = (outage: Outages): Outages =>
 	Object.fromEntries(Object.keys(outage).map((network) => [network, 'regained']));
 
 /** Returns an entry for each network where the host is not up: its index, or else `undated`. */
-export function withUndatedOutagesMarked(outage: Outages, vector: Vector): Outages {
+export function withMissingIndexesMarked(outage: Outages, vector: Vector): Outages {
 	const notUp = Object.keys(vector).filter((network) => vector[network] !== 'up');
 	return Object.fromEntries(notUp.map((network) => [network, outage[network] ?? 'undated']));
 }

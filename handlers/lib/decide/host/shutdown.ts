@@ -49,6 +49,6 @@ export function isOwnShutdownOver(world: World): boolean {
 export function isUnhealthyAfterOwnShutdown({ host, verdict }: HostFacts, world: World): boolean {
 	const { who, at = Infinity } = world.stored.maintenance[host]?.value ?? {};
 	const hasBooted =
-		world.uptime >= timers.upElsewhereThreshold && world.now - at > world.uptime * 1000;
+		world.uptime >= timers.longRunWithoutNetwork && world.now - at > world.uptime * 1000;
 	return host === world.self && who === shutdownAuthor && hasBooted && verdict !== 'none';
 }

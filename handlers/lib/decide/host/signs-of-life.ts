@@ -14,7 +14,7 @@ import type { HostFacts, World } from '../../model/world.ts';
 import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasMissedHeartbeats, hasRecentHeartbeat } from './heartbeats.ts';
 import { reachCheckPasses } from './reach-checks.ts';
-import { hasLongBeenUpElsewhere } from './state.ts';
+import { hasLongRunWithoutNetwork } from './state.ts';
 
 /**
  * Returns the networks on which only a kernel answers: no agent runs on the host, and Nova receives
@@ -33,7 +33,7 @@ function networksWithOnlyKernel(host: string, consulVector: Vector, world: World
 export const isStuckInKernel = (
 	{ onlyKernelOn, last }: Pick<HostFacts, 'onlyKernelOn' | 'last'>,
 	{ uptime }: World,
-): boolean => onlyKernelOn.some((network) => hasLongBeenUpElsewhere(last, network, uptime));
+): boolean => onlyKernelOn.some((network) => hasLongRunWithoutNetwork(last, network, uptime));
 
 /**
  * Corrects Consul's vector. A network becomes `up` if a sign of life counts there. It becomes

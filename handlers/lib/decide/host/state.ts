@@ -127,13 +127,13 @@ function atBoot(status: Status): Status {
 	return status.kind === 'unseen' ? status : { kind: 'alive', since: 0 };
 }
 
-/** Whether the host has been running without this network for `timers.upElsewhereThreshold`. */
-export function hasLongBeenUpElsewhere(
+/** Whether the host has been running without this network for `timers.longRunWithoutNetwork`. */
+export function hasLongRunWithoutNetwork(
 	last: HostState | undefined,
 	network: string,
 	uptime: number,
 ): boolean {
-	return uptime - (last?.runsWithout[network] ?? uptime) >= timers.upElsewhereThreshold;
+	return uptime - (last?.runsWithout[network] ?? uptime) >= timers.longRunWithoutNetwork;
 }
 
 /**

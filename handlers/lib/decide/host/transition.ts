@@ -18,13 +18,13 @@ import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts
 import { hasVanished } from '../network/snapshot.ts';
 import { hasRecentHeartbeat } from './heartbeats.ts';
 import { observationGapsOn } from './observation-gaps.ts';
-import { emptiedHosts, isOutOfService } from './out-of-service.ts';
+import { evacuatedHosts, isOutOfService } from './out-of-service.ts';
 import {
 	isNewOutage,
 	markAllRegained,
 	outageIndexes,
 	wasReachableSinceLastCycle,
-	withUndatedOutagesMarked,
+	withMissingIndexesMarked,
 } from './outage.ts';
 import { keptPowerSeries } from './power.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
@@ -33,7 +33,7 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	hasLongBeenUpElsewhere,
+	hasLongRunWithoutNetwork,
 	isFailedOrCoolingDown,
 	isHeldBy,
 	isSeenAlive,
@@ -88,7 +88,7 @@ function aliveState(facts: HostFacts, world: World): HostState {
 	const since = backSince(facts, world);
 	// Only a failure that counts in the storm gate is followed by a cooldown.
 	const isPlanned = last?.isPlanned === true;
-	const failure = isPlanned && !emptiedHosts(world.stored).has(host) ? null : lastFailure(last);
+	const failure = isPlanned && !evacuatedHosts(world.stored).has(host) ? null : lastFailure(last);
 	if (failure === null) return { ...state, status: { kind: 'alive', since } };
 	const outages = recentlyLostNetworks(facts, world);
 	return { ...state, status: { kind: 'cooldown', since, failure }, outages, isPlanned };
@@ -138,7 +138,7 @@ function failedState(facts: HostFacts, world: World): HostState {
 			(isPlannedOutage(facts) || isOutOfService(facts.host, world)),
 		outages: {
 			...recentlyLostNetworks(facts, world),
-			...withUndatedOutagesMarked(indexes, vector),
+			...withMissingIndexesMarked(indexes, vector),
 		},
 	};
 
@@ -285,7 +285,7 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 
 /**
  * Returns for each network that the host left or lost since when it has been up on another, or has
- * run only a kernel. An entry that has lasted `timers.upElsewhereThreshold` stays even if the host
+ * run only a kernel. An entry that has lasted `timers.longRunWithoutNetwork` stays even if the host
  * then goes down.
  */
 function lostNetworksSince(facts: HostFacts, world: World) {
@@ -303,13 +303,13 @@ function lostNetworksSince(facts: HostFacts, world: World) {
 	// shutdown. It then does not count as running, so no new entry begins.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
-		(network) => isRunning || hasLongBeenUpElsewhere(last, network, uptime),
+		(network) => isRunning || hasLongRunWithoutNetwork(last, network, uptime),
 	);
 	// A host that has rejoined is not shutting down, so a leave that remains is an old one at once.
 	const hasRejoined = isRunning && facts.verdict === 'none' && last && isHeldBy(last, 'leaving');
 	const sinceOn = (network: string) =>
 		hasRejoined && left.includes(network)
-			? Math.max(0, uptime - timers.upElsewhereThreshold)
+			? Math.max(0, uptime - timers.longRunWithoutNetwork)
 			: (last?.runsWithout[network] ?? uptime);
 	return Object.fromEntries([...lost, ...onlyKernelOn].map((n) => [n, sinceOn(n)]));
 }

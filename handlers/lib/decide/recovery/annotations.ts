@@ -78,7 +78,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		),
 		...outdatedOfKind(
 			'dark-hosts',
-			({ at }) => Math.abs(now - at) < timersMs.darkHostSurveyLifetime + blockAfterMs,
+			({ at }) => Math.abs(now - at) < timersMs.blockAfterSurveyLifetime + blockAfterMs,
 		),
 		// An event that sums up the recovery may still follow, and names its power-offs.
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {

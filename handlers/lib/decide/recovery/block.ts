@@ -28,7 +28,7 @@ import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { snapshotLists } from '../network/snapshot.ts';
 import { vmsRunningBefore } from './baseline.ts';
 import { hostIpIn, isDownForBlock } from './block-address.ts';
-import { isDarkForLongEnough } from './dark-hosts.ts';
+import { isReleasedByBlockAfter } from './block-after.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
 
 export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
@@ -65,7 +65,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
 function isBlockCandidate(facts: HostFacts, world: World): boolean {
-	if (isDarkForLongEnough(facts, world)) return true;
+	if (isReleasedByBlockAfter(facts, world)) return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
 		return false;

@@ -4,7 +4,7 @@
  */
 
 import { WriteError } from '../../errors.ts';
-import type { FencingInput } from '../../schema/fencing-job.ts';
+import { type FencingInput, fencingInputText } from '../../schema/fencing-job.ts';
 import { ownProgram } from '../own-program.ts';
 
 /** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
@@ -23,7 +23,7 @@ export async function startFencingProcess(
 		stdio: ['pipe', 'ignore', 'ignore'],
 	});
 	child.stdin.on('error', () => {});
-	child.stdin.end(JSON.stringify(input));
+	child.stdin.end(fencingInputText(input));
 	let timer: NodeJS.Timeout | undefined;
 	const failure = await new Promise<string | null>((resolve) => {
 		timer = setTimeout(resolve, waitMs, null);

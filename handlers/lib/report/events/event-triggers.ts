@@ -212,7 +212,7 @@ function controllerTriggers(world: World): EventTrigger[] {
 		...controllersWithoutView(world).map((controller) =>
 			controllerProblemTrigger(finding('controller-silent', 1, { controller }), controller),
 		),
-		...firstAffected((name) => stored.notifiers[name]?.value.faults[0]).map(
+		...firstAffected((name) => stored.notifyFaults[name]?.value.faults[0]).map(
 			({ level, why: facts }) =>
 				controllerProblemTrigger(finding('controller-cannot-notify', level, facts)),
 		),

@@ -27,9 +27,9 @@ import { mayBeFenced } from '../../decide/recovery/block.ts';
 import { isBlockable } from '../../decide/recovery/block-address.ts';
 import {
 	blockAfterEnd,
-	darkHostObjection,
-	earlyDarkHostObjection,
-} from '../../decide/recovery/dark-hosts.ts';
+	blockAfterObjection,
+	earlyBlockAfterObjection,
+} from '../../decide/recovery/block-after.ts';
 import type { Finding, HeldHostFacts } from '../../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../../model/health.ts';
 import { decideVerdict } from '../../model/matrix.ts';
@@ -52,7 +52,7 @@ function isLeftToPeer({ gate }: HostState['holds'][number], world: World): boole
 	const withoutNova = controllersWithoutNova(world);
 	const isOwnFault = gate === 'clock' || (gate === 'nova' && withoutNova.includes(world.self));
 	const canReport = (name: string) =>
-		!world.stored.notifiers[name]?.value.faults.length && !withoutNova.includes(name);
+		!world.stored.notifyFaults[name]?.value.faults.length && !withoutNova.includes(name);
 	return isOwnFault && otherViews(world).some(([name]) => canReport(name));
 }
 
@@ -140,7 +140,7 @@ function undecidedHostLevel(
 	const isUpNowhere = Object.entries(vector).every(([network, health]) => {
 		const mayBeLagging = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
 		// A refusal shows only a kernel, and a boot would be over by now (I15).
-		if (probes[network]?.get(host) === 'refused' && unknownForMs >= timersMs.upElsewhereThreshold)
+		if (probes[network]?.get(host) === 'refused' && unknownForMs >= timersMs.longRunWithoutNetwork)
 			return true;
 		return health !== 'up' && !(health === 'unknown' && mayBeLagging && isRecent);
 	});
@@ -159,11 +159,14 @@ function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }
 export const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
-function darkFactsOf(facts: HostFacts, world: World): Pick<HeldHostFacts, 'dark'> {
+function blockAfterFactsOf(facts: HostFacts, world: World): Pick<HeldHostFacts, 'dark'> {
 	const { host } = facts;
 	const end = blockAfterEnd(facts, world);
 	if (end === null) return {};
-	const objection = (world.uptime < end ? earlyDarkHostObjection : darkHostObjection)(host, world);
+	const objection = (world.uptime < end ? earlyBlockAfterObjection : blockAfterObjection)(
+		host,
+		world,
+	);
 	// Rounded up to the minute, since a check's output must not change with each run.
 	const at = Math.ceil((world.now + (end - world.uptime) * 1000) / 60_000) * 60_000;
 	return { dark: { at, objection } };
@@ -185,7 +188,7 @@ export function remedyFactsOf(
 		...(isForgettable(host, world) && { gone: true }),
 		...(answeringOldAddress(facts, world) && { answers: true }),
 		...(isBlockable(host, world) && { blockable: true }),
-		...darkFactsOf(facts, world),
+		...blockAfterFactsOf(facts, world),
 	};
 }
 
@@ -278,7 +281,7 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	}
 	if (facts.onlyKernelOn.length > 0) {
 		// A controller's reboot restarts its count of that time, but keeps the date of the failure.
-		const isOld = world.now - (failedAtMs(hostState) ?? Infinity) >= timersMs.upElsewhereThreshold;
+		const isOld = world.now - (failedAtMs(hostState) ?? Infinity) >= timersMs.longRunWithoutNetwork;
 		const isLate = isStuckInKernel(facts, world) || (isOld && pausesInForce(world).length === 0);
 		const level = isLate && !maintenance ? 2 : 1;
 		return finding('only-kernel-runs', level, { name, networks: facts.onlyKernelOn });

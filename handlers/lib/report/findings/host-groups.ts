@@ -11,7 +11,7 @@ import { mayOmitFlappingHosts } from '../../decide/host/flapping.ts';
 import { graceStartOf } from '../../decide/host/state.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { sameFindingWording, stormWording } from '../../messages/groups.ts';
-import { withDarkHosts } from '../../messages/hold-remedies.ts';
+import { withBlockAfterOutlook } from '../../messages/hold-remedies.ts';
 import { reworded } from '../../messages/parts.ts';
 import type { Finding, GroupFacts } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
@@ -195,7 +195,7 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	const dark = members.flatMap(({ why: facts }) => ('dark' in facts && facts.dark) || []);
 	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan) };
 	const wording = isStorm
-		? withDarkHosts(stormWording(group, worst, readings, situation), dark)
+		? withBlockAfterOutlook(stormWording(group, worst, readings, situation), dark)
 		: sameFindingWording(group, worst, situation);
 	return { ...reworded(worst, wording), host: null, group };
 }

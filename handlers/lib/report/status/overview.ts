@@ -26,7 +26,7 @@ function peerFindings({ world }: Plan): Finding[] {
 		finding('controller-silent', 1, { controller }),
 	);
 	for (const [controller, { networkErrors, yielding }] of otherViews(world)) {
-		for (const error of stored.notifiers[controller]?.value.faults ?? []) {
+		for (const error of stored.notifyFaults[controller]?.value.faults ?? []) {
 			findings.push(finding('controller-cannot-notify', 1, { controller, error }));
 		}
 		for (const [network, error] of Object.entries(networkErrors)) {

@@ -53,7 +53,9 @@ function cloudWideReason(
 	}
 	const [stuck] = stuckLockFindings(world, kvPrefix);
 	if (stuck) return { reason: 'lock', ...stuck };
-	const peerFaults = otherViews(world).map(([name]) => stored.notifiers[name]?.value.faults ?? []);
+	const peerFaults = otherViews(world).map(
+		([name]) => stored.notifyFaults[name]?.value.faults ?? [],
+	);
 	const [fault] = faults;
 	const canAnyPeerNotify = peerFaults.some((faultsOfPeer) => faultsOfPeer.length === 0);
 	return fault === undefined || canAnyPeerNotify ? null : { reason: 'notifiers', ...fault };

@@ -120,7 +120,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		views: folder('controllers', parseView),
 		runs: folder('handlers', parseHandlerRuns),
 		bmcs: folder('bmcs', parseBmcFaults),
-		notifiers: folder('notifiers', parseNotifier),
+		notifyFaults: folder('notifiers', parseNotifier),
 		incidents: folder('hosts', parseIncident),
 		history,
 		held,

@@ -1,6 +1,6 @@
 /** Decides whether `hostmonitor fence --test` may power a host off. It is pure. */
 
-import { quorumLossWithout } from '#core/decide/gates/gates.ts';
+import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { awaitsNotification } from '#core/decide/host/state.ts';
 import type { PowerReading } from '#core/decide/recovery/fencing.ts';

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { quorumLossWithout } from '#core/decide/gates/gates.ts';
+import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import {
 	type AgentResponses,
 	alive,

@@ -1,14 +1,14 @@
 /**
  * Stores for all controllers what `fencing.block_after` depends on: when the BMCs of held hosts last
  * answered, and what Ceph and the capacity forecast say about the hosts whose time has ended.
- * The rules are in `decide/recovery/dark-hosts.ts`.
+ * The rules are in `decide/recovery/block-after.ts`.
  */
 
 import type { Context } from '../context.ts';
 import { isHeldByStormGates } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { hostIpIn } from '../decide/recovery/block-address.ts';
-import { blockAfterEnd, hasAnsweringBmc, surveyOf } from '../decide/recovery/dark-hosts.ts';
+import { blockAfterEnd, hasAnsweringBmc, surveyOf } from '../decide/recovery/block-after.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
 import { timersMs } from '../model/timers.ts';
@@ -37,11 +37,11 @@ async function readObjections(hosts: readonly string[], world: World, context: C
 	return Object.fromEntries(hosts.map((host) => [host, objectionTo(host)]));
 }
 
-export async function surveyDarkHosts({ hosts, world }: Plan, context: Context): Promise<void> {
+export async function surveyForBlockAfter({ hosts, world }: Plan, context: Context): Promise<void> {
 	const { settings, stored, uptime, now } = world;
 	const { block: network = '', blockAfterMs } = settings.fencing;
 	const last = surveyOf(world);
-	const isRecent = Math.abs(now - (last?.at ?? 0)) < timersMs.darkHostSurveyLifetime / 3;
+	const isRecent = Math.abs(now - (last?.at ?? 0)) < timersMs.blockAfterSurveyLifetime / 3;
 	if (blockAfterMs === undefined || isRecent) return;
 	const hostsThat = (matches: (facts: HostFacts) => boolean) =>
 		[...hosts.values()].filter(matches).map(({ host }) => host);

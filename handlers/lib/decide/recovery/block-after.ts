@@ -1,9 +1,9 @@
 /**
- * `fencing.block_after` (I20). A host is "dark" if it is down on all networks, and its BMC does not
+ * `fencing.block_after` (I20) is for a host that is down on all networks, and whose BMC does not
  * answer. Silence cannot tell a rack without power from one behind a dead switch, but a block in Ceph
- * makes both safe to evacuate. So once a host has been dark for that long, the gates against mass
+ * makes both safe to evacuate. So once this has lasted for that long, the gates against mass
  * evacuations open for it, unless there is a sign that it still serves or that its VMs could not run
- * elsewhere. What needs Ceph or the forecast is stored by `act/survey-dark-hosts.ts`.
+ * elsewhere. What needs Ceph or the forecast is stored by `act/survey-for-block-after.ts`.
  *
  * Times are seconds since boot.
  */
@@ -79,23 +79,23 @@ function novaObjection(host: string, world: World): string | null {
 
 function surveyObjection(host: string, world: World): string | null {
 	const survey = surveyOf(world);
-	const isFresh = survey && Math.abs(world.now - survey.at) <= timersMs.darkHostSurveyLifetime;
+	const isFresh = survey && Math.abs(world.now - survey.at) <= timersMs.blockAfterSurveyLifetime;
 	const objection = isFresh ? survey.objections[host] : undefined;
 	return objection === undefined ? reasons.cephNotQueried : objection;
 }
 
 /** Returns the objections that can be known before `block_after` ends. */
-export const earlyDarkHostObjection = (host: string, world: World): string | null =>
+export const earlyBlockAfterObjection = (host: string, world: World): string | null =>
 	tooManyHostsDown(world) ?? addressObjection(host, world);
 
 /** Returns why a host is not blocked although `block_after` has ended, or null if it is. */
-export const darkHostObjection = (host: string, world: World): string | null =>
-	earlyDarkHostObjection(host, world) ??
+export const blockAfterObjection = (host: string, world: World): string | null =>
+	earlyBlockAfterObjection(host, world) ??
 	novaObjection(host, world) ??
 	surveyObjection(host, world) ??
 	(bmcAnswers(host, world).length === 0 ? reasons.bmcNotRead : null);
 
 /** Whether the host may be blocked and reported, although it has failed with others. */
-export const isDarkForLongEnough = (facts: HostFacts, world: World): boolean =>
+export const isReleasedByBlockAfter = (facts: HostFacts, world: World): boolean =>
 	world.uptime >= (blockAfterEnd(facts, world) ?? Infinity) &&
-	darkHostObjection(facts.host, world) === null;
+	blockAfterObjection(facts.host, world) === null;

@@ -1,0 +1,85 @@
+/** The gate `masakari`: would Masakari accept a notification, and does it have one already (I2)? */
+
+import { isUpNowhere } from '../../model/health.ts';
+import type { Cause } from '../../model/hold.ts';
+import { closedIncidentsOf } from '../../model/incident.ts';
+import { isValidNotificationName } from '../../model/names.ts';
+import type { NotificationRow } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { hasRecoverOverride } from '../host/recover-override.ts';
+import { ambiguousNames } from '../network/host-match.ts';
+import { isOwnNotification } from '../recovery/notification.ts';
+
+export function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
+	const { masakari, stored, now } = context;
+	// Masakari was not read in this cycle. The plan then postpones the recovery to the next one.
+	if (masakari === null) return null;
+	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
+	if (!isValidNotificationName(name)) return { kind: 'name-refused' };
+
+	const segmentHost = masakari.hosts.get(host);
+	if (segmentHost === undefined) {
+		const names = ambiguousNames(host, masakari.hosts, context.snapshots);
+		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
+	}
+	const { segment } = segmentHost;
+	if (!segmentHost.segment_enabled) return { kind: 'segment-disabled', segment };
+
+	// Masakari must get only one notification for each outage (I2).
+	if (ownNotification(context, host)) return { kind: 'told-already' };
+	const rows = stoppedNotifications(context, host);
+	const foreignRow = hasRecoverOverride(context, host)
+		? undefined
+		: rows.find((row) => !isAccountedFor(stored, host, row));
+	// In a what-if (`what-if.ts`) the first argument describes an imagined failure, so `isReachable`
+	// and `isHealthy` evaluate the real host.
+	if (foreignRow) {
+		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
+		const { uuid, generated_time } = foreignRow;
+		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
+	}
+	if (segmentHost.on_maintenance) {
+		// The command `return` accepts only a host whose verdict is `none`.
+		const isHealthy = evaluateHost(host, context).verdict === 'none';
+		return { kind: 'out-of-service', name, segment, alive: isHealthy };
+	}
+
+	const duplicateWindowEnds = rows.map(
+		(row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000,
+	);
+	const until = Math.max(0, ...duplicateWindowEnds);
+	// A notification is dated by our clock or by Masakari's, whichever is behind.
+	const generatedAt = Math.min(now, masakari.date);
+	return until > generatedAt ? { kind: 'too-soon', until } : null;
+}
+
+/** Returns Masakari's STOPPED notifications of this host, newest first. */
+export function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host: string) {
+	if (!masakari?.ok) return [];
+	const uuid = masakari.hosts.get(host)?.uuid;
+	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
+}
+
+/**
+ * Returns the notification that the open incident created in Masakari, even if its answer was lost.
+ */
+export function ownNotification(
+	world: Pick<World, 'stored' | 'masakari'>,
+	host: string,
+): NotificationRow | undefined {
+	const incident = world.stored.incidents[host]?.value;
+	return (
+		incident && stoppedNotifications(world, host).find((row) => isOwnNotification(row, incident))
+	);
+}
+
+/** Whether one of our incidents, open or closed, accounts for this notification. */
+function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
+	const open = stored.incidents[host]?.value;
+	const closed = closedIncidentsOf(host, stored.history).map(([, record]) => record);
+	return [...(open ? [open] : []), ...closed].some(
+		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
+	);
+}

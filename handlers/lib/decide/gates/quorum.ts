@@ -1,0 +1,43 @@
+/** The gate `quorum`: no host is powered off if the hub needs its Consul server (I11). */
+
+import type { Reading } from '../../model/health.ts';
+import type { Cause } from '../../model/hold.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
+import { powerOffMode } from '../../model/settings.ts';
+import type { HostFacts, PlanContext } from '../../model/world.ts';
+
+/**
+ * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
+ * host or of any other. Powering off a server that is already down on the hub loses no voter.
+ */
+export function quorumHold(
+	{ host, vector }: HostFacts,
+	{ settings, reads, snapshots, stored }: PlanContext,
+): Cause | null {
+	const { hub, fencing } = settings;
+	if (fencing.mode !== powerOffMode) return null;
+	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
+		return { kind: 'quorum-unknown', network: hub };
+	if (vector[hub] !== 'up') return null;
+	// Gossip takes seconds to detect a power-off.
+	const isGoingOff = (voter: string) => isPowerOffCommitted(stored.incidents[voter]?.value);
+	const loss = quorumLossWithout(host, reads[hub], isGoingOff);
+	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
+}
+
+/** Returns how many servers of a network would remain without this host, if that is no quorum. */
+export function quorumLossWithout(
+	host: string,
+	reading: Reading | undefined,
+	isGoingOff = (_voter: string) => false,
+): { readonly remaining: number; readonly servers: number } | null {
+	if (!reading?.ok) return null;
+	const { liveVoters, voterCount, servers } = reading;
+	const remaining = [...liveVoters.keys()].filter(
+		(name) => name !== host && !isGoingOff(name),
+	).length;
+	// A server that the catalog has as failed may still vote.
+	const mayVote = liveVoters.has(host) || servers.has(host);
+	if (!mayVote || 2 * remaining > voterCount) return null;
+	return { remaining, servers: voterCount };
+}
