@@ -1,7 +1,7 @@
 /**
  * `npm run trace` records the golden trace anew, after an intended change of behaviour.
  * `npm run trace -- TEXT` records nothing, and prints every event of the scenarios that have TEXT
- * in their names.
+ * in their names. With `--hashes` it prints a hash of those events instead, to compare two commits.
  */
 
 import { writeFile } from 'node:fs/promises';

@@ -2,11 +2,12 @@
  * Prints the trace of the scenarios: every KV write, probe, POST, power-off and log line, with its
  * virtual time. `golden-trace.ts` bundles and runs this file.
  *
- * Without an argument it prints a summary of each scenario, which is the content of the golden
- * file. With an argument it prints every event of the scenarios that have this text in their names.
+ * Without an argument it prints the actions of each scenario, which are the content of the golden
+ * file. `record-trace.ts` describes the arguments.
  */
 
 import { createHash } from 'node:crypto';
+import { parseArgs } from 'node:util';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import type { Action } from '#cli/simulator/journal.ts';
 import { runScenario, scenarios } from './scenarios.ts';
@@ -61,25 +62,30 @@ function record(cloud: Cloud, events: TraceEvent[]): void {
 const lineOf = ({ time, kind, subject, details }: TraceEvent): string =>
 	`${time} ${kind} ${subject} ${details}`;
 
-/** A hash of all events, followed by what a reviewer needs to judge a change of that hash. */
-function summarize(events: readonly TraceEvent[]): string {
+function hashOf(events: readonly TraceEvent[]): string {
 	const hash = createHash('sha256');
 	for (const event of events) hash.update(`${lineOf(event)}\n`);
-	const count = (wanted: TraceEvent['kind']) => events.filter(({ kind }) => kind === wanted).length;
-	const actions = events
-		.filter(({ kind }) => !['kv', 'probe', 'log'].includes(kind))
-		.map(({ time, kind, subject }) => `${kind} ${subject} at ${time.toFixed(1)}`);
-	const counts = [`${count('kv')} KV writes`, `${count('probe')} probes`];
-	return `${hash.digest('hex').slice(0, 16)} ${[...counts, ...actions].join(', ')}`;
+	return hash.digest('hex').slice(0, 16);
 }
 
-const [, , filter] = process.argv;
+const actionsOf = (events: readonly TraceEvent[]): string =>
+	events
+		.filter(({ kind }) => !['kv', 'probe', 'log'].includes(kind))
+		.map(({ time, kind, subject }) => `${kind} ${subject} at ${time.toFixed(1)}`)
+		.join(', ') || 'no action';
+
+const { values, positionals } = parseArgs({
+	options: { hashes: { type: 'boolean' } },
+	allowPositionals: true,
+});
+const [filter] = positionals;
 for (const scenario of scenarios.filter(({ name }) => name.includes(filter ?? ''))) {
 	console.log(scenario.name);
 	for (const run of runs) {
 		const events: TraceEvent[] = [];
 		await runScenario(scenario, run, (cloud) => record(cloud, events));
-		console.log(`\trun ${run}: ${summarize(events)}`);
-		if (filter !== undefined) for (const event of events) console.log(`\t\t${lineOf(event)}`);
+		console.log(`\trun ${run}: ${values.hashes ? hashOf(events) : actionsOf(events)}`);
+		if (filter === undefined || values.hashes) continue;
+		for (const event of events) console.log(`\t\t${lineOf(event)}`);
 	}
 }
