@@ -31,7 +31,8 @@ import { type Cloud, computeNames, type Host, startCloud } from '#test/support/c
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
-import { filesBelow, upgradeSources } from './release.ts';
+import { filesBelow } from './release.ts';
+import { upgradeSources } from './upgrade-sources.ts';
 
 interface Release {
 	readonly version: string;
