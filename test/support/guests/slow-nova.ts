@@ -1,7 +1,7 @@
 /** Makes Nova's API as slow for the controllers as that of a busy cloud, on any machine. */
 
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { execa } from 'execa';
 import type { Site } from '../openstack/service.ts';
 
@@ -11,7 +11,9 @@ import type { Site } from '../openstack/service.ts';
  */
 export async function slowDownNova(site: Site, delayMs: number): Promise<() => Promise<void>> {
 	const [host, port] = [site.address, site.port('nova')];
+	const clients: Socket[] = [];
 	const proxy = createServer((client) => {
+		clients.push(client);
 		const nova = connect({ host, port });
 		client.on('data', (bytes) => setTimeout(() => nova.write(bytes), delayMs));
 		nova.pipe(client);
@@ -25,5 +27,8 @@ export async function slowDownNova(site: Site, delayMs: number): Promise<() => P
 	return async () => {
 		await execa('nft', ['delete', 'table', 'ip', 'slow']);
 		proxy.close();
+		// Without the rule no packet reaches these connections, so they would never end, and neither
+		// would this process.
+		for (const client of clients) client.destroy();
 	};
 }
