@@ -1,10 +1,11 @@
-/** `npm test`: chooses suites from `suites/table.ts`, sets them up, and runs them side by side. */
+/** `npm test`: chooses suites from `support/suites/table.ts`, sets them up, and runs them side by side. */
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
+import { root } from '#cli/repository.ts';
 import { messageOf } from '#core/errors.ts';
 import { runSideBySide } from './support/suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from './support/suites/select.ts';
@@ -15,13 +16,12 @@ import { suites } from './support/suites/table.ts';
 const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
 
   SUITE…         these suites; by default the fast ones, which need no root
-  --changed REF  the suites that cover what differs from the git revision REF
+  --changed REF  the suites of CI that cover what differs from the git revision REF
   --ci           what .ci/run runs on every commit
   --all          every suite, in full
   --list         print the suites instead of running them; alone, it prints all
   -- ARGUMENT…   passed on to the suite, if only one is chosen`;
 
-const root = resolve(import.meta.dirname, '..');
 const logs = join(root, '.cache/logs');
 /** How many lines of a failed suite's log are printed. */
 const shownLines = 200;
@@ -37,6 +37,12 @@ async function changedFiles(ref: string): Promise<string[]> {
 	];
 }
 
+/** The nightly tier is left out: nearly any change would select hours of it. */
+async function suitesForChangesSince(ref: string): Promise<string[]> {
+	const covering = suitesCovering(await changedFiles(ref));
+	return suitesUpTo('ci').filter((name) => covering.includes(name));
+}
+
 /** Throws if the arguments are not as `usage` says. */
 async function readRequest(argv: readonly string[]) {
 	const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
@@ -50,7 +56,7 @@ async function readRequest(argv: readonly string[]) {
 	if (unknown !== undefined) throw new Error(`there is no suite "${unknown}": see --list`);
 	const selections = [
 		...(positionals.length > 0 ? [positionals.flatMap(suitesNamed)] : []),
-		...(values.changed === undefined ? [] : [suitesCovering(await changedFiles(values.changed))]),
+		...(values.changed === undefined ? [] : [await suitesForChangesSince(values.changed)]),
 		...(values.ci ? [suitesUpTo('ci')] : []),
 		...(values.all ? [suitesUpTo('nightly')] : []),
 	];
@@ -75,14 +81,29 @@ async function runVisibly(command: string, args: readonly string[] = []): Promis
 
 const secondsSince = (startMs: number) => `${((performance.now() - startMs) / 1000).toFixed(0)} s`;
 
+/** Adds up the output of the shell's `times`, such as `1m2.5s 0m0.3s`. */
+const cpuSecondsIn = (times: string): number =>
+	[...times.matchAll(/(\d+)m([\d.]+)s/g)].reduce(
+		(sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds),
+		0,
+	);
+
 /** Runs a suite with its output in a log, and prints one line. Returns whether it passed. */
 async function runLogged({ name, command, cores }: ChosenSuite): Promise<boolean> {
 	const startMs = performance.now();
 	const log = join(logs, `${name.replace('/', '-')}.log`);
 	const niceness = cores === 'spare' ? '15' : '0';
-	const { failed } = await execa(
+	const { failed, stdout: times } = await execa(
 		'nice',
-		['-n', niceness, 'sh', '-c', `${command} >"$1" 2>&1`, 'sh', log],
+		[
+			'-n',
+			niceness,
+			'sh',
+			'-c',
+			`${command} >"$1" 2>&1; status=$?; times; exit $status`,
+			'sh',
+			log,
+		],
 		{ cwd: root, env: { NO_COLOR: '1' }, stdin: 'ignore', reject: false },
 	);
 	const output = readFileSync(log, 'utf8');
@@ -92,7 +113,8 @@ async function runLogged({ name, command, cores }: ChosenSuite): Promise<boolean
 	}
 	const tests = /^\S+ pass (\d+)$/m.exec(output)?.[1];
 	const count = tests === undefined ? '' : `, ${tests} tests`;
-	console.log(`${failed ? '✖' : '✔'} ${name}: ${secondsSince(startMs)}${count}`);
+	const cpu = `${cpuSecondsIn(times).toFixed(0)} s of CPU`;
+	console.log(`${failed ? '✖' : '✔'} ${name}: ${secondsSince(startMs)}, ${cpu}${count}`);
 	return !failed;
 }
 
@@ -116,7 +138,7 @@ async function main(): Promise<number> {
 	if (!request) return 64;
 	const { chosen, args } = request;
 	if (request.list) {
-		const lines = chosen.map(({ name, tier, proves }) => name.padEnd(34) + tier.padEnd(9) + proves);
+		const lines = chosen.map(({ name, tier, proves }) => name.padEnd(36) + tier.padEnd(9) + proves);
 		console.log(request.json ? JSON.stringify(chosen.map(({ name }) => name)) : lines.join('\n'));
 		return 0;
 	}

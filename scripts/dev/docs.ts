@@ -1,6 +1,6 @@
 /**
- * `npm run docs`: writes the manual's generated blocks (see `lib/docs/blocks.ts`) and the role's
- * `argument_specs.yml`. Prints the name of each file that has changed.
+ * `npm run docs`: writes the manual's generated blocks (see `docs/blocks.ts`), the role's
+ * `argument_specs.yml` and `every-finding.txt`. Prints the name of each file that has changed.
  */
 
 import { writeFileSync } from 'node:fs';

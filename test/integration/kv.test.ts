@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
 import { Timeline } from '#cli/simulator/timeline.ts';
 import { createExpiringKv, createVirtualKv, type SyncKv } from '#cli/simulator/virtual-kv.ts';
 import { openConsul } from '#core/io/consul/consul-client.ts';
 import { type Kv, type KvOperation, openKv } from '#core/io/consul/kv.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 let httpAddr = '';

@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { helpOf } from '#cli/cli/help.ts';
 import { commands, generalHelp } from '#cli/main.ts';
 import { readRepositoryFile, root } from '#cli/repository.ts';
-import { findingCodes, findingLine, levelNames } from '#core/messages/findings.ts';
+import { findingCodes, findingLine, levelNames, textWithCode } from '#core/messages/findings.ts';
 import type { Finding } from '#core/model/finding.ts';
+import { openFaults } from '#test/simulated/search/open-faults.ts';
 import { alertsTable } from './alerts.ts';
 import { argumentSpecs, variablesTable } from './ansible.ts';
 import { examples } from './examples.ts';
@@ -50,6 +51,12 @@ const runbookAnchors = (): string =>
 		.map((anchor) => `- <a id="${anchor}"></a>[${anchor}](../docs/runbook.md#${anchor})`)
 		.join('\n');
 
+/** All messages in one file, so that a change of their wording shows in a review. */
+const wordingsOf = (samples: readonly Finding[]): string =>
+	samples
+		.map((found) => `${textWithCode(found)}\n${found.details ? `  ${found.details}\n` : ''}`)
+		.join('');
+
 function defaultMatrixTable(): string {
 	const { sequence, actions } = minimalConfig().matrix;
 	const rows = Object.entries(actions).map(([row, action]) => [
@@ -68,6 +75,10 @@ const blocks: Readonly<Record<string, Block>> = {
 	help: helpSections,
 	findings: (_, samples) => findingsTable(samples),
 	'runbook-anchors': runbookAnchors,
+	'open-faults': () =>
+		Object.values(openFaults)
+			.map(({ sentence }) => `- ${sentence}`)
+			.join('\n'),
 	settings: settingsTable,
 	metrics: metricsTable,
 	alerts: alertsTable,
@@ -104,6 +115,7 @@ export function stalePages(samples: readonly Finding[]): Map<string, string> {
 		.map((name) => `docs/${name}`);
 	const texts = new Map([
 		['scripts/ansible/roles/hostmonitor/meta/argument_specs.yml', argumentSpecs()],
+		['test/fixtures/samples/every-finding.txt', wordingsOf(samples)],
 	]);
 	for (const path of ['README.md', 'checks/README.md', ...manual])
 		texts.set(path, withBlocksFilled(path, readRepositoryFile(path), samples));

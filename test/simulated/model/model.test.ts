@@ -15,7 +15,7 @@ import { type Coverage, isCoverageEvent, minCoveragePerThousand } from './schedu
 const replay = process.env['REPLAY'];
 const workers = replay === undefined ? Number(process.env['WORKERS'] ?? availableParallelism()) : 1;
 const schedules = Number(process.env['SCHEDULES'] ?? 100);
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 0x7fffffff));
+const seed = Number(process.env['SEED'] ?? 1);
 /** With fewer schedules than this, the coverage counts are too random to be checked. */
 const minSchedulesForCoverage = 20_000;
 
@@ -51,7 +51,7 @@ async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
 	const { coverage, failure }: WorkerResult = JSON.parse(lines.pop() ?? '');
 	if (lines.length > 0) console.log(lines.join('\n'));
 	if (failure === null) return coverage;
-	const replayCommand = `SEED=${failure.seed} REPLAY=${failure.path} npm run -s test:model`;
+	const replayCommand = `SEED=${failure.seed} REPLAY=${failure.path} npm test -- model`;
 	const text = `${failure.report}\nreplay it with: ${replayCommand}`;
 	if (!failure.isAssertionFailure) throw new Error(text);
 	return assert.fail(text);

@@ -8,7 +8,6 @@
  */
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import { defaultEpochMs } from '#cli/simulator/timeline.ts';
 import type { VirtualRow } from '#cli/simulator/virtual-masakari.ts';
 import type { Plan } from '#core/decide/plan.ts';
@@ -17,6 +16,7 @@ import { isAttemptUnresolved, nextLookUpAt } from '#core/decide/recovery/attempt
 import type { Stored } from '#core/model/world.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { networks } from '#test/support/memory/world.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
 import { aliveConditions, type Condition } from './ground-truth.ts';

@@ -1,7 +1,9 @@
-/** The stories that once failed, each in a file of `stories/`. */
+/** The stories in files: `stories/` once failed, and `open-faults/` still do. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Case } from './causes.ts';
+import { openFaults } from './open-faults.ts';
 import type { Story } from './story.ts';
 
 export interface StoryFile extends Story {
@@ -15,3 +17,9 @@ const folder = 'test/simulated/search/stories';
 export const readStory = (file: string): StoryFile => JSON.parse(readFileSync(file, 'utf8'));
 
 export const keptFiles = (): string[] => readdirSync(folder).map((name) => join(folder, name));
+
+export const readOpenCases = (): (Case & { readonly name: string; readonly file: string })[] =>
+	Object.entries(openFaults).map(([name, { harm }]) => {
+		const file = join(folder, `../open-faults/${name}.json`);
+		return { name, file, harm, story: readStory(file) };
+	});

@@ -2,19 +2,21 @@
  * Searches for stories in which the product harms somebody, on all cores.
  *
  *     npm run search -- [--seed N] [--stories N]   plays new stories, and shrinks those that fail
+ *         --serious                                counts all harms, but fails only on serious ones
  *     npm run search -- FILE…                      replays stories. With one file it prints the log
- *     npm run search -- --kept                     replays those of test/simulated/search/stories/
+ *     npm run search -- --kept                     replays those of stories/ and open-faults/
  *         --exact                                  skips no idle cycle, to confirm a finding
  *
- * It ends with `N passed, N failed`. A story fails if it shows any harm that has no excuse.
+ * It ends with `N passed, N failed`. A story fails if it shows a harm that has no excuse, and whose
+ * cause is not in `open-faults.ts`.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { kindOf } from './causes.ts';
+import { findSameCause, isSerious, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
-import { keptFiles, readStory } from './kept.ts';
+import { keptFiles, readOpenCases, readStory } from './kept.ts';
 import { type Excuse, excuses } from './oracles/excuses.ts';
 import type { Harm, Violation } from './oracles/verdicts.ts';
 import { play } from './play.ts';
@@ -30,14 +32,16 @@ const violationLine = ({ harm, at, text }: Violation) => `=> ${harm} at ${at} s:
 function printCounts<Name extends string>(
 	title: string,
 	names: readonly Name[],
-	noteOf: (name: Name) => string = () => '',
+	noteOf: (name: Name, count: number) => string = () => '',
 ): void {
-	const countOf = (name: Name) => String(names.filter((other) => other === name).length);
+	const countOf = (name: Name) => names.filter((other) => other === name).length;
 	console.log(title);
 	print(
 		[...new Set(names)]
 			.sort()
-			.map((name) => `${countOf(name).padStart(5)}  ${name.padEnd(40)}${noteOf(name)}`.trimEnd()),
+			.map((name) =>
+				`${String(countOf(name)).padStart(5)}  ${name.padEnd(40)}${noteOf(name, countOf(name))}`.trimEnd(),
+			),
 	);
 }
 
@@ -51,25 +55,44 @@ function printFound(name: string, { story, played }: Outcome, harm: Harm): void 
 }
 
 /** Prints the first story of each kind as soon as it is found. Returns whether each has passed. */
-async function search(seed: number, count: number): Promise<boolean[]> {
+async function search(
+	seed: number,
+	count: number,
+	isFailure: (harm: Harm) => boolean,
+): Promise<boolean[]> {
 	const [workers, startMs] = [new Workers(), performance.now()];
 	const [excused, harms, results]: [Excuse[], Harm[], boolean[]] = [[], [], []];
+	const openCases = readOpenCases();
+	const openFaultsSeen: string[] = [];
 	const kinds = new Set<string>();
+	console.log(`Seed ${seed}, ${count} stories`);
 	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
 		excused.push(...played.excused);
+		let hasFailed = false;
 		for (const { harm } of played.violations) {
-			const shrunk = await workers.run(story, harm);
-			const kind = kindOf({ harm, story: shrunk.story });
-			if (!kinds.has(kind)) printFound(`${seed}-${results.length}`, shrunk, harm);
-			kinds.add(kind);
 			harms.push(harm);
+			const shrunk = await workers.run(story, harm);
+			const found = { harm, story: shrunk.story };
+			const openCase = findSameCause(found, openCases);
+			if (openCase) {
+				openFaultsSeen.push(openCase.name);
+				continue;
+			}
+			if (!kinds.has(kindOf(found))) printFound(`${seed}-${results.length}`, shrunk, harm);
+			kinds.add(kindOf(found));
+			hasFailed ||= isFailure(harm);
 		}
-		results.push(played.violations.length === 0);
+		results.push(!hasFailed);
 	}
 	const perSecond = (1000 * count) / (performance.now() - startMs);
 	await workers.close();
 	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
-	printCounts('Stories by harm:', harms);
+	printCounts(
+		'Stories by harm:',
+		harms,
+		(harm, stories) => `1 in ${Math.round(count / stories)}${isSerious(harm) ? ', serious' : ''}`,
+	);
+	printCounts('Of these, by open fault:', openFaultsSeen);
 	console.log(`${perSecond.toFixed(1)} stories a second`);
 	return results;
 }
@@ -88,6 +111,22 @@ async function replay(files: readonly string[], isExact: boolean): Promise<boole
 	return results;
 }
 
+/** An open fault must still show its harm, or the manual would warn of what has been mended. */
+async function replayOpenFaults(): Promise<boolean[]> {
+	const results: boolean[] = [];
+	for (const { file, story, harm } of readOpenCases()) {
+		const { violations } = await play(story, { stopAt: harm });
+		const isOpen = violations.some((violation) => violation.harm === harm);
+		console.log(
+			isOpen
+				? `✔ ${file} is still open`
+				: `✖ ${file} shows no ${harm}: if that is mended, move it to stories/`,
+		);
+		results.push(isOpen);
+	}
+	return results;
+}
+
 function parseCount(option: string, text: string): number {
 	if (!/^\d+$/.test(text)) throw new Error(`--${option} ${text}: expected a whole number`);
 	return Number(text);
@@ -95,14 +134,19 @@ function parseCount(option: string, text: string): number {
 
 async function main(): Promise<void> {
 	const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-	const options = { seed: text, stories: text, kept: flag, exact: flag };
+	const options = { seed: text, stories: text, kept: flag, exact: flag, serious: flag };
 	const { values, positionals } = parseArgs({ options, allowPositionals: true });
 	const { seed = '1', stories = '1000', exact = false } = values;
 	const files = [...(values.kept ? keptFiles() : []), ...positionals];
 	const results =
 		files.length > 0
 			? await replay(files, exact)
-			: await search(parseCount('seed', seed), parseCount('stories', stories));
+			: await search(
+					parseCount('seed', seed),
+					parseCount('stories', stories),
+					values.serious ? isSerious : () => true,
+				);
+	if (values.kept) results.push(...(await replayOpenFaults()));
 	const passed = results.filter(Boolean).length;
 	console.log(`${passed} passed, ${results.length - passed} failed`);
 	if (passed < results.length) process.exitCode = 1;

@@ -1,5 +1,6 @@
 /** Chooses suites from the table: by tier, by name, or by the files that have changed. */
 
+import { formerNames } from './former-names.ts';
 import type { Tier } from './suite.ts';
 import { tiers } from './suite.ts';
 import { coveredByAll, suites } from './table.ts';
@@ -12,9 +13,13 @@ export const suitesUpTo = (tier: Tier): string[] =>
 		.filter(([, suite]) => tiers.indexOf(suite.tier) <= tiers.indexOf(tier))
 		.map(([name]) => name);
 
-/** The suite with this name, or the members of this family. Empty if there is neither. */
-export const suitesNamed = (wanted: string): string[] =>
-	names.filter((name) => name === wanted || name.startsWith(`${wanted}/`));
+/** The suite with this name, or else those whose names start with it and a slash. */
+export function suitesNamed(wanted: string): string[] {
+	if (names.includes(wanted)) return [wanted];
+	const matches = (name: string) => `${name}/`.startsWith(`${wanted}/`);
+	const renamed = Object.entries(formerNames).filter(([former]) => matches(former));
+	return [...names.filter(matches), ...renamed.map(([, name]) => name)];
+}
 
 /** The suites that cover at least one of these files. Only unit tests read the documents. */
 export function suitesCovering(files: readonly string[]): string[] {

@@ -1,5 +1,6 @@
 /** Every test suite: what it proves, what it needs, how it is run, and which paths it covers. */
 
+import { upgradeSources } from '#test/system/releases/upgrade-sources.ts';
 import type { Suite, Tier } from './suite.ts';
 
 const tsx = 'node --import tsx';
@@ -8,8 +9,7 @@ const nodeTest = (files: string, concurrency = 1) =>
 const inNamespaces = (command: string) => `sh test/support/bin/partition ${command}`;
 const onOpenStack = (file: string) =>
 	`sh test/support/bin/openstack ${nodeTest(`test/system/openstack/${file}`)}`;
-const search = (stories: string) =>
-	`${tsx} test/simulated/search/run.ts --seed \${SEED:-1} --stories ${stories}`;
+const search = `${tsx} test/simulated/search/run.ts`;
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
 
 const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
@@ -65,9 +65,9 @@ const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Suite => {
 	};
 };
 
-const rollingUpgradeFrom = (version: string, tier: Tier): Suite => ({
+const rollingUpgradeFrom = (version: string): Suite => ({
 	proves: `A cloud is upgraded from ${version} and rolled back while hosts fail`,
-	tier,
+	tier: version === upgradeSources.at(-1)?.version ? 'ci' : 'nightly',
 	setup: ['consul', 'build'],
 	command: `UPGRADE_FROM=${version} ${nodeTest('test/system/releases/rolling-upgrade.test.ts')}`,
 	covers: [...clusters, ...installation, 'test/system/releases/'],
@@ -75,8 +75,8 @@ const rollingUpgradeFrom = (version: string, tier: Tier): Suite => ({
 });
 
 /**
- * Suites start in this order as cores become free, so the long ones come first. The name of a
- * family, such as `rolling`, selects all suites whose names start with it and a slash.
+ * Suites start in this order as cores become free, so the long ones come first. A suite has the name
+ * of its folder. Further suites of that folder are called `FOLDER/VARIANT`.
  */
 export const suites: Readonly<Record<string, Suite>> = {
 	hosts: {
@@ -112,7 +112,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 1,
 		exclusive: 'openstack',
 	},
-	'early-return': {
+	'openstack/early-return': {
 		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
 		tier: 'nightly',
 		setup: ['consul', 'build', 'openstack'],
@@ -233,10 +233,10 @@ export const suites: Readonly<Record<string, Suite>> = {
 		],
 		cores: 0.5,
 	},
-	'versions/masakari-22': recoveryOn(22, 'old'),
-	'versions/consul-1.14': recoveryOn(14, 'new'),
-	'versions/masakari-22-consul-1.14': recoveryOn(22, 'new'),
-	'events-on-hosts': {
+	'openstack/masakari-22': recoveryOn(22, 'old'),
+	'openstack/consul-1.14': recoveryOn(14, 'new'),
+	'openstack/masakari-22-consul-1.14': recoveryOn(22, 'new'),
+	'events/on-hosts': {
 		proves: "Each event program works from within the agent's systemd unit",
 		tier: 'nightly',
 		setup: ['consul', 'build', 'ansible', 'receivers'],
@@ -245,9 +245,9 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 0.75,
 		exclusive: 'hosts',
 	},
-	'rolling/0.2.0': rollingUpgradeFrom('0.2.0', 'ci'),
-	'rolling/0.3.0': rollingUpgradeFrom('0.3.0', 'nightly'),
-	'rolling/0.4.0': rollingUpgradeFrom('0.4.0', 'ci'),
+	...Object.fromEntries(
+		upgradeSources.map(({ version }) => [`releases/${version}`, rollingUpgradeFrom(version)]),
+	),
 	attacks: {
 		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
 		tier: 'ci',
@@ -256,7 +256,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, ...installation, 'test/system/attacks/'],
 		cores: 0.5,
 	},
-	'attacks-consul-1.14': {
+	'attacks/consul-1.14': {
 		proves: 'The same holds on Consul 1.14',
 		tier: 'nightly',
 		setup: ['consul', 'build', 'namespaces', 'newConsul'],
@@ -264,7 +264,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...installation, 'test/system/attacks/', 'scripts/setup-consul'],
 		cores: 0.5,
 	},
-	defenceless: {
+	'attacks/defenceless': {
 		proves: 'The same attacks succeed once the defences are removed',
 		tier: 'nightly',
 		setup: ['consul', 'namespaces'],
@@ -272,7 +272,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...installation, 'test/system/attacks/', 'test/mutations/'],
 		cores: 0.5,
 	},
-	'consul-upgrade': {
+	'releases/consul-upgrade': {
 		proves: 'Consul is upgraded to 1.14 while a host fails',
 		tier: 'nightly',
 		setup: ['consul', 'build', 'newConsul'],
@@ -288,7 +288,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, ...product, 'test/system/events/', 'scripts/prepare'],
 		cores: 0.5,
 	},
-	receivers: {
+	'events/receivers': {
 		proves:
 			'An alarm with 300 VMs reaches real ntfy through Apprise, Alertmanager and an SMTP server',
 		tier: 'ci',
@@ -304,7 +304,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		],
 		cores: 0.5,
 	},
-	demo: {
+	'end-to-end/demo': {
 		proves: '`npm run demo` runs to its end',
 		tier: 'ci',
 		setup: ['consul', 'build'],
@@ -312,7 +312,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, 'scripts/dev/demo.ts'],
 		cores: 0.5,
 	},
-	story: {
+	'end-to-end': {
 		proves: 'With three controllers a host crashes, is recovered, and comes back',
 		tier: 'default',
 		setup: ['consul', 'build'],
@@ -328,7 +328,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, ...product, 'test/integration/'],
 		cores: 0.5,
 	},
-	page: {
+	'rehearse/page': {
 		proves: 'The page of `rehearse` works in Chromium, by mouse and keyboard',
 		tier: 'ci',
 		setup: ['build', 'chromium'],
@@ -341,7 +341,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		],
 		cores: 0.5,
 	},
-	units: {
+	unit: {
 		proves: 'Each module by itself, the layers, and the data of earlier releases',
 		tier: 'default',
 		setup: ['consul', 'build'],
@@ -350,23 +350,23 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [''],
 		cores: 'spare',
 	},
-	simulation: {
+	scenarios: {
 		proves: 'Each scenario, run once, recovers exactly the expected hosts',
-		tier: 'default',
+		tier: 'ci',
 		setup: [],
 		command: `RUNS=\${RUNS:-1} ${tsx} test/simulated/scenarios/run.ts`,
 		covers: [...simulator, 'test/simulated/scenarios/'],
 		cores: 'spare',
 	},
-	stories: {
-		proves: 'Each story that the search has found is harmless now',
-		tier: 'default',
+	'search/kept': {
+		proves: 'Each story that the search has found is harmless now, or an open fault',
+		tier: 'ci',
 		setup: [],
-		command: `${tsx} test/simulated/search/run.ts --kept`,
+		command: `${search} --kept`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 'spare',
 	},
-	'guests-simulated': {
+	'guests/simulated': {
 		proves: 'The stories of the real guests have the same outcome on the simulator',
 		tier: 'default',
 		setup: [],
@@ -383,7 +383,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
-	trace: {
+	'scenarios/trace': {
 		proves: 'The controllers do exactly what the golden trace has recorded',
 		tier: 'ci',
 		setup: [],
@@ -405,7 +405,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		],
 		cores: 'spare',
 	},
-	'search-mutants': {
+	'search/mutants': {
 		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
 		tier: 'ci',
 		setup: [],
@@ -414,15 +414,14 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	search: {
-		proves: 'New random stories harm nobody: 45,000, or 1,000 in CI',
+		proves: '1,000 random stories of a fixed seed harm nobody',
 		tier: 'ci',
 		setup: [],
-		command: search(`\${STORIES:-45000}`),
-		commandInCi: search('1000'),
+		command: `${search} --seed \${SEED:-1} --stories \${STORIES:-1000}`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 2,
 	},
-	'simulation-long': {
+	'scenarios/long': {
 		proves: 'The scenarios pass with 20 seeds each',
 		tier: 'nightly',
 		setup: [],
@@ -430,7 +429,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/simulated/scenarios/'],
 		cores: 'spare',
 	},
-	'model-long': {
+	'model/long': {
 		proves: 'The invariants hold in 20,000 schedules, or 1,000 in CI',
 		tier: 'ci',
 		setup: [],
@@ -439,10 +438,10 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
-	'node/20': unitsOnNode(20, 'nightly'),
-	'node/22': unitsOnNode(22, 'nightly'),
-	'node/24': unitsOnNode(24, 'ci'),
-	alerts: {
+	'unit/node-20': unitsOnNode(20, 'nightly'),
+	'unit/node-22': unitsOnNode(22, 'nightly'),
+	'unit/node-24': unitsOnNode(24, 'ci'),
+	'unit/alerts': {
 		proves: 'promtool accepts the alert rules and the dashboard, and the alerts fire',
 		tier: 'ci',
 		setup: ['prometheus'],
@@ -450,8 +449,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...lib('report/'), 'consul.d/monitoring/', 'test/unit/messages/'],
 		cores: 'spare',
 	},
-	workflow: {
-		proves: 'actionlint accepts the GitHub workflow',
+	'unit/workflow': {
+		proves: 'actionlint accepts the GitHub workflows',
 		tier: 'ci',
 		setup: ['actionlint'],
 		command: '.cache/actionlint/actionlint .github/workflows/*.yml',

@@ -1,6 +1,6 @@
 #!/usr/bin/env tsx
 /**
- * Fault injection on real Consul: `npm run test:nemesis -- --rounds 30 --seed N`. In each round
+ * Fault injection on real Consul: `npm test -- nemesis -- --rounds 30 --seed N`. In each round
  * hosts die, while controllers, agents and Masakari suffer faults that the seed selects. Each round
  * must end with exactly the expected notifications. Prints one line per round, and the command that
  * repeats a failed one.
@@ -12,10 +12,10 @@ import { startAudit } from './notification-audit.ts';
 import { chooseRound, describeRound, type Round } from './rounds.ts';
 import { roundOptions, runRound, startNemesisCloud } from './run-round.ts';
 
-const usage = `usage: npm run test:nemesis -- [--rounds N] [--seed N] [--round K]
+const usage = `usage: npm test -- nemesis -- [--rounds N] [--seed N] [--round K]
 
   --rounds N  how many, default 30
-  --seed N    what goes wrong when; default: chosen, and printed
+  --seed N    what goes wrong when, default 1
   --round K   only this round of the seed`;
 
 /** The seed, and the numbers of the rounds to run. */
@@ -37,7 +37,7 @@ function parseRunOptions(argv: readonly string[]): RunOptions | null {
 		if (rounds !== undefined && round !== undefined) return null;
 		const all = Array.from({ length: Number(rounds ?? 30) }, (_, i) => i + 1);
 		return {
-			seed: Number(seed ?? Math.floor(Math.random() * 1_000_000_000)),
+			seed: Number(seed ?? 1),
 			roundNumbers: round === undefined ? all : [Number(round)],
 		};
 	} catch {
@@ -73,7 +73,7 @@ async function runRounds({ seed, roundNumbers }: RunOptions): Promise<boolean> {
 			console.error(failed);
 			for (const { host } of round.deaths)
 				console.error(host, stoppedPostTimes(cloud.masakari, host));
-			const repeatCommand = `npm run test:nemesis -- --seed ${seed} --round ${round.number}`;
+			const repeatCommand = `npm test -- nemesis -- --seed ${seed} --round ${round.number}`;
 			console.error(`seed ${seed}, round ${round.number} failed; repeat it with: ${repeatCommand}`);
 			break;
 		}

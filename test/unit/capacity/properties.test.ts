@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import type { Cloud, Host, PlacedVm } from '#core/capacity/cloud.ts';
 import { forecastCloud, forecastHost } from '#core/capacity/forecast.ts';
 import { Scheduler } from '#core/capacity/scheduler.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { cloudOf, host, vm, withServerGroup } from '#test/support/memory/capacity.ts';
 
 const trueOneInSix = fc.nat(5).map((roll) => roll === 0);
@@ -46,7 +46,7 @@ const anyCloud = fc
 	);
 
 const forAllClouds = (property: (cloud: Cloud) => void) => () =>
-	fc.assert(fc.property(anyCloud, property), { numRuns: 100, seed: 1 });
+	fc.assert(fc.property(anyCloud, property), { numRuns: 100 });
 
 const memoryMb = (amounts: Host['used']) => amounts['MEMORY_MB'] ?? 0;
 

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { optionTypes, optionValue, parseIni } from '#cli/configure/oslo-config.ts';
 import { InputError } from '#core/errors.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 const cases: readonly (readonly [name: string, text: string, expected: number | RegExp])[] = [
 	['quotes are removed', '[host]\nn = "20"', 20],
@@ -48,7 +48,7 @@ test('INI: any quoted text is read back unchanged', () => {
 			assert.equal(optionValue(ini, 'a', 'b', optionTypes.text), text);
 		},
 	);
-	fc.assert(property, { seed: 1, numRuns: 500 });
+	fc.assert(property, { numRuns: 500 });
 });
 
 test('INI: any text is either parsed, or rejected with a line number and without its value (I7, I8)', () => {
@@ -61,5 +61,5 @@ test('INI: any text is either parsed, or rejected with a line number and without
 			assert.match(error.message, /^x:\d+: (?!.*hunter2)/);
 		}
 	});
-	fc.assert(property, { seed: 1, numRuns: 1000 });
+	fc.assert(property, { numRuns: 1000 });
 });

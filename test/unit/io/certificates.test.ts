@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { readCertificateExpiry, readPem, readTrustedCas } from '#core/io/http/certificates.ts';
 import { inDirectory } from '#test/fixtures/samples/config.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { tlsFile } from '#test/support/servers/loopback.ts';
 
 const ca = readFileSync(tlsFile('ca.pem'), 'utf8').trim();
@@ -44,12 +44,12 @@ test("a certificate's expiry is read to the second, for any date", async () => {
 		const digits = new Date(expirySeconds * 1000).toISOString().replace(/\D/g, '').slice(0, 14);
 		assert.equal(await readPatchedExpiry(digits), expirySeconds * 1000);
 	});
-	await fc.assert(property, { seed: 1, numRuns: 100 });
+	await fc.assert(property, { numRuns: 100 });
 });
 
 test('an expiry that is not a valid date gives an error message, never NaN (I8)', async () => {
 	const property = fc.asyncProperty(fc.stringMatching(/^\d{4}[2-9]\d{9}$/), async (digits) => {
 		assert.equal(typeof (await readPatchedExpiry(digits)), 'string');
 	});
-	await fc.assert(property, { seed: 1, numRuns: 30 });
+	await fc.assert(property, { numRuns: 30 });
 });

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { parse, stringify } from 'yaml';
 import { ConfigError } from '#core/errors.ts';
 import { loadConfig } from '#core/io/load-config.ts';
@@ -17,6 +16,7 @@ import {
 	minimalConfig,
 	testInvalidConfigs,
 } from '#test/fixtures/samples/config.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 testInvalidConfigs([
 	{
@@ -253,7 +253,7 @@ test('any value survives a round trip: as JSON, in block style, with aliases, an
 			assert.deepEqual(parseYaml('/x', text).value, value);
 		}
 	});
-	fc.assert(property, { seed: 1, numRuns: 150 });
+	fc.assert(property, { numRuns: 150 });
 });
 
 test('any text is parsed as standard YAML, or is rejected with a line number and without being quoted (I7, I8)', () => {
@@ -276,5 +276,5 @@ test('any text is parsed as standard YAML, or is rejected with a line number and
 			assert.doesNotMatch(error.message, /hunter2/);
 		}
 	});
-	fc.assert(property, { seed: 1, numRuns: 1000 });
+	fc.assert(property, { numRuns: 1000 });
 });

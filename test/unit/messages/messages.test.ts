@@ -1,10 +1,8 @@
 /** Tests the wording of messages. All other tests rely only on the codes and facts of findings. */
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { fromRoot } from '#cli/repository.ts';
-import { findingCodes, findingLine, textForPeers, textWithCode } from '#core/messages/findings.ts';
+import { findingCodes, findingLine, textForPeers } from '#core/messages/findings.ts';
 import { whatIfCauseText } from '#core/messages/hold-causes.ts';
 import { changeText, cycleText } from '#core/messages/journal.ts';
 import {
@@ -139,14 +137,6 @@ test('the text of an override has its author, its end and its reason', () => {
 	assert.equal(overrideText(overrideOf(60)), 'ann until 2026-11-22T12:01:00Z: kernel update');
 });
 
-test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
-	const lines = readFileSync(fromRoot('test/fixtures/samples/every-finding.txt'), 'utf8');
-	const worded = everyFinding.flatMap((found) => [
-		textWithCode(found),
-		...(found.details ? [`  ${found.details}`] : []),
-	]);
-	assert.deepEqual(worded, lines.trimEnd().split('\n'));
-});
 test('the journal names the gates of a held host, but does not suggest recover: it may be up', () => {
 	const holds = [{ gate: 'together', kind: 'stored', text: 'it failed with n2' }] as const;
 	const line = changeText({ level: 'warn', kind: 'held', host: 'n1', holds });

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { decideVerdict, defaultMatrix, mergeColumns, verdictIfUp } from '#core/model/matrix.ts';
 import {
 	arbitraryMatrix,
@@ -16,6 +15,7 @@ import {
 	vectorOf,
 	yamlRowsOf,
 } from '#test/fixtures/samples/matrix.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 test('every vector of the default matrix has the verdict on which all its completions agree (I5)', () => {
 	const rows = cartesianPower(healths, 3);

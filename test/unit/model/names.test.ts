@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import {
 	escapeForKey,
 	hostIdOf,
@@ -11,6 +10,7 @@ import {
 	nameOfKey,
 } from '#core/model/names.ts';
 import { groupEntries } from '#core/schema/kv/stored-keys.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 const rules: readonly (readonly [node: string, rule: string | undefined, host: string])[] = [
 	['Compute-1', undefined, 'Compute-1'],

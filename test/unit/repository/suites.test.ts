@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { root } from '#cli/repository.ts';
 import manifest from '#package.json' with { type: 'json' };
+import { formerNames } from '#test/support/suites/former-names.ts';
 import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
 import { suites } from '#test/support/suites/table.ts';
@@ -53,12 +54,32 @@ test('every `test:` script is an alias for suites of the table', () => {
 
 test('a name selects one suite, or a whole family', () => {
 	assert.deepEqual(suitesNamed('model'), ['model']);
-	assert.deepEqual(suitesNamed('rolling'), ['rolling/0.2.0', 'rolling/0.3.0', 'rolling/0.4.0']);
+	assert.ok(suitesNamed('releases').includes('releases/0.5.0'));
+});
+
+test('the former name of a suite or a family still selects it', () => {
+	assert.deepEqual(suitesNamed('units'), ['unit']);
+	assert.deepEqual(suitesNamed('node'), ['unit/node-20', 'unit/node-22', 'unit/node-24']);
+	assert.deepEqual(
+		Object.values(formerNames).filter((name) => !suites[name]),
+		[],
+	);
+});
+
+test('each suite is named after a folder', () => {
+	const hasFolder = (name: string) =>
+		['test', 'test/simulated', 'test/system'].some((parent) =>
+			files.includes(join(parent, name.replace(/\/.*/, ''))),
+		);
+	assert.deepEqual(
+		Object.keys(suites).filter((name) => !hasFolder(name)),
+		[],
+	);
 });
 
 test('CI runs the default suites, and one for each real component', () => {
-	const components = ['openstack', 'fencing', 'hosts', 'partition', 'cloud', 'page'];
-	const missing = [...suitesUpTo('default'), ...components, 'trace', 'mutations'].filter(
+	const components = ['openstack', 'fencing', 'hosts', 'partition', 'cloud', 'rehearse/page'];
+	const missing = [...suitesUpTo('default'), ...components, 'scenarios/trace', 'mutations'].filter(
 		(name) => !suitesUpTo('ci').includes(name),
 	);
 	assert.deepEqual(missing, []);
@@ -66,8 +87,8 @@ test('CI runs the default suites, and one for each real component', () => {
 
 for (const [changed, selected] of [
 	[[], []],
-	[['docs/development/code.md'], ['units']],
-	[['.github/workflows/test.yml'], ['units', 'workflow']],
+	[['docs/development/code.md'], ['unit']],
+	[['.github/workflows/test.yml'], ['unit', 'unit/workflow']],
 	[['package-lock.json'], Object.keys(suites)],
 ] as const) {
 	test(`a change of [${changed}] selects ${selected.length} suites`, () => {

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { gates } from '#core/decide/gates/gates.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
 import { gateNames, type Hold } from '#core/model/hold.ts';
@@ -18,6 +17,7 @@ import { outboxCodec } from '#core/schema/kv/codecs/outbox.ts';
 import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
 import type { Shape } from '#core/shape.ts';
 import { afterJsonRoundTrip, incident, view } from '#test/fixtures/samples/values.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 // Few values, so that equal ones and those with a meaning of their own are common.
 const numbers = fc.constantFrom(0, 1, 2, 1001, 1002, 1003, 4711);

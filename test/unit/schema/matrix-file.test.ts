@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { ConfigError } from '#core/errors.ts';
 import type { Action } from '#core/model/matrix.ts';
 import {
@@ -16,6 +15,7 @@ import {
 	yamlRowOf,
 	yamlRowsOf,
 } from '#test/fixtures/samples/matrix.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 const twoNetworkRows = yamlRowsOf(2, ['none', 'none', 'recovery', 'recovery']);
 const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { parseJsonBody } from '#core/io/http/http.ts';
 import { isTooDeep, parseJson } from '#core/schema/parse.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 const nested = (levels: number, [open, close] = ['[', ']']) =>
 	open.repeat(levels) + close.repeat(levels);

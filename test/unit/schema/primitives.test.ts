@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { durationText } from '#cli/cli/tables.ts';
 import {
 	isWithinBounds,
@@ -11,6 +10,7 @@ import {
 	parseEndpoint,
 	socketPathOf,
 } from '#core/schema/primitives.ts';
+import { fc } from '#test/support/fast-check.ts';
 
 test('a duration is accepted in common spellings, if each number has a unit', () => {
 	for (const text of [

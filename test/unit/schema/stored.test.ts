@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { viewCodec } from '#core/schema/kv/codecs/view.ts';
 import type { KvEntry } from '#core/schema/kv/entry.ts';
 import {
@@ -41,6 +40,7 @@ import {
 	view,
 	withChangeAt,
 } from '#test/fixtures/samples/values.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { hostNames, withSameHealth } from '#test/support/memory/world.ts';
 
 interface ValueKind {

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import {
 	expandRanges,
 	hostMatcher,
@@ -11,6 +10,7 @@ import {
 	rekeyByHost,
 } from '#core/decide/network/host-match.ts';
 import { maxExpandedNames } from '#core/limits.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { defaultHosts } from '#test/support/memory/world.ts';
 
 const seeded = { seed: 26, numRuns: 300 };

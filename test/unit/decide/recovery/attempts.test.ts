@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import {
 	type AttemptOutcome,
 	backOffMs,
@@ -19,6 +18,7 @@ import type { PostAnswer } from '#core/decide/recovery/notification.ts';
 import type { Incident, Outcome } from '#core/model/incident.ts';
 import type { NotificationRow } from '#core/model/openstack.ts';
 import { parseIncident } from '#core/schema/kv/stored.ts';
+import { fc } from '#test/support/fast-check.ts';
 import {
 	deepFreeze,
 	incidentOf,

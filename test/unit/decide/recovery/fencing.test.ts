@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import type { Plan } from '#core/decide/plan.ts';
 import { withNewAttempt } from '#core/decide/recovery/attempts.ts';
 import { closedIncident } from '#core/decide/recovery/closing.ts';
@@ -26,6 +25,7 @@ import type { BmcAnswer, View } from '#core/model/view.ts';
 import type { HostFacts } from '#core/model/world.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { parseIncident } from '#core/schema/kv/stored.ts';
+import { fc } from '#test/support/fast-check.ts';
 import { summarizeFinding } from '#test/support/findings.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {

@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import type { Finding } from '#core/model/finding.ts';
 import type { KnownPermission, MasakariFacts, SegmentHost } from '#core/model/openstack.ts';
@@ -17,6 +16,7 @@ import {
 	unknownNotificationFindings,
 } from '#core/report/checks/masakari-check.ts';
 import { finding } from '#core/report/findings/findings.ts';
+import { fc } from '#test/support/fast-check.ts';
 import {
 	allUpSnapshotsOf,
 	type HealthByHost,

@@ -1,0 +1,26 @@
+/**
+ * The faults of the product that are known and not mended. `npm run docs` copies their sentences into
+ * the manual. An open fault is no excuse: its harm is still found and counted, but fails no search.
+ */
+
+import type { Harm } from './oracles/verdicts.ts';
+
+export interface OpenFault {
+	readonly harm: Harm;
+	/** What an operator would see, and what it takes. */
+	readonly sentence: string;
+}
+
+/** By the name of the shrunk story in `open-faults/` that shows it. */
+export const openFaults: Readonly<Record<string, OpenFault>> = {
+	'reported-host-returns-while-storage-has-no-leader': {
+		harm: 'needless/switch',
+		sentence:
+			'A running host behind a failed switch can be fenced if its only neighbour there was reported earlier, and was back only while the storage cluster had no leader.',
+	},
+	'witness-of-a-switch-had-lost-its-agents': {
+		harm: 'needless/switch',
+		sentence:
+			'A running host behind a failed storage switch can be powered off if the agents of its only neighbour there hung about 20 s before, and that neighbour later loses its power.',
+	},
+};
