@@ -14,19 +14,22 @@ const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${comm
 
 const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
 const product = ['handlers/', 'checks/', 'scripts/lib/', 'scripts/hostmonitor.ts', 'consul.d/'];
-const simulator = ['handlers/', 'scripts/lib/simulator/', 'test/fixtures/'];
-/** What every suite on real Consul depends on. */
-const clusters = [
+const simulator = [
 	'handlers/',
-	'checks/',
-	'test/support/',
+	'scripts/lib/simulator/',
 	'test/fixtures/',
-	'scripts/dev/build.ts',
+	'test/support/memory/',
+	'test/support/simulator/',
 ];
+/** What every suite on real Consul depends on. */
+const clusters = ['handlers/', 'checks/', 'test/support/', 'test/fixtures/', 'scripts/dev/build'];
 const installation = ['scripts/lib/install/', 'consul.d/'];
 const hosts = [
 	...installation,
-	'scripts/package',
+	'scripts/package/',
+	'scripts/dev/package.ts',
+	'scripts/dev/build',
+	'test/support/stand-in/',
 	'scripts/ansible/',
 	'test/support/bin/hosts',
 	'test/system/hosts/',
@@ -157,7 +160,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 			...clusters,
 			...product,
 			'test/system/cloud/',
-			'scripts/dev/exercise.ts',
+			'scripts/dev/exercise',
 			'test/support/setup/prometheus',
 		],
 		cores: 0.5,
@@ -309,7 +312,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		tier: 'ci',
 		setup: ['consul', 'build'],
 		command: `${tsx} scripts/dev/demo.ts`,
-		covers: [...clusters, 'scripts/dev/demo.ts'],
+		covers: [...clusters, 'scripts/dev/demo'],
 		cores: 0.5,
 	},
 	'end-to-end': {
@@ -335,7 +338,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		command: nodeTest('test/system/rehearse/page.test.ts'),
 		covers: [
 			'scripts/lib/rehearse/',
-			'scripts/dev/build.ts',
+			'scripts/dev/build',
 			'test/system/rehearse/',
 			'test/support/page/',
 		],
