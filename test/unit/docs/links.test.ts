@@ -116,11 +116,15 @@ function missingPagesOf(layout: Layout, file: string, text: string): string[] {
 	return pages.filter((page) => !resolves(layout, page)).map((page) => `${file} -> ${page}`);
 }
 
-/** The paths in the generator and in nfpm.yaml are checked in the pages and the layout above. */
+/**
+ * The paths in the generator, in the settings' descriptions and in nfpm.yaml are checked in the pages
+ * and the layout above.
+ */
 const productFiles = files.filter(
 	(file) =>
-		/^(handlers|checks|scripts|consul\.d)\/(?!dev\/docs\/|package\/nfpm)/.test(file) &&
-		!/\.(md|png)$/.test(file),
+		/^(handlers|checks|scripts|consul\.d)\/(?!dev\/docs\/|lib\/settings\/(decisions|site)|package\/nfpm)/.test(
+			file,
+		) && !/\.(md|png)$/.test(file),
 );
 
 test('each page that the code or the playbook names exists', () => {
