@@ -6,7 +6,6 @@ import { countText } from '#core/messages/text.ts';
 import { powerOffMode, type Settings } from '#core/model/settings.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { durationText } from '../cli/tables.ts';
-import { declaredRows } from './declared-settings.ts';
 import { gracePeriodMsIfUpOn } from './validate-json.ts';
 
 type Row = readonly [label: string, text: string];
@@ -120,7 +119,6 @@ export function settingsRows(config: Config, masakari: MasakariSummary): Rows {
 		['vm_disks', diskTexts[config.vmDisks ?? 'unset']],
 		...masakari.rows,
 		...(config.eventProgram ? [['events', config.eventProgram[0] ?? '']] : []),
-		...declaredRows(config),
 		['kv_prefix', kvPrefix],
 		['digest', `${digest} (must be the same on every controller)`],
 	];

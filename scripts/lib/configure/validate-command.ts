@@ -34,6 +34,7 @@ import {
 import { durationText } from '../cli/tables.ts';
 import { checkIdentities } from './bmc-identities.ts';
 import { checklistSection } from './checklist.ts';
+import { declaredRows } from './declared-settings.ts';
 import {
 	loadMasakariSummary,
 	matrixRows,
@@ -159,6 +160,8 @@ async function validateFile(
 			joinTexts([config.file, toned('ok', 'is valid')]),
 			table(settingsRows(config, masakari)),
 		),
+		// In the table above, a long name would shift the lines that scripts rely on.
+		section('other settings', table(declaredRows(config))),
 		section('networks', table(networksRows(config))),
 		section('matrix', table(matrixRows(config))),
 		section(

@@ -97,6 +97,15 @@ test('validate lists the settings that have no wording of their own, as text and
 	});
 });
 
+test('further settings do not shift the columns that validate printed in 0.5.0', async () => {
+	const file = inDirectory('validated.yaml');
+	writeFileSync(file, withoutKeystone);
+	const { signal } = new AbortController();
+	const argv = ['validate', '--config', file];
+	const { text } = await dispatch({ argv, env, signal, log: () => {} });
+	assert.match(text, /^ {2}kv_prefix {5}hostmonitor$/m);
+});
+
 test('validate --json describes an invalid file with the same keys, and still fails', async () => {
 	const invalid = await validateJson(`${withoutKeystone}confirm: soon\nmoed: act\n`);
 	assert.deepEqual(Object.keys(invalid), Object.keys(await validateJson(withoutKeystone)));
