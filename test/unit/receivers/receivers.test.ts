@@ -1,4 +1,4 @@
-/** Tests the decisions of the event programs. The suite `receivers` runs them against servers. */
+/** Tests the decisions of the event programs. The suite `events/receivers` uses real servers. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
