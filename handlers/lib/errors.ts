@@ -45,9 +45,29 @@ export class LaterReleaseError extends ValueError {
 	}
 }
 
-/** An invalid configuration file. One message may list several problems. */
+/** One problem of a configuration. Without `file`, the message itself says where it is. */
+export interface ConfigDiagnostic {
+	readonly file?: string;
+	readonly line?: number;
+	readonly col?: number;
+	readonly message: string;
+}
+
+/** Returns `file:line:col: message`, without the parts that are absent. */
+export function diagnosticText({ file, line, col, message }: ConfigDiagnostic): string {
+	const place = [file, line, col].filter((part) => part !== undefined).join(':');
+	return place ? `${place}: ${message}` : message;
+}
+
+/** An invalid configuration file. Its message has a line for each diagnostic. */
 export class ConfigError extends HostmonitorError {
 	readonly code = 'CONFIG';
+	readonly diagnostics: readonly ConfigDiagnostic[];
+	constructor(problems: string | readonly ConfigDiagnostic[], options?: ErrorOptions) {
+		const diagnostics = typeof problems === 'string' ? [{ message: problems }] : problems;
+		super(diagnostics.map(diagnosticText).join('\n'), options);
+		this.diagnostics = diagnostics;
+	}
 }
 
 export class UsageError extends HostmonitorError {

@@ -43,7 +43,7 @@ test('a value that begins with a dash is given with =, and everything after -- i
 
 test('every error has the exit code of its class, and anything else is a bug', () => {
 	const codes = [UsageError, InputError, ConsulError, MasakariError, WriteError, ConfigError].map(
-		(Kind) => exitCodeOf(new Kind('x')),
+		(Kind: new (message: string) => Error) => exitCodeOf(new Kind('x')),
 	);
 	assert.deepEqual(codes, [64, 65, 69, 69, 75, 78]);
 	assert.equal(exitCodeOf(new DeadlineError('x')), 75);

@@ -5,6 +5,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { faultyHostEntries } from '#core/decide/network/host-entries.ts';
+import { diagnosticText } from '#core/errors.ts';
 import { loadFencing } from '#core/io/load-config.ts';
 import {
 	contentProblemOf,
@@ -41,7 +42,7 @@ function damageWarnings(path: string): string[] {
 		message: `${sign.message}. If nothing is missing, end it with a line break`,
 	}));
 	const signs = [...findTypographicQuotes(text), ...truncation];
-	return signs.length > 0 ? configError(path, signs).message.split('\n') : [];
+	return configError(path, signs).diagnostics.map(diagnosticText);
 }
 
 /** Warns of damaged files, of `fencing.mode: off`, and of an empty fencing file or matrix file. */

@@ -1,7 +1,7 @@
 /** The output of `hostmonitor validate --json`. Other tools rely on its keys. */
 
 import { gracePeriodMs } from '#core/decide/host/outage.ts';
-import type { ConfigError } from '#core/errors.ts';
+import { type ConfigError, diagnosticText } from '#core/errors.ts';
 import { powerOffMode, type Settings } from '#core/model/settings.ts';
 import type { Note } from '#core/report/status/notes.ts';
 import type { Config } from '#core/schema/files/config.ts';
@@ -104,11 +104,11 @@ export const validConfigJson = (
 	});
 
 /** Describes an invalid configuration, with the same keys. */
-export const invalidConfigJson = (file: string, { message }: ConfigError): string =>
+export const invalidConfigJson = (file: string, { diagnostics }: ConfigError): string =>
 	jsonText({
 		file,
 		valid: false,
-		errors: message.split('\n'),
+		errors: diagnostics.map(diagnosticText),
 		warnings: [],
 		notes: [],
 		digest: null,

@@ -4,7 +4,7 @@
  */
 
 import { writeFile } from 'node:fs/promises';
-import { ConfigError, InputError, UsageError } from '#core/errors.ts';
+import { ConfigError, diagnosticText, InputError, UsageError } from '#core/errors.ts';
 import { fileErrorText } from '#core/io/failures.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { parseYaml } from '#core/io/yaml/yaml.ts';
@@ -125,10 +125,12 @@ async function readChangedSettings(config: Config, set: readonly string[]): Prom
 	} catch (cause) {
 		if (!(cause instanceof ConfigError)) throw cause;
 		// The file itself is valid, so its name and line numbers would mislead.
-		throw new UsageError(
-			cause.message.replaceAll(config.file, '--set').replace(/^--set:\d+:\d+/gm, '--set'),
-			{ cause },
+		const lines = cause.diagnostics.map((each) =>
+			each.file === config.file || each.file === '--set'
+				? `--set: ${each.message}`
+				: diagnosticText(each),
 		);
+		throw new UsageError(lines.join('\n'), { cause });
 	}
 	throw new UsageError(
 		'--set cannot change the networks. To simulate other networks, use --config with another file',

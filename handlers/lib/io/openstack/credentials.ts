@@ -103,12 +103,12 @@ function loadFromFiles(
 		return mergeCloudSources(name, sources, home, folders);
 	} catch (error) {
 		if (!(error instanceof ConfigError)) throw error;
-		const hints = sources.map(({ file, contentProblem, invisibleProblems }) =>
+		const hints = sources.flatMap(({ file, contentProblem, invisibleProblems }) =>
 			contentProblem
-				? `${file}: ${contentProblem}`
-				: configError(file, invisibleProblems()).message,
+				? [{ file, message: contentProblem }]
+				: configError(file, invisibleProblems()).diagnostics,
 		);
-		throw new ConfigError([...hints.filter(Boolean), error.message].join('\n'));
+		throw new ConfigError([...hints, ...error.diagnostics]);
 	}
 }
 

@@ -341,6 +341,6 @@ export function toCloud(
 		}),
 		tls: tlsOf(getText, home, report),
 	};
-	if (problems.size > 0) throw new ConfigError([...problems].join('\n'));
+	if (problems.size > 0) throw new ConfigError([...problems].map((message) => ({ message })));
 	return cloud;
 }

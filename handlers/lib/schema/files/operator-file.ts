@@ -3,7 +3,7 @@
  * by line and column.
  */
 
-import { ConfigError } from '../../errors.ts';
+import { type ConfigDiagnostic, ConfigError, diagnosticText } from '../../errors.ts';
 import { type Problem, segmentsOf, truncate } from '../validate.ts';
 
 /** A position in a file. Line and column start at 1. */
@@ -81,14 +81,11 @@ export function pathText(pointer: string): string {
  */
 export function configError(file: string, diagnostics: readonly Diagnostic[]): ConfigError {
 	const sorted = [...diagnostics].sort((a, b) => a.line - b.line || a.col - b.col);
-	const lines = new Set(
-		sorted.map(
-			(diagnostic) => `${file}:${diagnostic.line}:${diagnostic.col}: ${diagnostic.message}`,
-		),
-	);
-	const shown = [...lines].slice(0, maxProblems);
-	if (lines.size > maxProblems) shown.push(`${file}: and ${lines.size - maxProblems} more`);
-	return new ConfigError(shown.join('\n'));
+	const unique = new Map(sorted.map((each) => [diagnosticText(each), { ...each, file }]));
+	const shown: ConfigDiagnostic[] = [...unique.values()].slice(0, maxProblems);
+	if (unique.size > maxProblems)
+		shown.push({ file, message: `and ${unique.size - maxProblems} more` });
+	return new ConfigError(shown);
 }
 
 export function problemsError(source: OperatorFile, problems: readonly Problem[]): ConfigError {
