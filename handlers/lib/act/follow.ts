@@ -10,11 +10,15 @@ import {
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
+import {
+	currentEvacuations,
+	isAnyVmMoving,
+	statusWith,
+	successfulEvacuations,
+} from '../decide/recovery/evacuations.ts';
 import { watchedVms } from '../decide/recovery/vm-watch.ts';
 import {
 	countVms,
-	statusWith,
-	successfulEvacuations,
 	type VmLocations,
 	vmsStoppedEarlier,
 	withMasakariStatus,
@@ -69,16 +73,17 @@ async function readVmLocations(
 	// evacuation, and is not mistaken for a deleted one.
 	const onSource = nova && (await readVmsCheckingCell(name, nova));
 	if (!nova || !onSource?.ok) return null;
-	const evacuations = await readEvacuationsCheckingCell(name, nova);
-	if (!evacuations.ok) return null;
-	const moves = successfulEvacuations(evacuations.value, runningBefore);
+	const records = await readEvacuationsCheckingCell(name, nova);
+	if (!records.ok) return null;
+	const evacuations = currentEvacuations(records.value, onSource.value);
+	const moves = successfulEvacuations(evacuations, runningBefore);
 	const targets = moves.flatMap(({ to }) => (to && to !== name ? [to] : []));
 	const targetLists = await Promise.all(
 		[...new Set(targets)].map((host) => readVmsCheckingCell(host, nova)),
 	);
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
-	return { evacuations: evacuations.value, onSource: onSource.value, onTargets };
+	return { evacuations, onSource: onSource.value, onTargets };
 }
 
 /**
@@ -112,7 +117,8 @@ export async function followRecovery(
 	const vms = locations && countVms(incident, locations, now(), runningBefore, watched);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const status = statusWith(statusRead.status, (isOurs && locations?.evacuations) || []);
+	const isMoving = locations !== null && isAnyVmMoving(locations.evacuations, locations.onSource);
+	const status = statusWith(statusRead.status, isOurs && isMoving);
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

@@ -19,7 +19,7 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { statusWith } from '../decide/recovery/vms.ts';
+import { isAnyVmMoving, statusWith } from '../decide/recovery/evacuations.ts';
 import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
@@ -44,7 +44,7 @@ async function readStatus({ uuid, name }: Incident, { masakari, nova }: Context)
 	if (!answer?.ok) return null;
 	if (!finalStatuses.includes(answer.status)) return answer.status;
 	const evacuations = await nova?.readEvacuations(name);
-	return statusWith(answer.status, evacuations?.ok ? evacuations.value : []);
+	return statusWith(answer.status, evacuations?.ok === true && isAnyVmMoving(evacuations.value));
 }
 
 /** Stores an early return, which raises the alert, unless Masakari has ended the evacuation. */

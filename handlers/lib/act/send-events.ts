@@ -6,8 +6,8 @@
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { vmsRunningBefore } from '../decide/recovery/baseline.ts';
+import { successfulEvacuations } from '../decide/recovery/evacuations.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
-import { successfulEvacuations } from '../decide/recovery/vms.ts';
 import type { Kv } from '../io/consul/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';

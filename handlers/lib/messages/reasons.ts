@@ -101,6 +101,6 @@ export const reasons = {
 	computeUnlisted: 'Nova does not list its nova-compute service. Check that its cell is up.',
 	noComputeHeartbeat: 'its nova-compute sends no heartbeats to Nova. Check that it is running.',
 	oldCopies: (count: number) =>
-		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}.`,
+		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}. It does that when it starts: if this lasts, restart it.`,
 	changeNotShown: 'Nova has accepted the change, but does not show it yet.',
 };

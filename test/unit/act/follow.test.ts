@@ -243,3 +243,23 @@ for (const [where, hosts] of [
 		assert.deepEqual(await findings(), [failedFinding]);
 	});
 }
+
+test('a record that was abandoned long ago does not keep a failed recovery running', async () => {
+	const { sandbox, masakari, findings } = await sandboxAfterNotification('running');
+	sandbox.nova.evacuations = [{ vm: 'old', status: 'accepted', to: null }];
+	masakari.status = 'failed';
+	await sandbox.runCycles(1);
+	assert.deepEqual(await findings(), [failedFinding]);
+});
+
+test("VMs are counted although an earlier outage's destination is retired", async () => {
+	const { sandbox } = await sandboxAfterNotification('finished');
+	const nova = sandbox.open().nova ?? assert.fail();
+	const { readService } = nova;
+	nova.readService = async (host) =>
+		host === 'retired' ? { ok: true, value: null } : readService(host);
+	sandbox.nova.evacuations = [{ vm: 'a', status: 'completed', to: 'retired' }];
+	sandbox.nova.vms = { n1: [vm('a', 'ERROR')] };
+	await sandbox.runCycles(1);
+	assert.equal(incidentIn(sandbox)?.vms?.failed, 1);
+});

@@ -18,6 +18,7 @@ import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
 import { isComputeAlive } from '../host/heartbeats.ts';
 import { disabledByOperator } from './baseline.ts';
+import { countOldCopies } from './evacuations.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
 interface ReturningHost {
@@ -41,12 +42,6 @@ export type ReturnStep =
 	| { readonly kind: 'done' }
 	| { readonly kind: 'wait'; readonly why: string }
 	| { readonly kind: 'refuse'; readonly why: string; readonly remedy?: string };
-
-/** The statuses of evacuations that may have left an old copy of the VM on the host. */
-const statusesWithOldCopy = ['accepted', 'pre-migrating', 'done'];
-
-export const countOldCopies = (evacuations: readonly Evacuation[]): number =>
-	evacuations.filter(({ status }) => statusesWithOldCopy.includes(status)).length;
 
 /**
  * Returns the next step for a host that is back. Nothing is changed until both changes are

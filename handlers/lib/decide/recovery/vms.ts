@@ -18,6 +18,7 @@ import type { Evacuation, Vm } from '../../model/openstack.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { vmsRunningBefore, wasRunning } from './baseline.ts';
 import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
+import { successfulEvacuations } from './evacuations.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 import { watchedVms } from './vm-watch.ts';
 
@@ -116,29 +117,6 @@ export function withMasakariStatus(
 		status_at: now,
 	};
 }
-
-/** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */
-export const statusWith = (
-	masakariStatus: NotificationStatus,
-	evacuations: readonly Evacuation[],
-): NotificationStatus =>
-	finalStatuses.includes(masakariStatus) &&
-	evacuations.some(({ status }) => status === 'accepted' || status === 'pre-migrating')
-		? 'running'
-		: masakariStatus;
-
-/**
- * Returns the evacuations that have moved a VM. A `completed` one may belong to an earlier outage,
- * so it counts only if its VM was running before this one.
- */
-export const successfulEvacuations = (
-	evacuations: readonly Evacuation[],
-	runningBefore?: readonly string[],
-): Evacuation[] =>
-	evacuations.filter(
-		({ vm, status }) =>
-			status === 'done' || (status === 'completed' && runningBefore?.includes(vm)),
-	);
 
 /** Nova's evacuations from a failed host, and all VMs on that host and on their destinations. */
 export interface VmLocations {
