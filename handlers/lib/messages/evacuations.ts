@@ -172,9 +172,12 @@ export const evacuationMessages = {
 	'vms-run-twice': ({ name, returned }, { vms }) => {
 		const [outlook, next] = runningAgainParts(name, returned);
 		const reason = returned ? returned.reason : "perhaps fencing.yaml names another host's BMC";
-		const effect = returned?.state === 'down' ? 'may have run twice' : 'may be running twice';
+		const [verb, effect] =
+			returned?.state === 'down'
+				? ['ran during', 'may have run twice']
+				: ['runs despite', 'may be running twice'];
 		return {
-			summary: `${name} ${returned ? 'ran during' : 'runs despite'} its evacuation: ${vmsText(vms || null, effect)}`,
+			summary: `${name} ${verb} its evacuation: ${vmsText(vms || null, effect)}`,
 			evidence: reason ? `Cause: ${reason}` : '',
 			outlook,
 			next,

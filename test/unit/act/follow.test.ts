@@ -5,14 +5,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { newEarlyReturn } from '#core/decide/recovery/early-return.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { NotificationStatus } from '#core/model/incident.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
+import { earlyReturnFindings } from '#core/report/findings/incident-findings.ts';
 import { decideMetrics } from '#core/report/metrics/metrics.ts';
 import { summarizeFinding } from '#test/support/findings.ts';
 import { createFencingSandbox, fourHealthyHosts } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
-import { incidentIn, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
+import { incidentIn, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import { powerOffFencing } from '#test/support/memory/world.ts';
 
 const vm = (id: string, status: string, fault: string | null = null) => {
@@ -263,3 +265,25 @@ test("VMs are counted although an earlier outage's destination is retired", asyn
 	await sandbox.runCycles(1);
 	assert.equal(incidentIn(sandbox)?.vms?.failed, 1);
 });
+
+/** Returns what the finding says of an unfenced host whose old copies were found this long ago. */
+async function stateWithOldCopies(health: string, seconds: number) {
+	const { sandbox } = await sandboxAfterNotification('finished');
+	const incident = incidentIn(sandbox) ?? assert.fail();
+	putInKv(sandbox, 'early-return/n1/', newEarlyReturn(incident, sandbox.open().clock.now()));
+	sandbox.hosts = { ...fourHealthyHosts, n1: health };
+	sandbox.advanceSeconds(seconds);
+	const [found] = earlyReturnFindings((await runOneCycle(sandbox)).plan);
+	return found?.code === 'vms-run-twice' && found.why.returned?.state;
+}
+
+for (const [health, seconds, state] of [
+	['up/up/up', 60, 'left-on'],
+	['down/down/up', 60, 'left-on'],
+	['down/down/down', 0, 'left-on'],
+	['down/down/down', 60, 'down'],
+] as const) {
+	test(`without a proof, a host that is ${health} ${seconds} s after its old copies were found is ${state}`, async () => {
+		assert.equal(await stateWithOldCopies(health, seconds), state);
+	});
+}

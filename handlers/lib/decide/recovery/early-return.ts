@@ -36,11 +36,12 @@ export function mustStayOff(incident: Incident): boolean {
 	return !isEvacuationOver(incident) && !hasMovedAll;
 }
 
-/** Whether a host that was proven off is up on a network, or sends heartbeats to Nova. */
+/** Whether a reported host is up on a network, or sends heartbeats to Nova. */
 export function isRunningAgain(host: string, incident: Incident, world: World): boolean {
 	const { now } = world;
-	// Right after the proof, `up` may mean that gossip has not detected the power-off yet.
-	const isSettled = Math.abs(now - (incident.fencing?.proven_at ?? now)) >= timersMs.detectionSkew;
+	// Right after a proof, `up` may mean that gossip has not detected the power-off yet.
+	const isSettled =
+		Math.abs(now - (incident.fencing?.proven_at ?? -Infinity)) >= timersMs.detectionSkew;
 	return (isSettled && isUpInCatalog(host, world)) || keepsSendingHeartbeats(host, world);
 }
 

@@ -24,6 +24,7 @@ import type {
 } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { type ClosedIncident, type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import { timersMs } from '../../model/timers.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { finding } from './findings.ts';
 import { hasFailedRepeatedly } from './flapping.ts';
@@ -73,9 +74,13 @@ export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 		const isUnderWay = offs > 0 && error === null && world.now < next_try;
 		const refusal = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
 		const obstacle = refusal ?? objection;
-		const returned: EarlyReturnFacts = isRunningAgain(host, incident, world)
-			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
-			: { state: 'down', offs, reason: null, ...(!mustStayOff(incident) && { ended: true }) };
+		// Another controller may have recorded the return before this one's catalog shows it.
+		const isJustRecorded =
+			offs === 0 && Math.abs(world.now - earlyReturn.at) < timersMs.detectionSkew;
+		const returned: EarlyReturnFacts =
+			isJustRecorded || isRunningAgain(host, incident, world)
+				? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
+				: { state: 'down', offs, reason: null, ...(!mustStayOff(incident) && { ended: true }) };
 		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
 	});
 }
