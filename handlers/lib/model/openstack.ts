@@ -48,12 +48,17 @@ export type VmsOnHost =
 	| { readonly ok: true; readonly value: readonly Vm[] }
 	| { readonly ok: false; readonly error: string };
 
+/** The statuses of a resize or a cold migration, which last until it is confirmed or reverted. */
+export const resizeStatuses: readonly string[] = ['RESIZE', 'VERIFY_RESIZE', 'REVERT_RESIZE'];
+
 /** A VM as Nova lists it. */
 export interface Vm {
 	readonly id: string;
 	readonly name: string;
 	/** Nova's status, such as `ACTIVE`, `SHUTOFF` or `ERROR`. */
 	readonly status: string;
+	/** Set in a resize, whose status does not show whether the VM is stopped. */
+	readonly isStoppedInResize?: true;
 	/** Why it is in `ERROR`, such as `No valid host was found.` */
 	readonly fault: string | null;
 	readonly project?: string;

@@ -6,7 +6,7 @@
 
 import type { Baseline } from '../../model/annotations.ts';
 import type { Incident } from '../../model/incident.ts';
-import type { ComputeService, Vm } from '../../model/openstack.ts';
+import { type ComputeService, resizeStatuses, type Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 
@@ -31,8 +31,11 @@ const runningStatuses = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATIN
  * Whether a VM on a failed host was running, and so has to run again. Masakari stops all other VMs,
  * or leaves them in ERROR.
  */
-export const wasRunning = ({ status }: Pick<Vm, 'status'>): boolean =>
-	runningStatuses.includes(status);
+export const wasRunning = ({
+	status,
+	isStoppedInResize,
+}: Pick<Vm, 'status' | 'isStoppedInResize'>): boolean =>
+	runningStatuses.includes(status) || (resizeStatuses.includes(status) && !isStoppedInResize);
 
 /**
  * Returns `{ reason }` if an operator has disabled the host, or else undefined. If Masakari has

@@ -4,7 +4,12 @@
  */
 
 import { maxTextLength } from '../../limits.ts';
-import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
+import {
+	type ComputeService,
+	type Evacuation,
+	resizeStatuses,
+	type Vm,
+} from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
@@ -31,7 +36,9 @@ const vm = shape.object({
 	fault: shape.optional(anything),
 	/** An empty string if it boots from a volume. */
 	image: shape.optional(anything),
+	'OS-EXT-STS:power_state': shape.optional(anything),
 });
+const shutdownPowerState = 4;
 const migration = shape.object({
 	id: shape.integer,
 	instance_uuid: shape.orNull(uuid),
@@ -71,14 +78,18 @@ export const parseServices: Parse<ComputeService[]> = (value, key) => {
 
 /** `GET /servers/detail` */
 export const parseVms: Parse<Vm[]> = (value, key) =>
-	parseVmList(value, key).servers.map(({ id, name, status, fault, image, tenant_id: project }) => ({
-		id,
-		name: textOf(name) ?? id,
-		status: status ?? 'UNKNOWN',
-		fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
-		...(typeof project === 'string' && project !== '' && { project }),
-		...(image === '' && { bootsFromVolume: true }),
-	}));
+	parseVmList(value, key).servers.map(
+		({ id, name, status, fault, image, tenant_id: project, 'OS-EXT-STS:power_state': power }) => ({
+			id,
+			name: textOf(name) ?? id,
+			status: status ?? 'UNKNOWN',
+			fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
+			...(typeof project === 'string' && project !== '' && { project }),
+			...(resizeStatuses.includes(status ?? '') &&
+				power === shutdownPowerState && { isStoppedInResize: true }),
+			...(image === '' && { bootsFromVolume: true }),
+		}),
+	);
 
 /** `GET /os-migrations`, the newest first. */
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>

@@ -4,11 +4,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { wasRunning } from '#core/decide/recovery/baseline.ts';
 import { recoveryProblem, suggestedMasakariWaitSeconds } from '#core/decide/recovery/problems.ts';
 import { countVms, needsFollowUp } from '#core/decide/recovery/vms.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { VmCount } from '#core/model/incident.ts';
 import type { Evacuation, Vm } from '#core/model/openstack.ts';
+import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { notifiedIncidentOf, now } from '#test/support/memory/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {
@@ -178,5 +180,21 @@ for (const [masakari_status, seconds, vms, expected] of [
 			recoveryProblem(notifiedIncidentOf('n1', -seconds, { masakari_status, vms }), now),
 			expected,
 		);
+	});
+}
+
+for (const [status, powerState, expected] of [
+	['VERIFY_RESIZE', 1, true],
+	['VERIFY_RESIZE', 4, false],
+	['RESIZE', 1, true],
+	['RESCUE', 1, false],
+] as const) {
+	test(`a VM in ${status} with the power state ${powerState} ${expected ? 'must' : 'need not'} run again`, () => {
+		const server = {
+			id: '00000000-0000-4000-8000-000000000001',
+			status,
+			'OS-EXT-STS:power_state': powerState,
+		};
+		assert.deepEqual(parseVms({ servers: [server] }, 'Nova').map(wasRunning), [expected]);
 	});
 }
