@@ -92,6 +92,14 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		? ''
 		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
 	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}. That ends the alert.`;
+	if (facts.status === 'finished' && vms?.failed === 0 && vms.why.length > 0)
+		return wording(
+			proof
+				? 'ask their owners whether they should be moved.'
+				: `make sure that ${name} is off, before you repair or move anything.`,
+			`Masakari skips them if evacuate_all_instances is false. ${repair}`,
+			'Masakari left VMs on it, probably for lack of HA_Enabled.',
+		);
 	// Some releases of Nova leave an evacuated VM stopped.
 	if (facts.status === 'finished' && vms?.failed === 0)
 		return wording(

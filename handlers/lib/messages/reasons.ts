@@ -73,6 +73,7 @@ export const reasons = {
 	// Masakari and Nova
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
+	vmSkipped: (vm: string) => `${vm} (not moved)`,
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Powering off a fenced host that runs again during its evacuation

@@ -171,6 +171,7 @@ export function healthText(vector: Vector, upDespiteConsul: readonly string[] = 
 export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
 	if (total === 0) return 'it had no running VMs';
 	const more = failed > failureReasons.length ? ' and others' : '';
-	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
+	const failures =
+		failed > 0 ? `, ${failed} failed: ${failureReasons.slice(0, failed).join(', ')}${more}` : '';
 	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
 }

@@ -155,7 +155,7 @@ export interface VmCount {
 	readonly total: number;
 	readonly running: number;
 	readonly failed: number;
-	/** The first few VMs that failed, each with Nova's reason. */
+	/** The first few VMs that failed, each with Nova's reason, and then those that Masakari has skipped. */
 	readonly why: readonly string[];
 	/** When the first and the latest VM were seen running. */
 	readonly first_at?: number;

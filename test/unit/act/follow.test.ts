@@ -287,3 +287,13 @@ for (const [health, seconds, state] of [
 		assert.equal(await stateWithOldCopies(health, seconds), state);
 	});
 }
+
+test('a VM that Masakari has left on the dead host is named, and one that arrived stopped is not', async () => {
+	const { sandbox } = await sandboxAfterNotification('finished');
+	await sandbox.runCycles(1);
+	assert.deepEqual(incidentIn(sandbox)?.vms?.why, [reasons.vmSkipped('a')]);
+	sandbox.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	sandbox.nova.vms = { n2: [vm('a', 'SHUTOFF')] };
+	await sandbox.runCycles(1);
+	assert.deepEqual(incidentIn(sandbox)?.vms?.why, []);
+});

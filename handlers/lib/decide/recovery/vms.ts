@@ -29,7 +29,7 @@ const maxFollowMs = 7_200_000;
  * with Masakari's requests.
  */
 const firstFollowDelayMs = 4000;
-/** At most this many failed VMs are listed by name. */
+/** At most this many VMs are listed by name. */
 const maxNamedVms = 5;
 
 /**
@@ -183,6 +183,14 @@ export function countVms(
 	}
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = located.filter(({ status }) => status === 'ERROR');
+	const isSkipped = ({ status }: Vm) =>
+		incident.masakari_status === 'finished' && status !== 'ERROR' && status !== 'REBUILD';
+	const reasonsWhyDown = [
+		...failed.map(({ name, fault }) => reasons.vmFailed(name, fault)),
+		...stayed
+			.filter((vm) => mustRun(vm) && isSkipped(vm))
+			.map(({ name }) => reasons.vmSkipped(name)),
+	];
 	const hasProgress = running > (previous?.running ?? 0);
 	const firstAt = previous?.first_at ?? (running > 0 ? now : undefined);
 	const lastAt = hasProgress ? now : previous?.last_at;
@@ -190,9 +198,7 @@ export function countVms(
 		total: located.length + unlocated.length,
 		running,
 		failed: failed.length,
-		why: failed
-			.slice(0, maxNamedVms)
-			.map(({ name, fault }) => shorten(reasons.vmFailed(name, fault), 200)),
+		why: reasonsWhyDown.slice(0, maxNamedVms).map((reason) => shorten(reason, 200)),
 		...(firstAt !== undefined && { first_at: firstAt }),
 		...(lastAt !== undefined && { last_at: lastAt }),
 	};
