@@ -168,10 +168,16 @@ export const evacuationMessages = {
 	'recovery-stalled': (facts, situation) => ({
 		summary: `The evacuation of ${facts.name} is stuck: ${remainingVmsText(facts, situation)}`,
 		evidence: notificationText(facts),
-		outlook: 'Masakari may still continue, so move no VM by hand.',
+		// The engine takes up only `new` and `error` again.
+		outlook:
+			facts.status === 'running'
+				? 'A restarted masakari-engine never resumes it.'
+				: 'Masakari may still continue, so move no VM by hand.',
 		next:
 			(situation.isPartlyReachable && powerStep(facts)) ||
-			'check masakari-engine and its message broker.',
+			(facts.status === 'running'
+				? 'check whether masakari-engine has restarted. If so, follow the runbook for recovery-failed.'
+				: 'check masakari-engine and its message broker.'),
 		...onlyIf(
 			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
 			`openstack notification show ${shellQuote(facts.uuid ?? 'UUID')}`,
