@@ -134,11 +134,13 @@ export async function followRecovery(
 		if (!hasNewStatus && !hasNewCount) return current;
 		const next = hasNewStatus ? withMasakariStatus(current, status, now()) : current;
 		if (vms) return { ...next, vms };
-		// A count from before the end of the evacuation would show it as failed.
+		// A count from before the end must not contradict it. Masakari may have moved the last VMs since,
+		// or have stopped one that it had moved.
 		const { vms: outdated, ...uncounted } = next;
-		return status === 'finished' && outdated?.failed === 0 && outdated.running < outdated.total
-			? uncounted
-			: next;
+		const wereAllRunning = outdated?.running === outdated?.total;
+		const contradictsEnd =
+			status === 'finished' ? !wereAllRunning && outdated?.failed === 0 : hasMovedAllVms(next);
+		return contradictsEnd ? uncounted : next;
 	};
 	if (historyKey) {
 		await updateClosedIncident(kv, historyKey, (closed) => {

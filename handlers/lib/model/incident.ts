@@ -172,9 +172,24 @@ export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed
 export const isEvacuationOver = ({ state, masakari_status = 'new' }: Incident): boolean =>
 	state === 'notified' && finalStatuses.includes(masakari_status);
 
+/**
+ * Whether a fenced host's last VM to move did so before Masakari reported `failed`. Since release
+ * 15 it counts the failures of its first attempt, even if its retry has moved those VMs.
+ */
+const mayBeFinishedByRetry = ({
+	masakari_status,
+	status_at = 0,
+	fencing,
+	vms,
+}: Incident): boolean =>
+	masakari_status === 'failed' &&
+	fencing?.proven_at !== undefined &&
+	(vms?.last_at ?? Infinity) <= status_at;
+
 /** Whether the evacuation has finished, and no VM is known to be left. */
-export const hasMovedAllVms = ({ masakari_status, vms }: Incident): boolean =>
-	masakari_status === 'finished' && vms?.running === vms?.total;
+export const hasMovedAllVms = (incident: Incident): boolean =>
+	(incident.masakari_status === 'finished' || mayBeFinishedByRetry(incident)) &&
+	incident.vms?.running === incident.vms?.total;
 
 /** An operator's command: who ran it, why and when. */
 export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;

@@ -12,7 +12,6 @@ import { plan } from '#core/decide/plan.ts';
 import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
-	isFinishedByHand,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
@@ -300,7 +299,9 @@ async function runAcknowledge(
 			hasNetworkAlert ||
 			hasReturnedEarly ||
 			recoveryProblem(incident, now) ||
-			isFinishedByHand(incident) ||
+			// Scripts may acknowledge whatever Masakari calls a failure, although all VMs run.
+			incident.masakari_status === 'failed' ||
+			incident.masakari_status === 'ignored' ||
 			stillSendsHeartbeats(incident)
 		) {
 			return { ...incident, acknowledged };

@@ -17,6 +17,7 @@ import {
 	type CommandRecord,
 	failureTimeMs,
 	type HeldOutage,
+	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
 	nonPowerProofOf,
@@ -155,8 +156,7 @@ function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
 	if (record.state !== 'notified') return 'closed_at' in record ? 'not-notified' : 'recovering';
 	const problem = isFinishedByHand(record) ? 'failed' : recoveryProblem(record, now);
 	if (problem) return `evacuation-${problem}`;
-	const { masakari_status, vms } = record;
-	return masakari_status === 'finished' && vms?.running === vms?.total ? 'evacuated' : 'evacuating';
+	return hasMovedAllVms(record) ? 'evacuated' : 'evacuating';
 }
 
 /** Never negative, although the clocks of two controllers may differ. */

@@ -26,6 +26,8 @@ export class MasakariEngine {
 	waitSeconds = 0;
 	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
 	waitsForVms = true;
+	/** Since release 15, such a notification ends as `failed` even if its retry moves all VMs. */
+	readonly #withFailedMoves = new Set<VirtualRow>();
 	readonly #cloud: Surroundings;
 
 	constructor(cloud: Surroundings) {
@@ -48,7 +50,7 @@ export class MasakariEngine {
 				time.after(value, proceed);
 				return;
 			}
-			row.status = value;
+			row.status = this.#withFailedMoves.has(row) ? 'failed' : value;
 			if (isFailure) journal.emit('happening', `evacuation-${value}`, row.host);
 		};
 		time.after(1, proceed);
@@ -58,22 +60,31 @@ export class MasakariEngine {
 		if (row.event !== 'STOPPED') return 'finished';
 		row.status = 'running';
 		this.#cloud.masakari.setMaintenance(row.host, true);
-		if (yield* this.#evacuate(row.host)) return 'finished';
+		if (yield* this.#evacuate(row)) return 'finished';
 		row.status = 'error';
 		yield this.#cloud.randomOf(`engine ${row.host}`).between(1, retrySeconds);
 		row.status = 'running';
-		return (yield* this.#evacuate(row.host)) ? 'finished' : 'failed';
+		return (yield* this.#evacuate(row)) ? 'finished' : 'failed';
 	}
 
-	*#evacuate(host: string): Work<boolean> {
+	*#evacuate(row: VirtualRow): Work<boolean> {
+		const { host } = row;
 		const { nova } = this.#cloud;
 		if (nova.isAway) return false;
 		// nova-api first calls a nova-compute that it takes for up, and waits for the timeout.
 		const isUnanswered = nova.isUp(host) && !nova.sendsHeartbeats(host);
 		nova.editService(host, { isEnabled: false, disabledReason: 'Masakari detected host failed.' });
 		yield (isUnanswered ? rpcTimeoutSeconds : 0) + this.waitSeconds;
+		if (nova.isAway) return false;
+		const haveAllMoved = yield* this.#moveVms(host);
+		if (!haveAllMoved) this.#withFailedMoves.add(row);
+		return haveAllMoved;
+	}
+
+	*#moveVms(host: string): Work<boolean> {
+		const { nova } = this.#cloud;
 		const canMoveVms = !nova.isUp(host) && !nova.isBrokerAway;
-		if (nova.isAway || (nova.vmsOn(host).length > 0 && !canMoveVms)) return false;
+		if (nova.vmsOn(host).length > 0 && !canMoveVms) return false;
 		const evacuations = nova.evacuate(host);
 		if (!this.waitsForVms) return true;
 		yield nova.moveSeconds;

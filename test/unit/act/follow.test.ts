@@ -297,3 +297,25 @@ test('a VM that Masakari has left on the dead host is named, and one that arrive
 	await sandbox.runCycles(1);
 	assert.deepEqual(incidentIn(sandbox)?.vms?.why, []);
 });
+
+for (const [condition, fencing, refusal, expected] of [
+	['the host is fenced', powerOffFencing, null, 'host-reported'],
+	['the host is not fenced', { mode: 'none' }, null, 'recovery-failed'],
+	['Nova cannot confirm that afterwards', powerOffFencing, 'Nova: 503', 'recovery-failed'],
+] as const) {
+	test(`a retry that has moved all VMs and ends as failed is ${expected} if ${condition}`, async () => {
+		const sandbox = createFencingSandbox('down/down/down', { fencing });
+		const { masakari } = sandbox.open();
+		masakari.readNotificationStatus = async () => ({ ok: true, status: 'running' });
+		sandbox.nova.vms = { n1: [vm('a', 'ACTIVE')] };
+		await sandbox.runCycles(12);
+		sandbox.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+		sandbox.nova.vms = { n2: [vm('a', 'ACTIVE')] };
+		await sandbox.runCycles(1);
+		masakari.readNotificationStatus = async () => ({ ok: true, status: 'failed' });
+		sandbox.nova.refusal = refusal;
+		await sandbox.runCycles(1);
+		const findings = decidePipelineFindings((await runOneCycle(sandbox)).plan);
+		assert.equal(findings.find(({ host }) => host === 'n1')?.code, expected);
+	});
+}

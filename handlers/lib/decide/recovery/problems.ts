@@ -1,6 +1,7 @@
 import {
 	type CommandRecord,
 	failureTimeMs,
+	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
 	nonPowerProofOf,
@@ -36,10 +37,9 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 		vms,
 	} = incident;
 	if (state !== 'notified') return null;
-	if (isFinishedByHand(incident)) return null;
+	if (hasMovedAllVms(incident) || isFinishedByHand(incident)) return null;
 	if (status === 'failed' || status === 'ignored') return 'failed';
-	if (status === 'finished') {
-		if (vms === undefined || vms.running === vms.total) return null;
+	if (status === 'finished' && vms) {
 		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
 	}
 	const idleMs =

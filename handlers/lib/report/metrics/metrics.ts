@@ -13,7 +13,12 @@ import {
 import { needsPowerOff } from '../../decide/recovery/still-in-use.ts';
 import { levelNames } from '../../messages/findings.ts';
 import type { Finding } from '../../model/finding.ts';
-import { finalStatuses, type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import {
+	finalStatuses,
+	hasMovedAllVms,
+	type Incident,
+	nonPowerProofOf,
+} from '../../model/incident.ts';
 import type { Totals } from '../../model/kv.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
@@ -52,7 +57,7 @@ function stateLabelOf(incident: Incident, now: number): string {
 	if (acknowledged) return 'acknowledged';
 	// The old VMs of a blocked host cannot write. It has the finding `host-blocked` instead.
 	if (stillSendsHeartbeats(incident) && nonPowerProofOf(incident) !== 'block') return 'alive';
-	if (isFinishedByHand(incident)) return 'finished';
+	if (hasMovedAllVms(incident) || isFinishedByHand(incident)) return 'finished';
 	return masakari_status === 'ignored'
 		? masakari_status
 		: (recoveryProblem(incident, now) ?? masakari_status);
