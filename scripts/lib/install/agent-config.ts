@@ -4,9 +4,9 @@
  */
 
 import { posix } from 'node:path';
+import fastGossip from '#consul.d/fast-gossip.json' with { type: 'json' };
 import { UsageError } from '#core/errors.ts';
 import { socketPathOf } from '#core/schema/primitives.ts';
-import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' };
 
 export interface RenderedFile {
 	readonly name: string;
