@@ -11,7 +11,8 @@
 
 import { parseArgs } from 'node:util';
 import { runFireDrill } from './demo/fire-drill.ts';
-import { runOpenStackScenario, setUpOpenStackDemo } from './demo/openstack-scenario.ts';
+import { runOpenStackScenario } from './demo/openstack-scenario.ts';
+import { setUpOpenStackDemo } from './demo/openstack-testbed.ts';
 import { openPrinter, runMainAndExit } from './demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill

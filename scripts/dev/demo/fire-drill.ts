@@ -9,7 +9,7 @@ import { fromRoot } from '#cli/repository.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { computeHosts } from '#test/support/openstack/with-consul.ts';
-import type { OpenStackDemo } from './openstack-scenario.ts';
+import type { OpenStackDemo } from './openstack-testbed.ts';
 import { hostmonitorCommand } from './testbed.ts';
 
 const [, , emptyHost] = computeHosts;
