@@ -11,7 +11,7 @@ describeNovaContract('the real Nova', async () => {
 	const [, , host] = computeHosts;
 	const [downHost = ''] = hostsWithoutConsul;
 	const compute = openstack.service(`nova-compute-${host}`);
-	await createMemberUser(openstack, 'tenant');
+	await createMemberUser(openstack, 'bystander');
 	await rest('POST', `${url}/os-aggregates`, { aggregate: { name: 'contract' } });
 	const group = { server_group: { name: 'contract', policy: 'affinity' } };
 	await rest('POST', `${url}/os-server-groups`, group, { 'openstack-api-version': 'compute 2.64' });
@@ -19,7 +19,7 @@ describeNovaContract('the real Nova', async () => {
 		url,
 		tokens: {
 			admin: await issueToken('monitor', 'service'),
-			member: await issueToken('tenant', 'service'),
+			member: await issueToken('bystander', 'service'),
 		},
 		host,
 		downHost,
