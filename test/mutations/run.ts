@@ -1,5 +1,5 @@
 /**
- * `npm run test:mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree,
+ * `npm test -- mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree,
  * and expects the row's tests to fail by an assertion. `--list` prints the names. Exits with 1 if a
  * mutant survives or cannot be judged.
  */
@@ -13,7 +13,11 @@ import { type Mutant, mutate, readMutants } from './table.ts';
 import { runTests, withCopy } from './working-copy.ts';
 
 /** The table names tests by title. These files run all tests that it may name. */
-const entryFiles = ['test/unit/all.ts', 'test/simulated/model/model.test.ts'];
+const entryFiles = [
+	'test/unit/all.ts',
+	'test/simulated/features/all.ts',
+	'test/simulated/model/model.test.ts',
+];
 const workers = 2;
 
 const sources = readSources();

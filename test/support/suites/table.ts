@@ -353,6 +353,15 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [''],
 		cores: 'spare',
 	},
+	features: {
+		proves:
+			"`rehearse`, `block_after` and the use of Nova's heartbeats work on whole simulated clouds",
+		tier: 'ci',
+		setup: ['build'],
+		command: nodeTest('test/simulated/features/all.ts'),
+		covers: [...simulator, 'scripts/lib/', 'test/simulated/'],
+		cores: 'spare',
+	},
 	scenarios: {
 		proves: 'Each scenario, run once, recovers exactly the expected hosts',
 		tier: 'ci',
@@ -379,7 +388,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	},
 	model: {
 		proves: 'The invariants hold in 100 random schedules of faults',
-		tier: 'default',
+		tier: 'ci',
 		setup: [],
 		// A second process would take longer to warm up than to run its share.
 		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${nodeTest('test/simulated/model/model.test.ts')}`,
@@ -403,6 +412,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 			...product,
 			'test/mutations/',
 			'test/unit/',
+			'test/simulated/features/',
 			'test/simulated/model/',
 			'test/fixtures/',
 		],
