@@ -35,7 +35,8 @@ function printCounts<Name extends string>(
 	noteOf: (name: Name, count: number) => string = () => '',
 ): void {
 	const countOf = (name: Name) => names.filter((other) => other === name).length;
-	console.log(title);
+	console.log(names.length > 0 ? title : `${title} none`);
+	if (names.length === 0) return;
 	print(
 		[...new Set(names)]
 			.sort()
