@@ -202,6 +202,12 @@ export class GroundTruth {
 		});
 	}
 
+	/** Whether Consul got the host up again on this network between these times, and still has it up. */
+	hasRejoinedBetween(host: string, network: string, from: number, to: number): boolean {
+		const isUpAt = (at: number) => this.conditionOf(host, network, at).condition === 'up';
+		return !isUpAt(from) && isUpAt(to);
+	}
+
 	/** Returns since when Consul has had a host critical on this network, or null if it is up. */
 	outageStart(host: string, network: string, at: number): number | null {
 		if (this.conditionOf(host, network, at).condition === 'up') return null;

@@ -375,7 +375,9 @@ export class InvariantChecker {
 			const leftAt = truth.conditionOf(host, name, gossipStateAt).when;
 			const isRecent = time.seconds - seconds - leftAt < leavingWindowSeconds;
 			// A host that has returned since is not shutting down, although this agent has not rejoined.
-			const hasReturned = truth.hasReturnedBetween(host, 'storage', leftAt, gossipStateAt);
+			const hasReturned =
+				truth.hasReturnedBetween(host, 'storage', leftAt, gossipStateAt) ||
+				networks.some((other) => truth.hasRejoinedBetween(host, other, leftAt, gossipStateAt));
 			const isLeaving = hasLeft(observation, host, name) && isRecent && !hasReturned;
 			this.#expect(!isLeaving, `I4: ${host} was posted though it left ${name}`);
 			const isInConsulMaint = observation.answers
