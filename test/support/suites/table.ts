@@ -380,7 +380,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	},
 	'guests/simulated': {
 		proves: 'The stories of the real guests have the same outcome on the simulator',
-		tier: 'default',
+		tier: 'ci',
 		setup: [],
 		command: `LAB=simulated ${nodeTest('test/system/guests/all.ts')}`,
 		covers: [...simulator, 'scripts/lib/', 'test/system/guests/'],
