@@ -21,7 +21,7 @@ import type { Host } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { send } from '#test/support/servers/raw-request.ts';
 import { hostsWithoutConsul, idleHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
-import { cacheTokenInMasakari } from './tokens.ts';
+import { cacheTokenInMasakari, cacheTokenInNova } from './tokens.ts';
 
 const [keystoneDownHost, masakariDownHost, brokerDownHost, apiCrashHost] = idleHosts;
 /** The timeout of one request, on a busy machine. */
@@ -128,11 +128,14 @@ describe('the client of the real Masakari', () => {
 
 	test('while Keystone is down, cached tokens still deliver a notification (I2)', async () => {
 		const { cloud, openstack } = testbed;
-		await renewTokens();
-		await openstack.service('keystone').stop();
+		// Nova answers 503 to a token that it has not cached, and a Nova that is away holds the host.
+		for (const token of await renewTokens()) await cacheTokenInNova(openstack, token);
+		const keystone = openstack.service('keystone');
+		await keystone.stop();
 		await cloud.host(keystoneDownHost).kill();
-		const { uuid, attempt } = await testbed.until('accepted', notifiedIncident(keystoneDownHost));
-		await openstack.service('keystone').start();
+		const { uuid, attempt } = await testbed
+			.until('accepted', notifiedIncident(keystoneDownHost))
+			.finally(keystone.start);
 		// The recovery itself may fail, because Masakari's engine needs Keystone, too.
 		assert.deepEqual([await uuidsOf(keystoneDownHost), attempt.number], [[uuid], 1]);
 	});

@@ -51,6 +51,12 @@ export async function cacheTokenInMasakari(
 	await Promise.all(Array.from({ length: 10 }, request));
 }
 
+/** The same for Nova, which has one worker. */
+export async function cacheTokenInNova({ novaUrl }: OpenStack, token: string): Promise<void> {
+	const reply = await send(`${novaUrl}/os-services`, { headers: { 'x-auth-token': token } });
+	assert.equal(reply.status, 200, reply.text);
+}
+
 /** An application credential, as Keystone returns it. */
 interface Credential {
 	readonly id: unknown;
