@@ -132,6 +132,7 @@ export const fixes = {
 	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
+	restartVms: ({ name }: Named) => `hostmonitor restart-vms ${shellQuote(name)}`,
 	unblock: ({ address }: { readonly address: string }) =>
 		`ceph osd blocklist rm ${blocklistEntry(address)}`,
 	// Without a duration a block lasts an hour, and Ceph keeps the end of an entry that it has.

@@ -33,6 +33,8 @@ export interface Evacuation {
 	readonly status: string;
 	/** The destination host; null until there is one. */
 	readonly to: string | null;
+	/** When it began, in ms by Nova's clock. */
+	readonly createdAt?: number;
 }
 
 /**
@@ -64,7 +66,19 @@ export interface Vm {
 	readonly project?: string;
 	/** It has no image, so it keeps its disk when it is evacuated. */
 	readonly bootsFromVolume?: true;
+	/** The host of its compute service. Nova shows it only to administrators. */
+	readonly host?: string;
+	/** What Nova is doing to it, such as `powering-on`. Absent if nothing. */
+	readonly task?: string;
+	/** Its last change, in ms by Nova's clock. */
+	readonly updatedAt?: number;
 }
+
+/**
+ * Who has stopped a VM, by Nova's action log. `nova`: nova-compute found it not running, as after a
+ * boot of its host or a shutdown from within the guest. `user`: somebody asked the API for that.
+ */
+export type Stopper = 'nova' | 'user';
 
 /** The `event` in the payload of a COMPUTE_HOST notification. */
 export type HostEvent = 'STOPPED' | 'STARTED';

@@ -28,7 +28,7 @@ type OtherProofs = Partial<Pick<Declared['fencing'], 'kdump' | 'block' | 'blockA
 
 /** Controllers compare the digest of this, and vote against each other if it differs. */
 export interface Settings
-	extends Omit<Declared, 'fencing' | 'matrixFile' | 'vmDisks' | 'returnToService'> {
+	extends Omit<Declared, 'fencing' | 'matrixFile' | 'vmDisks' | 'returnToService' | 'startVms'> {
 	/** The network names, in the order of the matrix's columns. */
 	readonly networks: readonly string[];
 	/** The network whose Consul cluster holds our KV. */
@@ -53,4 +53,8 @@ export interface Settings
 	readonly holdsForDisks?: true;
 	/** `vm_disks: shared`. Only messages use it, and it is not part of the digest. */
 	readonly hasSharedDisks?: true;
+	/** `start_vms: auto`. */
+	readonly startsVms?: true;
+	/** `masakari.wait`. Only findings use it, and it is not part of the digest. */
+	readonly masakariWaitMs?: number;
 }

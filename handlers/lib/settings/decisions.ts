@@ -179,6 +179,11 @@ export const decisionSettings = section({
 		description:
 			'Where VMs that boot from an image have their disks. `shared`: on Ceph or NFS. `local`: on their host, so that an evacuation rebuilds them from the image and loses their data. `ask`: as `local`, and a failed host with a VM that boots from an image is held until you run `hostmonitor recover`; this needs Keystone. Only `ask` changes a decision. See [VM disks](../storage.md).',
 	}),
+	start_vms: setting(choice('auto', 'manual'), {
+		default: 'manual',
+		description:
+			'Who starts the VMs of a host that has crashed, and is back without an evacuation. `manual`: you run `hostmonitor restart-vms`. `auto`: hostmonitor starts them, for which its credential needs a further right. It never evacuates a VM.',
+	}),
 	return_to_service: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:

@@ -90,7 +90,7 @@ const masakari = section(
 		...masakariAddressKeys,
 		wait: setting(duration('0s', '24h'), {
 			description:
-				'The value of `wait_period_after_service_update` in `masakari.conf`, which no API shows. It may be added to each form. Only [the checklist](../checklist.md) uses it.',
+				'The value of `wait_period_after_service_update` in `masakari.conf`, which no API shows. It may be added to each form. [The checklist](../checklist.md) uses it, and with it [a stalled evacuation](../runbook.md#recovery-stalled) is noticed sooner.',
 		}),
 	},
 	{ description: expectedMasakariText },

@@ -4,8 +4,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
-import type { ComputeService } from '#core/model/openstack.ts';
+import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
+import type { ComputeService, Stopper, Vm } from '#core/model/openstack.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
@@ -21,6 +21,9 @@ export interface VirtualVm {
 	/** Where Nova has it, and in which status. */
 	host: string;
 	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'REBUILD' | 'DELETED';
+	/** When Nova last changed either, and who has stopped it by the action log. */
+	updatedAt: number;
+	stopper: Stopper | null;
 	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
 	readonly copies: Map<string, { isBroken: boolean }>;
 }
@@ -29,6 +32,7 @@ interface Evacuation {
 	readonly vm: VirtualVm;
 	readonly from: string;
 	readonly to: string | null;
+	readonly createdAt: number;
 	status: 'accepted' | 'done' | 'completed' | 'error';
 }
 
@@ -55,6 +59,8 @@ interface Surroundings {
 	randomOf(part: string): Random;
 }
 
+const vmStartSeconds = 5;
+
 const inService: ServiceFlags = { isEnabled: true, disabledReason: null, isForcedDown: false };
 
 export class VirtualNova {
@@ -73,6 +79,8 @@ export class VirtualNova {
 	clockErrorSeconds = 0;
 	/** Its API answers 503: to all, or to these controllers. */
 	isAway = false;
+	/** False for the credentials of 0.5.0, which may neither read the action log nor start a VM. */
+	allowsVmActions = true;
 	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. */
 	forecast: Readonly<Record<string, boolean>> | null = null;
 	readonly lostByControllers = new Set<string>();
@@ -161,12 +169,27 @@ export class VirtualNova {
 	addVm(host: string): void {
 		const copies = new Map([[host, { isBroken: false }]]);
 		const id = `vm${this.vms.length + 1}`;
-		this.vms.push({ id, hasLocalDisk: false, host, status: 'ACTIVE', copies });
+		// The first VMs are older than any outage.
+		const updatedAt = this.#cloud.time.seconds || -86_400;
+		const state = { host, status: 'ACTIVE', updatedAt, stopper: null } as const;
+		this.vms.push({ id, hasLocalDisk: false, ...state, copies });
+	}
+
+	#setStatus(vm: VirtualVm, status: VirtualVm['status'], stopper = vm.stopper): void {
+		Object.assign(vm, { status, stopper });
+		vm.updatedAt = this.#cloud.time.seconds + this.clockErrorSeconds;
+	}
+
+	/** Stops a VM at its owner's request. */
+	stopVm(vm: VirtualVm): void {
+		vm.copies.delete(vm.host);
+		this.#setStatus(vm, 'SHUTOFF', 'user');
+		this.#cloud.journal.emit('change', vm.host);
 	}
 
 	startVm(vm: VirtualVm, { isBroken = false } = {}): void {
 		vm.copies.set(vm.host, { isBroken });
-		vm.status = 'ACTIVE';
+		this.#setStatus(vm, 'ACTIVE', null);
 		this.#cloud.journal.emit('change', vm.host);
 	}
 
@@ -190,25 +213,27 @@ export class VirtualNova {
 		return true;
 	}
 
-	/** Begins to move the VMs of a host, and returns their evacuations. */
-	evacuate(from: string): readonly Evacuation[] {
+	/** Begins to move VMs of a host, by default all, and returns their evacuations. */
+	evacuate(from: string, vms?: readonly VirtualVm[]): readonly Evacuation[] {
 		const { time, hosts, ceph, journal } = this.#cloud;
 		const random = this.#cloud.randomOf(`scheduler ${from}`);
 		const targets = hosts
 			.filter((host) => host !== from && this.isSchedulable(host))
 			.filter((host) => !this.picksOnlyWorkingHosts || this.canStartVms(host));
-		const movable = this.vmsOn(from).filter(({ status }) => status !== 'REBUILD');
+		const movable = (vms ?? this.vmsOn(from)).filter(({ status }) => status !== 'REBUILD');
 		return movable.map((vm) => {
 			const [to, { status }] = [random.pick(targets) ?? null, vm];
-			const evacuation: Evacuation = { vm, from, to, status: 'accepted' };
+			const createdAt = time.seconds + this.clockErrorSeconds;
+			const evacuation: Evacuation = { vm, from, to, createdAt, status: 'accepted' };
 			this.evacuations.push(evacuation);
-			vm.status = 'REBUILD';
+			this.#setStatus(vm, 'REBUILD');
 			time.after(random.between(0.6, 1) * this.moveSeconds, () => {
-				if (to === null || !this.canStartVms(to))
-					[vm.status, evacuation.status] = ['ERROR', 'error'];
-				else [vm.host, vm.status, evacuation.status] = [to, status, 'done'];
-				// Masakari leaves a VM stopped that Nova had as stopped.
-				if (vm.status === 'ACTIVE') this.startVm(vm, { isBroken: !ceph.vmsMayBlocklist });
+				const hasMoved = to !== null && this.canStartVms(to);
+				[vm.host, evacuation.status] = hasMoved ? [to, 'done'] : [vm.host, 'error'];
+				this.#setStatus(vm, hasMoved ? status : 'ERROR');
+				// Nova starts a VM that was in ERROR. Masakari, which passes no `vms`, stops it again.
+				const starts = status === 'ACTIVE' || (status === 'ERROR' && vms !== undefined);
+				if (hasMoved && starts) this.startVm(vm, { isBroken: !ceph.vmsMayBlocklist });
 				journal.emit('change', from);
 			});
 			return evacuation;
@@ -256,7 +281,7 @@ export class VirtualNova {
 				machine.later(60, syncPowerStates);
 				return;
 			}
-			for (const vm of stoppedVms()) vm.status = 'SHUTOFF';
+			for (const vm of stoppedVms()) this.#setStatus(vm, 'SHUTOFF', 'nova');
 			journal.emit('change', host);
 		};
 		const service = this.serviceOf(host);
@@ -270,7 +295,7 @@ export class VirtualNova {
 		}
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);
-			else vm.status = 'ERROR';
+			else this.#setStatus(vm, 'ERROR');
 		}
 		machine.later(this.#cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
 		journal.emit('change', host);
@@ -314,15 +339,22 @@ export class VirtualNova {
 				this.editService(host, change);
 				return { ok: true, value: null };
 			});
-		const describeVm = ({ id, status, hasLocalDisk }: VirtualVm) => {
-			return {
-				id,
-				name: id,
-				status,
-				fault: null,
-				...(!hasLocalDisk && { bootsFromVolume: true as const }),
-			};
-		};
+		const describeVm = ({ id, status, host, updatedAt, hasLocalDisk }: VirtualVm): Vm => ({
+			id,
+			name: id,
+			status,
+			fault: null,
+			host,
+			updatedAt: time.epochMs + updatedAt * 1000,
+			...(!hasLocalDisk && { bootsFromVolume: true }),
+		});
+		const find = (id: string) => this.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
+		const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
+		const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
+			request(() => {
+				const vm = find(id);
+				return !this.allowsVmActions ? refusal(401) : vm ? answer(vm) : refusal(404);
+			});
 		return {
 			readServices: () => read(() => this.#cloud.hosts.map((host) => this.#describeService(host))),
 			readService: (host) =>
@@ -331,7 +363,41 @@ export class VirtualNova {
 			readEvacuations: (host) =>
 				read(() => {
 					const own = this.evacuations.filter(({ from }) => from === host);
-					return own.map(({ vm, status, to }) => ({ vm: vm.id, status, to })).reverse();
+					return own.toReversed().map(({ vm, status, to, createdAt }) => {
+						return { vm: vm.id, status, to, createdAt: time.epochMs + createdAt * 1000 };
+					});
+				}),
+			readVm: (id) =>
+				read(() => {
+					const vm = find(id);
+					return vm ? describeVm(vm) : null;
+				}),
+			readStoppedVms: (sinceMs, marker) =>
+				read(() =>
+					this.vms
+						.slice(this.vms.findIndex(({ id }) => id === marker) + 1)
+						.map(describeVm)
+						.filter(({ status, updatedAt = 0 }) => status === 'SHUTOFF' && updatedAt >= sinceMs)
+						.slice(0, stoppedVmsPerPage),
+				),
+			readStopper: (id) => requestAbout(id, ({ stopper }) => ({ ok: true, value: stopper })),
+			startVm: ({ id, status }) =>
+				requestAbout(id, (vm) => {
+					if (vm.status !== status) return refusal(409);
+					const { host } = vm;
+					const start = () => {
+						if (vm.status === status && vm.host === host && this.canStartVms(host))
+							this.startVm(vm);
+					};
+					time.after(vmStartSeconds, start);
+					return { ok: true, value: null };
+				}),
+			evacuateVm: (id) =>
+				requestAbout(id, (vm) => {
+					if (vm.status === 'REBUILD') return refusal(409);
+					if (this.isUp(vm.host)) return refusal(400);
+					this.evacuate(vm.host, [vm]);
+					return { ok: true, value: null };
 				}),
 			forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
 			returnToService: ({ host }) => update('enable', host, inService),

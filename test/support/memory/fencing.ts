@@ -182,8 +182,17 @@ export function createFencingSandbox(
 			const sinceHeartbeatMs = (open().clock.now() + 2500 * i) % 10_000;
 			return [{ ...upInNova, host, updatedAt: open().clock.now() - sinceHeartbeatMs }];
 		});
+	const allVms = () =>
+		Object.entries(novaState.vms).flatMap(([host, vms]) => vms.map((vm) => ({ ...vm, host })));
+	/** Its credentials are those of 0.5.0. */
+	const unauthorized = { ok: false, error: 'Nova: 401', status: 401 } as const;
 	const nova: Nova = {
 		readVms: async (host) => ({ ok: true, value: novaState.vms[host] ?? [] }),
+		readVm: async (id) => ({ ok: true, value: allVms().find((vm) => vm.id === id) ?? null }),
+		readStoppedVms: async () => ({ ok: true, value: [] }),
+		readStopper: async () => unauthorized,
+		startVm: async () => unauthorized,
+		evacuateVm: async () => unauthorized,
 		readEvacuations: async () =>
 			novaState.refusal === null
 				? { ok: true, value: novaState.evacuations }

@@ -1,14 +1,19 @@
 /**
  * The Nova client for the recovery of failed hosts: reads and updates their compute service, and
- * lists their VMs and evacuations.
+ * lists, starts and evacuates their VMs.
  */
 
 import { messageOf } from '../../errors.ts';
-import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
-import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
+import type { ComputeService, Evacuation, Stopper, Vm } from '../../model/openstack.ts';
+import {
+	parseEvacuations,
+	parseServices,
+	parseStopper,
+	parseVms,
+} from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { codeOf } from '../http/connection.ts';
-import { type HttpResponse, responseTimeoutCode } from '../http/http.ts';
+import { type HttpResponse, request, responseTimeoutCode } from '../http/http.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import {
 	type Authorize,
@@ -54,13 +59,36 @@ export interface Nova {
 	readVms(host: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Lists the evacuations from this host, including failed ones, newest first. */
 	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
+	/** Reads a VM on any host; null if it is deleted, or its cell is unreachable. */
+	readVm(id: string): Promise<NovaResult<Vm | null>>;
+	/**
+	 * Lists up to `stoppedVmsPerPage` VMs of all hosts that are stopped and have changed since this
+	 * time. `marker` is the id of the last VM of the previous page.
+	 */
+	readStoppedVms(sinceMs: number, marker?: string): Promise<NovaResult<readonly Vm[]>>;
+	/** Reads who has stopped a VM; null if it was started since. The credentials of 0.5.0 get a 401. */
+	readStopper(id: string): Promise<NovaResult<Stopper | null>>;
+	/** Starts a VM on its host. One that is not `SHUTOFF` needs a hard reboot for that. */
+	startVm(vm: Pick<Vm, 'id' | 'status'>): Promise<NovaResult<null>>;
+	/**
+	 * Has Nova rebuild a VM on a host of its choice. Call it only if the VM's host is proven off, or
+	 * the VM would run twice.
+	 */
+	evacuateVm(id: string): Promise<NovaResult<null>>;
 }
+
+/** Below Nova's default `max_limit`, so that a shorter page is the last. */
+export const stoppedVmsPerPage = 200;
 
 /**
  * The first microversion that updates a service by its uuid (Nova 16, Pike), and the first that can
  * force one down, by host name.
  */
 const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
+/** The first that detects shared storage by itself. From 2.95 on, an evacuated VM stays stopped. */
+const evacuationMicroversion = '2.14';
+
+type Method = 'GET' | 'PUT' | 'POST';
 
 /**
  * Returns a Nova client that uses the same token as the Masakari client. Masakari has just accepted
@@ -71,16 +99,17 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 
 	async function send(
 		{ headers, tls, nova: address }: Awaited<ReturnType<Authorize>>,
-		method: 'GET' | 'PUT',
+		method: Method,
 		path: string,
 		body?: object,
 	): Promise<HttpResponse> {
-		return await requestWithRetries({
+		// An action on a VM is not idempotent, so it is never repeated.
+		return await (method === 'POST' ? request : requestWithRetries)({
 			url: `${address}${path}`,
 			method,
 			headers: {
 				Accept: 'application/json',
-				'OpenStack-API-Version': `compute ${version}`,
+				'OpenStack-API-Version': `compute ${method === 'POST' ? evacuationMicroversion : version}`,
 				...(body && { 'Content-Type': 'application/json' }),
 				...headers,
 			},
@@ -91,7 +120,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	}
 
 	async function call<T>(
-		method: 'GET' | 'PUT',
+		method: Method,
 		path: string,
 		parseBody: (json: unknown, key: string) => T,
 		body?: object,
@@ -104,11 +133,12 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				authorization,
 				send(authorization, method, path, body),
 			);
-			if (response.status === 406 && version === byUuidMicroversion) {
+			if (response.status === 406 && method !== 'POST' && version === byUuidMicroversion) {
 				version = byHostMicroversion;
 				response = await send(authorization, method, path, body);
 			}
 			const { status } = response;
+			if (status === 202) return { ok: true, value: parseBody(null, `${method} ${path}`) };
 			if (status === 200)
 				return { ok: true, value: parseBody(response.json(), `${method} ${path}`) };
 			return { ok: false, error: `Nova: ${describeResponse(response)}`, status };
@@ -128,6 +158,11 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	const updateByHost = ({ host }: ComputeService, path: string, fields: object = {}) =>
 		call('PUT', `/os-services/${path}`, ignoreBody, { host, binary: 'nova-compute', ...fields });
 
+	const actOn = (id: string, action: object) =>
+		call('POST', `/servers/${id}/action`, ignoreBody, action);
+	const readServers = (filter: Readonly<Record<string, string>>) =>
+		read('/servers/detail', { ...filter, all_tenants: '1' }, parseVms);
+
 	return {
 		readServices: () => read('/os-services', { binary: 'nova-compute' }, parseServices),
 		readService: async (host) => {
@@ -145,7 +180,23 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const forceDownCleared = await updateByHost(service, 'force-down', { forced_down: false });
 			return forceDownCleared.ok ? updateByHost(service, 'enable') : forceDownCleared;
 		},
-		readVms: (host) => read('/servers/detail', { host, all_tenants: '1' }, parseVms),
+		readVms: (host) => readServers({ host }),
+		// A filter of the list, because the access rules of 0.5.0 allow no `/servers/ID`.
+		readVm: async (id) => {
+			const found = await readServers({ uuid: id });
+			return found.ok ? { ok: true, value: found.value.find((vm) => vm.id === id) ?? null } : found;
+		},
+		readStoppedVms: (sinceMs, marker) =>
+			readServers({
+				status: 'SHUTOFF',
+				'changes-since': new Date(sinceMs).toISOString(),
+				limit: `${stoppedVmsPerPage}`,
+				...(marker && { marker }),
+			}),
+		readStopper: (id) => call('GET', `/servers/${id}/os-instance-actions`, parseStopper),
+		startVm: ({ id, status }) =>
+			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
+		evacuateVm: (id) => actOn(id, { evacuate: {} }),
 		readEvacuations: (host) =>
 			read(
 				'/os-migrations',

@@ -1,6 +1,6 @@
 /**
- * Shapes and parsers for the Nova responses that the recovery of a host needs: services, VMs and
- * evacuations.
+ * Shapes and parsers for the Nova responses that the recovery of a host needs: services, VMs, their
+ * actions and their evacuations.
  */
 
 import { maxTextLength } from '../../limits.ts';
@@ -8,6 +8,7 @@ import {
 	type ComputeService,
 	type Evacuation,
 	resizeStatuses,
+	type Stopper,
 	type Vm,
 } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
@@ -36,7 +37,10 @@ const vm = shape.object({
 	fault: shape.optional(anything),
 	/** An empty string if it boots from a volume. */
 	image: shape.optional(anything),
+	updated: shape.optional(anything),
 	'OS-EXT-STS:power_state': shape.optional(anything),
+	'OS-EXT-STS:task_state': shape.optional(anything),
+	'OS-EXT-SRV-ATTR:host': shape.optional(anything),
 });
 const shutdownPowerState = 4;
 const migration = shape.object({
@@ -44,10 +48,18 @@ const migration = shape.object({
 	instance_uuid: shape.orNull(uuid),
 	status: shape.orNull(shape.text),
 	dest_compute: shape.orNull(shape.text),
+	created_at: shape.optional(anything),
 });
+const action = shape.object({
+	action: shape.orNull(shape.text),
+	user_id: shape.orNull(shape.text),
+});
+/** The actions after which a VM runs. A failed evacuation is logged too, so that is none of them. */
+const startingActions = ['create', 'start', 'reboot', 'resume', 'unpause', 'unshelve', 'unrescue'];
 
 const isService = rowTestOf('nova-service', service);
 const textOf = (value: unknown) => textOrNull(value)?.slice(0, maxTextLength) ?? null;
+const timeOf = (value: unknown) => parseTime(textOrNull(value)) || undefined;
 
 const parseServiceList = parserOf(
 	'nova-services',
@@ -57,6 +69,10 @@ const parseVmList = parserOf('nova-servers', shape.object({ servers: shape.listO
 const parseMigrationList = parserOf(
 	'nova-migrations',
 	shape.object({ migrations: shape.listOf(migration) }),
+);
+const parseActionList = parserOf(
+	'nova-actions',
+	shape.object({ instanceActions: shape.listOf(action) }),
 );
 
 /**
@@ -76,25 +92,46 @@ export const parseServices: Parse<ComputeService[]> = (value, key) => {
 	}));
 };
 
+function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
+	const { id, name, status, fault, image, tenant_id: project } = raw;
+	const [host, task] = [textOf(raw['OS-EXT-SRV-ATTR:host']), textOf(raw['OS-EXT-STS:task_state'])];
+	const isShutDown = raw['OS-EXT-STS:power_state'] === shutdownPowerState;
+	const updatedAt = timeOf(raw.updated);
+	return {
+		id,
+		name: textOf(name) ?? id,
+		status: status ?? 'UNKNOWN',
+		fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
+		...(typeof project === 'string' && project !== '' && { project }),
+		...(resizeStatuses.includes(status ?? '') && isShutDown && { isStoppedInResize: true }),
+		...(image === '' && { bootsFromVolume: true }),
+		...(host && { host }),
+		...(task && { task }),
+		...(updatedAt && { updatedAt }),
+	};
+}
+
 /** `GET /servers/detail` */
-export const parseVms: Parse<Vm[]> = (value, key) =>
-	parseVmList(value, key).servers.map(
-		({ id, name, status, fault, image, tenant_id: project, 'OS-EXT-STS:power_state': power }) => ({
-			id,
-			name: textOf(name) ?? id,
-			status: status ?? 'UNKNOWN',
-			fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
-			...(typeof project === 'string' && project !== '' && { project }),
-			...(resizeStatuses.includes(status ?? '') &&
-				power === shutdownPowerState && { isStoppedInResize: true }),
-			...(image === '' && { bootsFromVolume: true }),
-		}),
+export const parseVms: Parse<Vm[]> = (value, key) => parseVmList(value, key).servers.map(vmOf);
+
+/**
+ * `GET /servers/ID/os-instance-actions`, which has the newest first. Null unless the last change of
+ * the VM's power was a stop. nova-compute stops a VM without a user.
+ */
+export const parseStopper: Parse<Stopper | null> = (value, key) => {
+	const last = parseActionList(value, key).instanceActions.find(
+		({ action }) => action === 'stop' || startingActions.includes(action ?? ''),
 	);
+	if (last?.action !== 'stop') return null;
+	return last.user_id === null ? 'nova' : 'user';
+};
 
 /** `GET /os-migrations`, the newest first. */
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>
 	[...parseMigrationList(value, key).migrations]
 		.sort((a, b) => b.id - a.id)
-		.flatMap(({ instance_uuid: vm, status, dest_compute: to }) =>
-			vm === null ? [] : [{ vm, status: status ?? 'unknown', to }],
-		);
+		.flatMap(({ instance_uuid: vm, status, dest_compute: to, created_at }) => {
+			const createdAt = timeOf(created_at);
+			if (vm === null) return [];
+			return [{ vm, status: status ?? 'unknown', to, ...(createdAt && { createdAt }) }];
+		});
