@@ -19,6 +19,8 @@ interface Surroundings {
 
 /** Nova's `rpc_response_timeout`, and the interval at which the engine retries a notification. */
 const [rpcTimeoutSeconds, retrySeconds] = [60, 120];
+/** Masakari's `wait_period_after_evacuation`, and its `notifications_expired_interval`. */
+const [moveTimeoutSeconds, expirySeconds] = [90, 86_400];
 
 export class MasakariEngine {
 	isAway = false;
@@ -28,6 +30,8 @@ export class MasakariEngine {
 	waitsForVms = true;
 	/** Since release 15, such a notification ends as `failed` even if its retry moves all VMs. */
 	readonly #withFailedMoves = new Set<VirtualRow>();
+	/** The notifications that were `running` when the engine was restarted. */
+	readonly #dropped = new Set<VirtualRow>();
 	readonly #cloud: Surroundings;
 
 	constructor(cloud: Surroundings) {
@@ -40,6 +44,7 @@ export class MasakariEngine {
 		if (isFailure) journal.emit('action', 'report', row.host, time.seconds);
 		const work = this.#process(row);
 		const proceed = (): void => {
+			if (this.#dropped.has(row)) return;
 			if (this.isAway || (row.status === 'new' && nova.isBrokerAway)) {
 				time.after(10, proceed);
 				return;
@@ -56,6 +61,23 @@ export class MasakariEngine {
 		time.after(1, proceed);
 	}
 
+	/**
+	 * Drops the work of `running` notifications, which stay so until they expire. Only `new` and
+	 * `error` are taken up again. Nova completes the moves that it has begun.
+	 */
+	restart(): void {
+		const { time, masakari, journal } = this.#cloud;
+		for (const row of masakari.rows) {
+			if (row.status !== 'running' || this.#dropped.has(row)) continue;
+			this.#dropped.add(row);
+			time.at(row.createdAt + expirySeconds, () => {
+				row.status = 'failed';
+				masakari.changeCount++;
+				journal.emit('happening', 'evacuation-failed', row.host);
+			});
+		}
+	}
+
 	*#process(row: VirtualRow): Work<'finished' | 'failed'> {
 		if (row.event !== 'STOPPED') return 'finished';
 		row.status = 'running';
@@ -70,12 +92,13 @@ export class MasakariEngine {
 	*#evacuate(row: VirtualRow): Work<boolean> {
 		const { host } = row;
 		const { nova } = this.#cloud;
-		if (nova.isAway) return false;
+		const isNovaAway = () => nova.isAway || nova.hostsInDownCell.has(host);
+		if (isNovaAway()) return false;
 		// nova-api first calls a nova-compute that it takes for up, and waits for the timeout.
 		const isUnanswered = nova.isUp(host) && !nova.sendsHeartbeats(host);
 		nova.editService(host, { isEnabled: false, disabledReason: 'Masakari detected host failed.' });
 		yield (isUnanswered ? rpcTimeoutSeconds : 0) + this.waitSeconds;
-		if (nova.isAway) return false;
+		if (isNovaAway()) return false;
 		const haveAllMoved = yield* this.#moveVms(host);
 		if (!haveAllMoved) this.#withFailedMoves.add(row);
 		return haveAllMoved;
@@ -85,9 +108,11 @@ export class MasakariEngine {
 		const { nova } = this.#cloud;
 		const canMoveVms = !nova.isUp(host) && !nova.isBrokerAway;
 		if (nova.vmsOn(host).length > 0 && !canMoveVms) return false;
+		nova.resetHangingVms(host);
 		const evacuations = nova.evacuate(host);
 		if (!this.waitsForVms) return true;
-		yield nova.moveSeconds;
-		return evacuations.every(({ status }) => status !== 'error');
+		const isHanging = evacuations.some(({ hangsAfter }) => hangsAfter);
+		yield isHanging ? moveTimeoutSeconds : nova.moveSeconds;
+		return !isHanging && evacuations.every(({ status }) => status !== 'error');
 	}
 }

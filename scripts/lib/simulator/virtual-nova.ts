@@ -28,12 +28,15 @@ export interface VirtualVm {
 	readonly copies: Map<string, { isBroken: boolean }>;
 }
 
+/** The record of one attempt to move a VM. It stays for as long as the VM exists. */
 interface Evacuation {
 	readonly vm: VirtualVm;
 	readonly from: string;
 	readonly to: string | null;
 	readonly createdAt: number;
 	status: 'accepted' | 'done' | 'completed' | 'error';
+	/** Set if the attempt never ends: the status that the VM had before it. */
+	readonly hangsAfter?: VirtualVm['status'];
 }
 
 type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
@@ -60,6 +63,7 @@ interface Surroundings {
 }
 
 const vmStartSeconds = 5;
+const earlierOutageSeconds = 30 * 86_400;
 
 const inService: ServiceFlags = { isEnabled: true, disabledReason: null, isForcedDown: false };
 
@@ -86,6 +90,10 @@ export class VirtualNova {
 	readonly lostByControllers = new Set<string>();
 	/** RabbitMQ is away, so Nova gets no heartbeat and moves no VM. */
 	isBrokerAway = false;
+	/** An evacuation that begins from one of these hosts stays `accepted`, and its VM in REBUILD. */
+	readonly hostsWithHangingEvacuations = new Set<string>();
+	/** Nova leaves these hosts, their VMs and their records out of its lists, and still answers 200. */
+	readonly hostsInDownCell = new Set<string>();
 	readonly #services = new Map<string, Service>();
 	/** The network of its API and its broker. */
 	readonly #network: string;
@@ -130,6 +138,7 @@ export class VirtualNova {
 	}
 
 	#reachesBroker(host: string): boolean {
+		if (this.hostsInDownCell.has(host)) return false;
 		return !this.isBrokerAway && this.#cloud.networks.on(this.#network).isOnline(host);
 	}
 
@@ -143,6 +152,7 @@ export class VirtualNova {
 	}
 
 	isSchedulable(host: string): boolean {
+		if (this.hostsInDownCell.has(host)) return false;
 		return this.isUp(host) && this.serviceOf(host).flags.isEnabled && !this.isAway;
 	}
 
@@ -213,6 +223,28 @@ export class VirtualNova {
 		return true;
 	}
 
+	/**
+	 * Gives each VM of a host the records of an outage a month ago: a move to a host that Nova no
+	 * longer has, and before it perhaps an attempt that was abandoned.
+	 */
+	addEarlierEvacuations(from: string, { hasAbandonedAttempt = false } = {}): void {
+		const createdAt = this.#cloud.time.seconds - earlierOutageSeconds;
+		for (const vm of this.vmsOn(from)) {
+			this.evacuations.unshift({ vm, from, to: 'retired', createdAt, status: 'completed' });
+			if (!hasAbandonedAttempt) continue;
+			const attempt = { vm, from, to: null, createdAt: createdAt - 300 };
+			this.evacuations.unshift({ ...attempt, status: 'accepted', hangsAfter: 'ACTIVE' });
+		}
+	}
+
+	/** Masakari's retry resets a VM whose evacuation hangs. The record of that attempt stays open. */
+	resetHangingVms(host: string): void {
+		for (const vm of this.vmsOn(host)) {
+			const { hangsAfter } = this.evacuations.findLast((record) => record.vm === vm) ?? {};
+			if (vm.status === 'REBUILD' && hangsAfter) this.#setStatus(vm, hangsAfter);
+		}
+	}
+
 	/** Begins to move VMs of a host, by default all, and returns their evacuations. */
 	evacuate(from: string, vms?: readonly VirtualVm[]): readonly Evacuation[] {
 		const { time, hosts, ceph, journal } = this.#cloud;
@@ -224,9 +256,11 @@ export class VirtualNova {
 		return movable.map((vm) => {
 			const [to, { status }] = [random.pick(targets) ?? null, vm];
 			const createdAt = time.seconds + this.clockErrorSeconds;
-			const evacuation: Evacuation = { vm, from, to, createdAt, status: 'accepted' };
+			const hang = this.hostsWithHangingEvacuations.has(from) && { to: null, hangsAfter: status };
+			const evacuation: Evacuation = { vm, from, to, createdAt, status: 'accepted', ...hang };
 			this.evacuations.push(evacuation);
 			this.#setStatus(vm, 'REBUILD');
+			if (hang) return evacuation;
 			time.after(random.between(0.6, 1) * this.moveSeconds, () => {
 				const hasMoved = to !== null && this.canStartVms(to);
 				[vm.host, evacuation.status] = hasMoved ? [to, 'done'] : [vm.host, 'error'];
@@ -288,11 +322,7 @@ export class VirtualNova {
 		[service.isStarted, service.starts] = [true, service.starts + 1];
 		// Nova's `INITIAL_REPORTING_DELAY`.
 		this.#reportEvery(host, 5);
-		for (const evacuation of this.evacuations) {
-			if (evacuation.from !== host || evacuation.status !== 'done') continue;
-			evacuation.status = 'completed';
-			if (evacuation.vm.host !== host) evacuation.vm.copies.delete(host);
-		}
+		this.#removeOldCopies(host);
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);
 			else this.#setStatus(vm, 'ERROR');
@@ -300,6 +330,21 @@ export class VirtualNova {
 		machine.later(this.#cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
 		journal.emit('change', host);
 		journal.emit('happening', 'nova-compute', host);
+	}
+
+	/**
+	 * Completes one open record for each VM, the newest, as `_destroy_evacuated_instances` does. A move
+	 * that is still under way is left out: its destination sets the record to `done` afterwards.
+	 */
+	#removeOldCopies(host: string): void {
+		const open = this.evacuations.filter(
+			({ from, status, hangsAfter }) =>
+				from === host && (status === 'done' || (status === 'accepted' && hangsAfter)),
+		);
+		for (const [vm, evacuation] of new Map(open.map((record) => [record.vm, record]))) {
+			evacuation.status = 'completed';
+			if (vm.host !== host) vm.copies.delete(host);
+		}
 	}
 
 	// The API
@@ -330,9 +375,12 @@ export class VirtualNova {
 				? { ok: false, error: 'no answer', isSlow: true }
 				: result;
 		};
+		const isListed = (host: string) => this.#services.has(host) && !this.hostsInDownCell.has(host);
+		const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
 		const read = <T>(query: () => T) => request(() => ({ ok: true, value: query() }));
 		const update = (action: 'force-down' | 'enable', host: string, change: Partial<ServiceFlags>) =>
 			request((): NovaResult<null> => {
+				if (!isListed(host)) return refusal(500);
 				if (action === 'enable' && this.awaitsCleanUp(host))
 					return { ok: false, error: `Unable to force up host ${host}`, status: 400 };
 				journal.emit('action', action, host, time.seconds);
@@ -349,33 +397,35 @@ export class VirtualNova {
 			...(!hasLocalDisk && { bootsFromVolume: true }),
 		});
 		const find = (id: string) => this.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
-		const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
 		const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
 			request(() => {
 				const vm = find(id);
+				if (vm && !isListed(vm.host)) return refusal(500);
 				return !this.allowsVmActions ? refusal(401) : vm ? answer(vm) : refusal(404);
 			});
 		return {
-			readServices: () => read(() => this.#cloud.hosts.map((host) => this.#describeService(host))),
-			readService: (host) =>
-				read(() => (this.#services.has(host) ? this.#describeService(host) : null)),
-			readVms: (host) => read(() => this.vmsOn(host).map(describeVm)),
+			readServices: () =>
+				read(() => this.#cloud.hosts.filter(isListed).map((host) => this.#describeService(host))),
+			readService: (host) => read(() => (isListed(host) ? this.#describeService(host) : null)),
+			readVms: (host) => read(() => (isListed(host) ? this.vmsOn(host).map(describeVm) : [])),
 			readEvacuations: (host) =>
 				read(() => {
-					const own = this.evacuations.filter(({ from }) => from === host);
+					const own = this.evacuations.filter(({ from }) => from === host && isListed(host));
 					return own.toReversed().map(({ vm, status, to, createdAt }) => {
 						return { vm: vm.id, status, to, createdAt: time.epochMs + createdAt * 1000 };
 					});
 				}),
 			readVm: (id) =>
-				read(() => {
+				request((): NovaResult<Vm | null> => {
 					const vm = find(id);
-					return vm ? describeVm(vm) : null;
+					if (vm && !isListed(vm.host)) return refusal(500);
+					return { ok: true, value: vm ? describeVm(vm) : null };
 				}),
 			readStoppedVms: (sinceMs, marker) =>
 				read(() =>
 					this.vms
 						.slice(this.vms.findIndex(({ id }) => id === marker) + 1)
+						.filter(({ host }) => isListed(host))
 						.map(describeVm)
 						.filter(({ status, updatedAt = 0 }) => status === 'SHUTOFF' && updatedAt >= sinceMs)
 						.slice(0, stoppedVmsPerPage),

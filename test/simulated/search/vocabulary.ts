@@ -26,6 +26,8 @@ export interface Verb {
 	/** The choices for the step's fields of these names. */
 	readonly networks?: readonly (readonly string[])[];
 	readonly seconds?: readonly number[];
+	/** Only for stories that are written by hand. Drawing it would change the stories of all seeds. */
+	readonly isNeverDrawn?: true;
 	readonly isPossibleIn?: (setup: Setup) => boolean;
 }
 
@@ -108,6 +110,14 @@ const verbs = {
 	'masakari-away': outage,
 	'masakari-refuses': outage,
 	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
+	'engine-restart': { on: 'cloud', isNeverDrawn: true },
+	// The step's hosts are those of the cell.
+	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25], isNeverDrawn: true },
+	// The evacuations that begin while it lasts never end.
+	'evacuation-hangs': { on: 'host', lasts: [60, 900, 0.25], isNeverDrawn: true },
+	// Nova has records of an earlier outage, whose destination it no longer has.
+	'evacuated-long-ago': { on: 'host', isNeverDrawn: true },
+	'evacuated-long-ago-at-second-attempt': { on: 'host', isNeverDrawn: true },
 	'ceph-monitors-away': { ...outage, isPossibleIn: blocks },
 	// Its placement groups are inactive. The story leaves out what that does to the VMs.
 	'ceph-cannot-write': { ...outage, isPossibleIn: blocksDarkRacks },
@@ -154,5 +164,5 @@ export const vocabulary: Readonly<Record<VerbName, Verb>> = verbs;
 
 export const verbsFor = (setup: Setup): VerbName[] =>
 	(Object.keys(verbs) as VerbName[]).filter(
-		(name) => vocabulary[name].isPossibleIn?.(setup) ?? true,
+		(name) => !vocabulary[name].isNeverDrawn && (vocabulary[name].isPossibleIn?.(setup) ?? true),
 	);

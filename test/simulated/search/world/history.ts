@@ -13,6 +13,7 @@ export type CloudCondition =
 	| 'masakari-away'
 	| 'masakari-refuses'
 	| 'engine-away'
+	| 'engine-restart'
 	| 'ceph-monitors-away'
 	| 'ceph-cannot-write'
 	| 'pause'
@@ -55,6 +56,8 @@ export type MachineCondition =
 	/** It does not run, or has no link to the storage. */
 	| 'without-disks'
 	| 'has-vms'
+	| 'cell-down'
+	| 'evacuation-hangs'
 	| 'controller-loses-nova'
 	| 'clock-wrong'
 	| 'maintenance'

@@ -180,6 +180,16 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'masakari-away': outageOf('masakari-away'),
 	'masakari-refuses': outageOf('masakari-refuses'),
 	'engine-away': outageOf('engine-away'),
+	'engine-restart': once(({ cloud, history }) => {
+		history('engine-restart').mark();
+		cloud.engine.restart();
+	}),
+	'cell-down': (world, name) => holding(world, [world.history('cell-down', name)]),
+	'evacuation-hangs': (world, name) => holding(world, [world.history('evacuation-hangs', name)]),
+	'evacuated-long-ago': once(({ nova }, name) => nova.addEarlierEvacuations(name)),
+	'evacuated-long-ago-at-second-attempt': once(({ nova }, name) =>
+		nova.addEarlierEvacuations(name, { hasAbandonedAttempt: true }),
+	),
 	'ceph-monitors-away': outageOf('ceph-monitors-away'),
 	'ceph-cannot-write': outageOf('ceph-cannot-write'),
 	'consul-stalls': (world, _, { networks: [network = ''] = [] }) => {

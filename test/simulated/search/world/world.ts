@@ -174,6 +174,11 @@ export class World {
 		nova.isAway = history('nova-away').isTrue;
 		nova.isBrokerAway = history('rabbitmq-away').isTrue;
 		cloud.engine.isAway = history('engine-away').isTrue;
+		for (const host of this.hosts) {
+			nova.hostsInDownCell[history('cell-down', host).isTrue ? 'add' : 'delete'](host);
+			const hangs = history('evacuation-hangs', host).isTrue;
+			nova.hostsWithHangingEvacuations[hangs ? 'add' : 'delete'](host);
+		}
 		cloud.ceph.isAway = history('ceph-monitors-away').isTrue;
 		cloud.ceph.canWrite = !history('ceph-cannot-write').isTrue;
 		for (const controller of cloud.controllers) {
