@@ -7,7 +7,7 @@
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { surveyForBlockAfter } from './act/survey-for-block-after.ts';
-import { watchVms } from './act/watch-vms.ts';
+import { trackVms } from './act/track-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import { withFailedRead } from './decide/host/observation-gaps.ts';
@@ -124,7 +124,10 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (isCheck && hasActedInStorm(cyclePlan, result))
 			await takeDueStepsUntilDeadline(context, world);
 		const asked = isCheck
-			? Promise.allSettled([watchVms(cyclePlan, context), surveyForBlockAfter(cyclePlan, context)])
+			? Promise.allSettled([
+					trackVms(cyclePlan, context, 'urgent'),
+					surveyForBlockAfter(cyclePlan, context),
+				])
 			: null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);

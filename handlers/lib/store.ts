@@ -283,15 +283,15 @@ export async function putNotifierFaults(
 	});
 }
 
-/** Writes an annotation, unless another controller has written it since KV was read. */
+/** Writes an annotation. Returns false if another controller has written it since KV was read. */
 export async function putAnnotation<Kind extends AnnotationKind>(
 	{ kv }: Pick<Context, 'kv'>,
 	{ annotations }: Stored,
 	kind: Kind,
 	host: string,
 	annotation: AnnotationValues[Kind],
-): Promise<void> {
-	await kv.putCas(
+): Promise<boolean> {
+	return await kv.putCas(
 		annotationKey(kind, host),
 		JSON.stringify(annotation),
 		annotations[kind][host]?.index ?? 0,

@@ -19,9 +19,9 @@ import {
 } from '../decide/recovery/block.ts';
 import { addressObjection } from '../decide/recovery/block-address.ts';
 import { isReleasedByBlockAfter } from '../decide/recovery/block-after.ts';
-import { countOldCopies } from '../decide/recovery/evacuations.ts';
 import { isCurrentRound, withRoundResult } from '../decide/recovery/fencing.ts';
 import { withNonPowerProof } from '../decide/recovery/proof.ts';
+import { countOldCopies } from '../decide/vms/evacuations.ts';
 import { messageOf } from '../errors.ts';
 import type { Ceph } from '../io/ceph/ceph.ts';
 import { journalTexts } from '../messages/journal.ts';

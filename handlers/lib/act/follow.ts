@@ -1,29 +1,17 @@
 /**
- * Follows a recovery: reads its status from Masakari, counts in Nova how many VMs run again, and
- * stores both in the incident. It also saves the baseline that the count is compared with.
+ * Follows a recovery: reads its status from Masakari, updates the list of its VMs, and stores the
+ * status and their count in the incident. It also saves what Masakari is about to overwrite.
  */
 
 import type { Context } from '../context.ts';
-import {
-	decideBaseline,
-	isBaselineReadDue,
-	vmsRunningBefore,
-} from '../decide/recovery/baseline.ts';
+import { evaluateHost } from '../decide/host/evaluate.ts';
+import { decideBaseline, isBaselineReadDue } from '../decide/recovery/baseline.ts';
 import { withHeartbeats } from '../decide/recovery/compute-service.ts';
-import {
-	currentEvacuations,
-	isAnyVmMoving,
-	statusWith,
-	successfulEvacuations,
-} from '../decide/recovery/evacuations.ts';
-import { watchedVms } from '../decide/recovery/vm-watch.ts';
-import {
-	countVms,
-	type VmLocations,
-	vmsStoppedEarlier,
-	withMasakariStatus,
-} from '../decide/recovery/vms.ts';
+import { withMasakariStatus } from '../decide/recovery/follow-up.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
+import { countVms } from '../decide/vms/count.ts';
+import { isAnyVmMoving, statusWith } from '../decide/vms/evacuations.ts';
+import { currentVmList } from '../decide/vms/lifecycle.ts';
 import { MasakariError } from '../errors.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { vmRecoveryText } from '../messages/text.ts';
@@ -33,57 +21,41 @@ import {
 	type Incident,
 	isEvacuationOver,
 } from '../model/incident.ts';
+import { recoveryOf } from '../model/stored-vm-lists.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
-import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../observe.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
+import { updateVmList } from './update-vm-list.ts';
 
 /**
- * Saves the baseline of a host that is about to be recovered. If Nova does not answer, the recovery
- * proceeds without one.
+ * Lists the VMs of a host that is about to be recovered, and saves its baseline. If Nova does not
+ * answer, the recovery proceeds without them.
  */
 export async function recordBaseline(
-	{ host: { host, name } }: RecoveryStep,
+	{ host: facts }: RecoveryStep,
 	world: World,
 	context: Context,
 ): Promise<void> {
-	const { nova } = context;
-	if (nova === null || !isBaselineReadDue(host, world)) return;
-	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
-	if (!service.ok || service.value === null) return;
+	const { host, name } = facts;
+	const last = isBaselineReadDue(host, world) && currentVmList(facts, world);
+	const read = last && (await updateVmList({ facts, list: { ...last, name } }, world, context));
+	if (!read) return;
+	const { service } = read.reading.ok ? read.reading.value : read.reading;
+	if (!service) return;
 	const { stored, now } = world;
-	const baseline = decideBaseline(
-		service.value,
-		vms.ok ? vms.value : null,
-		stored.annotations.before[host]?.value,
-		now,
-		vmsStoppedEarlier(host, world),
-	);
+	const baseline = decideBaseline(service, read.list, stored.annotations.before[host]?.value, now);
 	await putAnnotation(context, stored, 'before', host, baseline);
 }
 
-/** Reads where the VMs of a failed host are. Null if Nova does not answer, which is not an error. */
-async function readVmLocations(
-	incident: Incident,
-	runningBefore: readonly string[] | undefined,
-	{ nova }: Context,
-): Promise<VmLocations | null> {
-	const { name } = incident;
-	if (incident.vms?.total && hasMovedAllVms(incident)) return null;
-	// The VMs are read before the evacuations. In this order every VM that has left the host has an
-	// evacuation, and is not mistaken for a deleted one.
-	const onSource = nova && (await readVmsCheckingCell(name, nova));
-	if (!nova || !onSource?.ok) return null;
-	const records = await readEvacuationsCheckingCell(name, nova);
-	if (!records.ok) return null;
-	const evacuations = currentEvacuations(records.value, onSource.value);
-	const moves = successfulEvacuations(evacuations, runningBefore);
-	const targets = moves.flatMap(({ to }) => (to && to !== name ? [to] : []));
-	const targetLists = await Promise.all(
-		[...new Set(targets)].map((host) => readVmsCheckingCell(host, nova)),
-	);
-	if (targetLists.some(({ ok }) => !ok)) return null;
-	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
-	return { evacuations, onSource: onSource.value, onTargets };
+/** Updates the list of a recovery's VMs. Null if Nova does not answer, which is not an error. */
+async function readProgress(host: string, incident: Incident, world: World, context: Context) {
+	const facts = evaluateHost(host, world);
+	const last = currentVmList(facts, world);
+	if (!last || recoveryOf(host, last, world.stored)?.record.uuid !== incident.uuid) return null;
+	const due = { facts, list: { ...last, name: incident.name } };
+	const read = await updateVmList(due, world, context, incident);
+	if (!read?.reading.ok) return null;
+	const { evacuations, onHost } = read.reading.value;
+	return { list: read.list, isMoving: isAnyVmMoving(evacuations, onHost) };
 }
 
 /**
@@ -111,14 +83,14 @@ export async function followRecovery(
 		throw new MasakariError(
 			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
 		);
-	const runningBefore = vmsRunningBefore(host, incident, stored);
-	const locations = await readVmLocations(incident, runningBefore, context);
-	const watched = watchedVms(stored.annotations['vm-watch'][host]?.value);
-	const vms = locations && countVms(incident, locations, now(), runningBefore, watched);
+	const reported = { ...incident, masakari_status: statusRead.status };
+	const isSettled = incident.vms?.total && hasMovedAllVms(incident);
+	const progress = isSettled ? null : await readProgress(host, reported, world, context);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const isMoving = locations !== null && isAnyVmMoving(locations.evacuations, locations.onSource);
-	const status = statusWith(statusRead.status, isOurs && isMoving);
+	const status = statusWith(statusRead.status, isOurs && progress?.isMoving === true);
+	const counted = { ...incident, masakari_status: status };
+	const vms = (progress && countVms(progress.list, counted, now())) ?? null;
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

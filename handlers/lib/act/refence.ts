@@ -19,9 +19,9 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { isAnyVmMoving, statusWith } from '../decide/recovery/evacuations.ts';
 import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
+import { isAnyVmMoving, statusWith } from '../decide/vms/evacuations.ts';
 import type { Lock } from '../lock.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { reasons } from '../messages/reasons.ts';

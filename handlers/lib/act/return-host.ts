@@ -4,7 +4,7 @@
  */
 
 import type { Context } from '../context.ts';
-import { baselineOf, disabledByOperator } from '../decide/recovery/baseline.ts';
+import { disabledByOperator } from '../decide/recovery/baseline.ts';
 import { unrecordedBlocks } from '../decide/recovery/block.ts';
 import {
 	lastClosedIncident,
@@ -20,6 +20,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { Finding } from '../model/finding.ts';
 import { hostOfRecord } from '../model/incident.ts';
 import type { SegmentHost } from '../model/openstack.ts';
+import { baselineOf } from '../model/stored-vm-lists.ts';
 import type { Stored } from '../model/world.ts';
 import { failureReasonOf, refreshHeartbeats } from '../observe.ts';
 import { finding } from '../report/findings/findings.ts';

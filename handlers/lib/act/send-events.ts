@@ -5,14 +5,14 @@
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { vmsRunningBefore } from '../decide/recovery/baseline.ts';
-import { successfulEvacuations } from '../decide/recovery/evacuations.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { successfulEvacuations } from '../decide/vms/evacuations.ts';
 import type { Kv } from '../io/consul/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { Outbox, QueuedEvent } from '../model/event.ts';
 import type { Vm } from '../model/openstack.ts';
+import { vmListOf, vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import type { EventObservation } from '../report/events/event-triggers.ts';
 import { decideQueue, eventAfterTry, nextEventWithLease } from '../report/events/outbox.ts';
@@ -112,7 +112,7 @@ export async function readHostVms(
 ): Promise<(Vm & { host: string; hasMoved: boolean })[] | null> {
 	if (nova === null) return null;
 	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
-	const knownName = incident?.name ?? stored.annotations['vm-watch'][host]?.value.name ?? host;
+	const knownName = incident?.name ?? vmListOf(host, stored)?.name ?? host;
 	const name = (masakari?.ok && masakari.hosts.get(host)?.name) || knownName;
 	const evacuations = incident && isRecovery ? await nova.readEvacuations(name) : null;
 	if (evacuations?.ok === false) return null;

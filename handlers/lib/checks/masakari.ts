@@ -1,14 +1,12 @@
 /** The work of `checks/masakari`, whose header lists its steps. */
 
 import { liftBlock } from '../act/block.ts';
-import { followRecovery } from '../act/follow.ts';
 import { refreshPermissionIfDue } from '../act/permission.ts';
 import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
-import { watchVms } from '../act/watch-vms.ts';
+import { sweepForStoppedVms, trackVms } from '../act/track-vms.ts';
 import { type Context, withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
-import { lacksVmCount } from '../decide/recovery/vms.ts';
 import { stepsOf } from '../decide/steps.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
@@ -49,20 +47,17 @@ async function readNotificationStatuses(
 
 /** Steps that wait for Nova are given up after this time, which leaves the check time to end. */
 const maxStepsMs = 35_000;
+/** The sweep for stopped VMs begins no further page after this time. */
+const maxSweepSeconds = 15;
 
-/** Lifts the blocks and counts the VMs that the cycles could not, because Nova is slow. */
-async function takeStepsPatiently({ world, steps }: Plan, patient: Context): Promise<void> {
-	const { stored, now } = world;
-	const uncounted = Object.entries(stored.incidents).flatMap(([host, { value }]) =>
-		value.uuid && lacksVmCount(value, now)
-			? [{ kind: 'follow', host, uuid: value.uuid } as const]
-			: [],
-	);
+/** Lifts the blocks that the cycles could not because Nova is slow, and reads all lists of VMs. */
+async function takeStepsPatiently(current: Plan, patient: Context): Promise<void> {
+	const { world, steps } = current;
 	const work = [
-		...stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, stored, patient)),
-		...(patient.nova ? uncounted : []).map((step) => followRecovery(step, world, patient)),
+		...stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, world.stored, patient)),
+		trackVms(current, patient, 'all'),
+		sweepForStoppedVms(world, { ...patient, latestRequestStart: world.uptime + maxSweepSeconds }),
 	];
-	if (work.length === 0) return;
 	let stop = () => {};
 	const timeout = new Promise<void>((resolve) => {
 		stop = patient.clock.every(maxStepsMs, resolve);
@@ -79,11 +74,7 @@ async function compareWithNova(current: Plan, context: Context) {
 		await findOldCopies(observed, patient);
 		return observed;
 	};
-	const [found] = await Promise.all([
-		findOld(),
-		watchVms(current, patient),
-		takeStepsPatiently(current, patient),
-	]);
+	const [found] = await Promise.all([findOld(), takeStepsPatiently(current, patient)]);
 	return found;
 }
 

@@ -6,18 +6,18 @@
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import type { NotificationRow } from '../model/openstack.ts';
+import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
 import { ownNotification } from './gates/masakari.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
-import { vmsRunningBefore } from './recovery/baseline.ts';
 import {
 	heldOutageToRecord,
 	pendingStartedNotifications,
 	reasonToClose,
 } from './recovery/closing.ts';
+import { followedRecoveries, needsFollowUp } from './recovery/follow-up.ts';
 import type { Proof } from './recovery/proof.ts';
-import { followedRecoveries, needsFollowUp } from './recovery/vms.ts';
 
 /** One action that may be taken now. The first six kinds need the lock. */
 export type Step =

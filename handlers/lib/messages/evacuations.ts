@@ -11,7 +11,6 @@ import {
 	diskLossNote,
 	ensureOffStep,
 	onlyIf,
-	run,
 	sentences,
 	type Templates,
 	vmsText,
@@ -54,6 +53,7 @@ const notificationText = ({ uuid, status, vms }: NotifiedHostFacts): string =>
 function remainingVmsText({ vms }: NotifiedHostFacts, situation: Situation): string {
 	if (!vms?.total) return vmsText(vms?.total ?? situation.vms);
 	const down = vms.total - vms.running;
+	if (down === 0 && vms.stayed) return 'no VM is down';
 	if (down === 0) return `${countText(vms.total, 'VM')} moved, and none is down`;
 	return `${down} of ${countText(vms.total, 'VM')} ${down === 1 ? 'is' : 'are'} down`;
 }
@@ -69,6 +69,7 @@ function powerStep({ name, proof, vms, back }: NotifiedHostFacts): string | null
 function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
 	const { name, vms, back, proof } = facts;
 	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
+	const restart = fixes.restartVms(facts);
 	const wording = (next: string, repair: string, outlook = 'Nothing will retry it.') => ({
 		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
 		evidence: vms?.why.length ? `Failed VMs: ${vms.why.join(', ')}` : notificationText(facts),
@@ -83,28 +84,31 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 		};
 	if (back)
 		return wording(
-			'start the VMs that are still on it. Do not evacuate them.',
-			'If Nova has it forced down, use hostmonitor return first.',
+			`to start the VMs that are still on it, run: ${restart}`,
+			'Do not evacuate them. If Nova has the host forced down, use hostmonitor return first.',
 			`${name} is up again, and nothing will retry the evacuation.`,
 		);
 	const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate ID';
 	const loss = hasSharedDisks
 		? ''
 		: `, and you accept that VMs lose any local disks (repairing ${name} keeps them)`;
-	const repair = `Only if ${name} is off and stays off${loss}, move each VM: ${evacuate}. That ends the alert.`;
+	const condition = `Only if ${name} is off and stays off${loss}`;
+	const repair = `${condition}, move its VMs: ${restart}${proof ? '' : ' --is-off'}. That ends the alert.`;
 	if (facts.status === 'finished' && vms?.failed === 0 && vms.why.length > 0)
 		return wording(
 			proof
 				? 'ask their owners whether they should be moved.'
 				: `make sure that ${name} is off, before you repair or move anything.`,
-			`Masakari skips them if evacuate_all_instances is false. ${repair}`,
+			`Masakari skips them if evacuate_all_instances is false. ${condition}, move each VM: ${evacuate}.`,
 			'Masakari left VMs on it, probably for lack of HA_Enabled.',
 		);
 	// Some releases of Nova leave an evacuated VM stopped.
 	if (facts.status === 'finished' && vms?.failed === 0)
 		return wording(
-			`${proof ? '' : `make sure that ${name} is off. Then `}start the VMs that have moved and are stopped.`,
-			`For each of them: openstack server start ID. Masakari has skipped any that Nova still has on ${name}. ${repair.replace('each VM', 'those')}`,
+			proof
+				? `to start the VMs that have moved and are stopped, run: ${restart}`
+				: `make sure that ${name} is off. Then start the VMs that have moved and are stopped.`,
+			`${condition}, start them: ${restart}${proof ? '' : ' --is-off'}.`,
 		);
 	if (disabledHosts && (proof || !isPartlyReachable)) {
 		const [host] = disabledHosts.returnable;
@@ -122,7 +126,7 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 	if (!proof)
 		return wording(`make sure that ${name} is off, before you repair or move anything.`, repair);
 	const byHand = hasSharedDisks
-		? `fix that cause. Then, for each VM, run: ${evacuate}`
+		? `fix that cause. Then run: ${restart}`
 		: 'find out whether those VMs have local disks, which an evacuation by hand erases.';
 	return wording(byHand, repair);
 }
@@ -176,7 +180,7 @@ export const evacuationMessages = {
 		next:
 			(situation.isPartlyReachable && powerStep(facts)) ||
 			(facts.status === 'running'
-				? 'check whether masakari-engine has restarted. If so, follow the runbook for recovery-failed.'
+				? `if masakari-engine has restarted, run: ${fixes.restartVms(facts)}`
 				: 'check masakari-engine and its message broker.'),
 		...onlyIf(
 			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
@@ -207,17 +211,4 @@ export const evacuationMessages = {
 		outlook: 'Its incident will close shortly.',
 		next: `check that its VMs run.${'status' in facts ? ' It gets no new ones until you use hostmonitor return.' : ''}`,
 	}),
-	'vms-stopped': ({ name, stopped, blocked, forced_down: isForcedDown }) => {
-		const start = blocked ? 'hard-reboot its VMs' : 'start its VMs';
-		const action = blocked ? 'blocked it in Ceph' : 'powered it off';
-		const effect = blocked ? 'may have I/O errors' : stopped ? 'stopped' : 'may be stopped';
-		return {
-			summary: `${name} is back without an evacuation: ${stopped ? vmsText(stopped, effect) : `its VMs ${effect}`}`,
-			evidence: stopped ? '' : `hostmonitor had ${action}`,
-			outlook: `hostmonitor restarts no VM${isForcedDown ? ', and Nova still has the host forced down' : ''}.`,
-			next: `${start}.`,
-			...(isForcedDown && run(`before you ${start}`, fixes.return({ name }))),
-			details: `If this stays when they work, or they are meant to stay stopped, run: ${fixes.acknowledge({ name })}`,
-		};
-	},
 } satisfies Partial<Templates<HostFindingFacts>>;

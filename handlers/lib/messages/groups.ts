@@ -41,6 +41,7 @@ export function groupNamesText(
 function stateText({ networks, unreachable }: GroupFacts, code: string, { vms }: Situation) {
 	if (code === 'host-flapping') return `are flapping on ${networks.join(', ')}`;
 	if (code === 'vms-stopped') return `are back without an evacuation: ${vmsText(vms, 'stopped')}`;
+	if (code === 'vms-down') return `have had an outage: ${vmsText(vms)}`;
 	if (code === 'recovery-failed') return `have a failed evacuation: ${vmsText(vms)}`;
 	if (code === 'recovery-stalled') return `have a stuck evacuation: ${vmsText(vms)}`;
 	if (unreachable) return `are unreachable: ${vmsText(vms)}`;
@@ -65,7 +66,9 @@ export function sameFindingWording(
 	situation: Situation,
 ): Wording {
 	const { summary, evidence } = headOf(group, example, situation);
-	const { outlook, next } = example;
+	const { outlook, code, why: facts } = example;
+	const canRestartAll = code === 'vms-stopped' && !facts.starting && !facts.forced_down;
+	const next = canRestartAll ? 'to start them, run: hostmonitor restart-vms --all' : example.next;
 	const sample = sentences(example.summary, shorten(example.evidence, 300));
 	return { summary, evidence: `${evidence}. Treat each like this one: ${sample}`, outlook, next };
 }

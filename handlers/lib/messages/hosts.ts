@@ -26,6 +26,7 @@ import {
 	shellQuote,
 	timeText,
 } from './text.ts';
+import { vmMessages } from './vms.ts';
 
 const attemptTexts = {
 	open: 'has no result yet',
@@ -58,6 +59,7 @@ const heldTemplates = Object.fromEntries(
 export const hostMessages: Templates<HostFindingFacts> = {
 	...heldTemplates,
 	...evacuationMessages,
+	...vmMessages,
 	'maintenance-ends': ({ name, until }) => ({
 		summary: `${name} is not back, and its maintenance ends at ${timeText(until)}`,
 		outlook: 'Any VMs left there stay down: it will not be evacuated.',

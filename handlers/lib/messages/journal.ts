@@ -37,6 +37,8 @@ export function changeText(change: Change): string {
 }
 
 export const journalTexts = {
+	startingVm: (vm: string, isAccepted: boolean) =>
+		isAccepted ? `starting the VM ${vm}` : `Nova has not started the VM ${vm}`,
 	poweringOff: (name: string) => `powering ${name} off`,
 	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,
 	poweringOffAgain: (name: string) => `powering ${name} off again, until its evacuation has ended`,

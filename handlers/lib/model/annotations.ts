@@ -6,6 +6,8 @@
 import * as shape from '../shape.ts';
 import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
+import { serviceReadingShape } from './openstack.ts';
+import { vmListShape, vmSweepShape } from './vm-list.ts';
 
 /** KV `before/<host>/`: the host's state in Nova before its recovery, which Masakari overwrites. */
 export type Baseline = shape.TypeOf<typeof baselineShape>;
@@ -15,14 +17,10 @@ export const baselineShape = shape.kvValue({
 	at: shape.time,
 	/** Present if an operator had disabled the host's compute service. */
 	disabled: shape.optional(shape.object({ reason: shape.orNull(shape.string) })),
-	/** The ids of the VMs that were running; absent if Nova did not list them. */
+	/** Compat 0.5.0: the ids of the VMs that were running. With `is_copy` they are those of `must-run`. */
 	running: shape.optional(shape.listOf(shape.name)),
+	is_copy: shape.optional(shape.boolean),
 });
-
-/** What one reading shows of a compute service. `flags` describes all that an edit can change. */
-export type ServiceReading = shape.TypeOf<typeof serviceReadingShape>;
-
-const serviceReadingShape = shape.object({ updated_at: shape.time, flags: shape.text });
 
 /** The heartbeats of one host, with the last reading of its service. */
 export type Heartbeats = shape.TypeOf<typeof heartbeatsShape>;
@@ -44,7 +42,7 @@ const heartbeatsShape = shape.object({
 	),
 });
 
-/** KV `vm-watch/<host>/`: the VMs that must run again when a failed host is back. */
+/** KV `vm-watch/<host>/`. Compat 0.5.0: the VMs that must run again when a failed host is back. */
 export type VmWatch = shape.TypeOf<typeof vmWatchShape>;
 
 const vmWatchShape = shape.kvValue({
@@ -63,6 +61,8 @@ const vmWatchShape = shape.kvValue({
 	/** The first such check at which nova-compute had a heartbeat. */
 	heard_at: shape.optional(shape.time),
 	acknowledged: shape.optional(commandRecordShape),
+	/** It is derived from `must-run`. */
+	is_copy: shape.optional(shape.boolean),
 });
 
 /** KV `early-return/<host>/`: a fenced host ran again before its evacuation was over. */
@@ -179,10 +179,12 @@ export const annotationShapes = {
 		/** The controllers that last found Nova away, or without a host that could take VMs. */
 		away_for: shape.optional(shape.listOf(shape.name)),
 	}),
+	'must-run': vmListShape,
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
 	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
 	'old-copies': shape.kvValue({ name: shape.name, at: shape.time }),
+	'vm-sweep': vmSweepShape,
 	'vm-watch': vmWatchShape,
 };
 

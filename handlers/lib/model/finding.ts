@@ -62,6 +62,19 @@ export interface EarlyReturnFacts {
 	reason: string | null;
 }
 
+/** Why hostmonitor does not start the VMs of a host, although `start_vms` is `auto`. */
+export type StartObjection =
+	| 'observes'
+	| 'paused'
+	| 'maintenance'
+	| 'unhealthy'
+	| 'blocked'
+	| 'evacuating'
+	| 'forced-down'
+	| 'crashed-again'
+	| 'cause-unknown'
+	| 'tries-used-up';
+
 /** The progress of an incident whose notification Masakari has not accepted yet. */
 export type IncidentProgress =
 	| { kind: 'attempt'; number: number; outcome: Attempt['outcome'] | 'open'; error: string | null }
@@ -110,14 +123,23 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'coming-back': NotifiedHostFacts | AboutHost;
 	/**
 	 * `stopped` counts the VMs that Nova shows stopped, and `since` identifies their outage. Both are
-	 * absent if we powered the host off, which is certain to have stopped its VMs, or `blocked` it.
+	 * absent if we powered the host off and Nova has not listed its VMs, or if we `blocked` it. `maybe`:
+	 * their owners may have stopped some. `starting`: `start_vms` takes care of them.
 	 */
 	'vms-stopped': AboutHost<{
 		forced_down: boolean;
 		stopped?: number;
 		since?: number;
 		blocked?: true;
+		maybe?: true;
+		starting?: true;
+		not_started?: StartObjection;
 	}>;
+	/**
+	 * Nova has not shown `down` VMs running since the outage that began at `since`, or has not listed
+	 * them at all. `unreadable`: the host is back, and Nova does not answer.
+	 */
+	'vms-down': AboutHost<{ down: number | null; since: number; unreadable?: true }>;
 	/**
 	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
 	 * Masakari was not notified, so no VM has moved. `down`: the host does not run.

@@ -9,6 +9,7 @@ import type { Vector } from './health.ts';
 
 import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';
 import type { powerOffMode } from './settings.ts';
+import { timersMs } from './timers.ts';
 
 export interface Incident {
 	readonly version: 1;
@@ -42,7 +43,7 @@ export interface Incident {
 	readonly masakari_status?: NotificationStatus;
 	/** When `masakari_status` was recorded. */
 	readonly status_at?: number;
-	/** Absent if Nova has not provided the numbers. */
+	/** The sum of the host's list of VMs. Absent if Nova has not listed them. */
 	readonly vms?: VmCount;
 	/**
 	 * The `recover` override that the last attempt used. It also applies to the next attempt if
@@ -157,9 +158,11 @@ export interface VmCount {
 	readonly failed: number;
 	/** The first few VMs that failed, each with Nova's reason, and then those that Masakari has skipped. */
 	readonly why: readonly string[];
-	/** When the first and the latest VM were seen running. */
+	/** When the first and the latest VM were seen running on another host. */
 	readonly first_at?: number;
 	readonly last_at?: number;
+	/** How many of the `running` ones are still on the host, which is back. Absent if none is. */
+	readonly stayed?: number;
 }
 
 /** The status of a notification in Masakari. The last three are final. */
@@ -189,7 +192,14 @@ const mayBeFinishedByRetry = ({
 /** Whether the evacuation has finished, and no VM is known to be left. */
 export const hasMovedAllVms = (incident: Incident): boolean =>
 	(incident.masakari_status === 'finished' || mayBeFinishedByRetry(incident)) &&
-	incident.vms?.running === incident.vms?.total;
+	incident.vms?.running === incident.vms?.total &&
+	!incident.vms?.stayed;
+
+/** Whether a recent recovery has ended, and Nova has not shown that all its VMs run. */
+export const lacksVmCount = (incident: Incident, now: number): boolean =>
+	isEvacuationOver(incident) &&
+	now - (incident.status_at ?? 0) < timersMs.followAfterEnd &&
+	(!incident.vms || incident.vms.running < incident.vms.total);
 
 /** An operator's command: who ran it, why and when. */
 export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;
@@ -198,6 +208,16 @@ export const commandRecordShape = shape.object({
 	why: shape.text,
 	at: shape.time,
 });
+
+/** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
+export const automaticAcknowledgement = (at: number): CommandRecord => ({
+	who: 'hostmonitor',
+	why: 'its VMs are ACTIVE in Nova',
+	at,
+});
+
+export const isByOperator = ({ who }: CommandRecord): boolean =>
+	who !== automaticAcknowledgement(0).who;
 
 export interface ClosedIncident extends Incident {
 	readonly closed_at: number;

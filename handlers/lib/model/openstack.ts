@@ -23,6 +23,11 @@ export interface ComputeService {
 	readonly updatedAt: number | null;
 }
 
+/** What one reading shows of a compute service. `flags` describes all that an edit can change. */
+export type ServiceReading = shape.TypeOf<typeof serviceReadingShape>;
+
+export const serviceReadingShape = shape.object({ updated_at: shape.time, flags: shape.text });
+
 /** One attempt to move a VM off a failed host. */
 export interface Evacuation {
 	readonly vm: string;

@@ -316,6 +316,28 @@ export const timers = {
 	 */
 	startedDeadline: 600,
 
+	// VMs
+
+	/**
+	 * nova-compute compares the power states of its VMs within this time of its start
+	 * (`periodic_fuzzy_delay`), and stops those that do not run.
+	 */
+	powerStateSync: 60,
+	/** It compares them again after `sync_power_state_interval`, 10 min by default. */
+	lastPowerStateSync: 900,
+	/** A VM that is still stopped this long after we asked Nova to start it is tried again. */
+	vmStart: 60,
+	/** If a host crashes within this time of our starting its VMs, they are not started again. */
+	repeatedCrash: 3600,
+	/** VMs that Nova has not shown running for this long cause an alarm, if nothing else has. */
+	unconfirmedVms: 600,
+	/** The same after a shutdown of their host. A reboot is over long before. */
+	vmsAfterShutdown: 1500,
+	/** Every cycle follows a recovery whose VMs are down for this long after Masakari has ended it. */
+	followAfterEnd: 7200,
+	/** Masakari's status is followed for this long after the host came back. */
+	followAfterReturn: 86_400,
+
 	// Operators, shutdowns and the return to service
 
 	/**

@@ -10,6 +10,7 @@ export const metricSources: Readonly<
 	hosts: ['pipeline', 'network', 'state'],
 	hosts_unrecovered: ['pipeline'],
 	outage_hosts: ['pipeline', 'host', 'networks', 'rack'],
+	vms_down: ['pipeline', 'state'],
 	hosts_held: ['pipeline', 'gate'],
 	incident_opened_timestamp_seconds: ['pipeline', 'host', 'state'],
 	build_info: ['pipeline', 'version', 'configuration'],

@@ -3,12 +3,12 @@
 import { readHostVms } from '#core/act/send-events.ts';
 import { lastOutageStart } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
-import { wasRunning } from '#core/decide/recovery/baseline.ts';
-import { recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { masakariWaitMsOf, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { shorten } from '#core/messages/text.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuationOver } from '#core/model/incident.ts';
+import { wasRunning } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 import { readServices } from '#core/observe.ts';
 import { standingProof } from '#core/report/findings/incident-findings.ts';
@@ -18,7 +18,8 @@ import { type Output, section, table } from '../cli/output.ts';
 
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
-		if (recoveryProblem(incident, plan.world.now)) return 'waits for you';
+		if (recoveryProblem(incident, plan.world.now, masakariWaitMsOf(host, plan.world)))
+			return 'waits for you';
 		const isFinished = isEvacuationOver(incident);
 		return isFinished ? 'waits for its return' : 'Masakari evacuates it';
 	}

@@ -16,7 +16,6 @@ import type { CapacityReport } from '#core/capacity/report.ts';
 import { uncountedOn, vmSlot } from '#core/capacity/resources.ts';
 import type { Refusal } from '#core/capacity/scheduler.ts';
 import { hostMatcher } from '#core/decide/network/host-match.ts';
-import { wasRunning } from '#core/decide/recovery/baseline.ts';
 import {
 	capacityText,
 	diskTexts,
@@ -27,6 +26,7 @@ import {
 } from '#core/messages/capacity.ts';
 import { nameListText, shorten } from '#core/messages/text.ts';
 import { hostIdOf } from '#core/model/names.ts';
+import { wasRunning } from '#core/model/vm-list.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { type Output, table } from '../cli/output.ts';
 

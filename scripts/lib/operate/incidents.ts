@@ -12,30 +12,29 @@ import { plan } from '#core/decide/plan.ts';
 import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
+	masakariWaitMsOf,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
 } from '#core/decide/recovery/problems.ts';
 import { needsPowerOff } from '#core/decide/recovery/still-in-use.ts';
-import { hostsWithStoppedVms } from '#core/decide/recovery/vm-watch.ts';
 import { InputError, UsageError } from '#core/errors.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
+import type { Finding } from '#core/model/finding.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
+import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe.ts';
-import { rewrittenHealthCheckFindings } from '#core/report/checks/pipeline-check.ts';
 import {
-	annotationParsers,
-	parseHostOverride,
-	parseIncident,
-	parseSnapshot,
-} from '#core/schema/kv/stored.ts';
-import { annotationKey } from '#core/schema/kv/stored-keys.ts';
+	decidePipelineFindings,
+	rewrittenHealthCheckFindings,
+} from '#core/report/checks/pipeline-check.ts';
+import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
-import { incidentKey, readStored, updateClosedIncident } from '#core/store.ts';
+import { incidentKey, readStored, updateAnnotation, updateClosedIncident } from '#core/store.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
@@ -251,6 +250,32 @@ async function hasAlertFromNetworks(host: string, operator: OperatorContext): Pr
 	);
 }
 
+/**
+ * Takes the host's VMs off their list, and returns whether it has. Those of a host that is held stay,
+ * because they are still to be evacuated. An open incident has its own acknowledgement.
+ */
+async function acknowledgeVms(
+	host: string,
+	stored: Stored,
+	acknowledged: CommandRecord,
+	operator: OperatorContext,
+): Promise<boolean> {
+	const [list, down] = [vmListOf(host, stored), downVmsOn(host, stored)];
+	if (!list || down.length === 0) return false;
+	const isOver = list.back_at !== undefined || (list.is_planned && !stored.incidents[host]);
+	if (!isOver) {
+		const current = plan(await observe(operator, { reads: {}, masakari: null }));
+		const isAboutVms = ({ code }: Finding) => code === 'vms-stopped' || code === 'vms-down';
+		const findings = decidePipelineFindings(current).filter((found) => found.host === host);
+		if (!findings.some(isAboutVms)) return false;
+	}
+	const { kv } = operator;
+	await updateAnnotation(kv, 'must-run', host, (last) => ({ ...(last ?? list), acknowledged }));
+	// Compat 0.5.0: that release has the alert by this annotation.
+	await updateAnnotation(kv, 'vm-watch', host, (last) => last && { ...last, acknowledged });
+	return true;
+}
+
 const acknowledgeOptions = {
 	reason: { value: '"TEXT"', help: 'why; stored in the history' },
 	yes: { help: 'do not ask' },
@@ -282,14 +307,15 @@ async function runAcknowledge(
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	const hasStoppedVms = hostsWithStoppedVms({ stored }).some(isAbout);
+	const hasStoppedVms = await acknowledgeVms(host, stored, acknowledged, operator);
 	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(isAbout);
-	const markAcknowledged = <T extends object>(key: string, parse: KvValueParser<T>) =>
-		updateIfPresent(operator, key, parse, (value) => ({ ...value, acknowledged }));
-	if (hasStoppedVms)
-		await markAcknowledged(annotationKey('vm-watch', host), annotationParsers['vm-watch']);
 	if (hasReturnedEarly)
-		await markAcknowledged(annotationKey('early-return', host), annotationParsers['early-return']);
+		await updateAnnotation(
+			operator.kv,
+			'early-return',
+			host,
+			(last) => last && { ...last, acknowledged },
+		);
 	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
 	if (hasEndedAlert && !stored.incidents[host]) return { output: 'Acknowledged: the alert ends.' };
 	const hasNetworkAlert = await hasAlertFromNetworks(host, operator);
@@ -298,7 +324,7 @@ async function runAcknowledge(
 		if (
 			hasNetworkAlert ||
 			hasReturnedEarly ||
-			recoveryProblem(incident, now) ||
+			recoveryProblem(incident, now, masakariWaitMsOf(host, { ...operator, stored })) ||
 			// Scripts may acknowledge whatever Masakari calls a failure, although all VMs run.
 			incident.masakari_status === 'failed' ||
 			incident.masakari_status === 'ignored' ||

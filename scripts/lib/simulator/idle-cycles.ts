@@ -7,7 +7,8 @@ import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
 import { returnedAt } from '#core/decide/host/state.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
-import { isVmWatchOver } from '#core/decide/recovery/vm-watch.ts';
+import { listsToRead } from '#core/decide/vms/lifecycle.ts';
+import { mayHaveDownVms, vmLists } from '#core/model/stored-vm-lists.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { viewText } from '#core/schema/kv/codecs/view.ts';
 
@@ -26,7 +27,7 @@ export function planAfter({ world }: Plan, seconds: number): Plan {
 
 /** Returns for how long after this cycle the passing of time alone changes nothing. */
 export function idleSeconds(current: Plan): number {
-	const { view, world, steps } = current;
+	const { hosts, view, world, steps } = current;
 	// BMCs, and the old addresses of hosts that change address, are polled outside of the plan.
 	const isAddressChanging = Object.values(world.snapshots).some(
 		(snapshot) => Object.keys(snapshot.moving).length > 0,
@@ -46,9 +47,8 @@ export function idleSeconds(current: Plan): number {
 		viewText(future.view) === viewText(view) &&
 		findingLevels(future) === findingLevels(current);
 	// Only a cycle starts the listener for crash kernels again, and polls the VMs of a host that is back.
-	const watchesVms = Object.values(world.stored.annotations['vm-watch']).some(
-		({ value }) => value.checked_at && !isVmWatchOver(value),
-	);
+	const { changed, others } = listsToRead(hosts, { ...world, now: world.now + 60_000 }, 'urgent');
+	const watchesVms = changed.length + others.length > 0;
 	const spans = watchesVms || kdumpCandidatesByAddress(world).size > 0 ? [40] : [280, 40];
 	return spans.find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
 }
@@ -67,6 +67,7 @@ export function eventCausesOf(current: Plan): string {
 	return [
 		decidePipelineFindings(current).map(({ code, level, host }) => `${code} ${level} ${host}`),
 		[incidents, history, notifyFaults].flatMap(Object.values).map(({ index }) => index),
+		vmLists(world.stored).map(([host]) => `${host} ${mayHaveDownVms(host, world.stored)}`),
 		Object.values(views).map(({ value }) => Object.values(value.networkErrors)),
 		hasJustReturned && world.uptime,
 	].join();

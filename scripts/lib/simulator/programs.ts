@@ -7,6 +7,7 @@ import { checkMasakari } from '#core/checks/masakari.ts';
 import type { Context } from '#core/context.ts';
 import { heartbeatsKey } from '#core/decide/host/heartbeats.ts';
 import { plan } from '#core/decide/plan.ts';
+import { sweepKey } from '#core/decide/vms/sweep.ts';
 import { HostmonitorError } from '#core/errors.ts';
 import type { QueuedEvent } from '#core/model/event.ts';
 import type { Finding } from '#core/model/finding.ts';
@@ -180,6 +181,15 @@ export class Programs {
 			return isEnabled && !isForcedDown && kv.read(incidentKey(host)) !== null;
 		};
 		let [lastChanges, lastBoot, busyUntil] = ['', controller.bootedAt, 0];
+		let lastVms = '';
+		const hasNewsAboutVms = () => {
+			const before = lastVms;
+			const vms = nova.vms.map(({ host, status }) => host + status);
+			lastVms = `${nova.isAway} ${nova.lostByControllers.size} ${vms}`;
+			const hasGap = controller.lastPlan?.view.gaps[controller.settings.hub] !== undefined;
+			const isSweeping = hasGap || kv.read(annotationKey('vm-sweep', sweepKey)) !== null;
+			return isSweeping || (lastVms !== before && kv.highestIndexIn('must-run/') > 0);
+		};
 		const isIdle = () => {
 			const { name, reachesMasakari, clockOffsetMs } = controller;
 			const [before, historyIndex] = [lastChanges, kv.highestIndexIn('history/')];
@@ -191,6 +201,7 @@ export class Programs {
 			const hasBooted = lastBoot !== controller.bootedAt;
 			lastBoot = controller.bootedAt;
 			if (hasBooted || kv.read(annotationKey('clock', name)) === null) return false;
+			if (hasNewsAboutVms()) return false;
 			// It takes the check some more runs to count that heartbeats have ended.
 			if (hosts.some(differsFromRecords)) busyUntil = time.seconds + 200;
 			if (isTracking || time.seconds < busyUntil) return false;

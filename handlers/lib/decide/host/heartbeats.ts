@@ -9,9 +9,9 @@
  * All controllers share the annotation `heartbeats`, so what one has seen counts for all.
  */
 
-import type { Heartbeats, ServiceReading } from '../../model/annotations.ts';
+import type { Heartbeats } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import type { ComputeService, ComputeServices } from '../../model/openstack.ts';
+import type { ComputeService, ComputeServices, ServiceReading } from '../../model/openstack.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { isLastKnownFailed } from './state.ts';
 

@@ -10,6 +10,8 @@ import {
 	hostOfRecord,
 	type Incident,
 } from '../../model/incident.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
+import { downVmsOf } from '../../model/vm-list.ts';
 import type { Stored, World } from '../../model/world.ts';
 
 /**
@@ -40,6 +42,5 @@ export function isOutOfService(host: string, { stored, masakari, services }: Wor
 	if (services?.ok === false && services.reason !== 'refused') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
-	const watch = stored.annotations['vm-watch'][host]?.value;
-	return !watch?.running.length && evacuatedHosts(stored).has(host);
+	return downVmsOf(vmListOf(host, stored)).length === 0 && evacuatedHosts(stored).has(host);
 }

@@ -13,6 +13,9 @@ import { awaitsNotification } from './state.ts';
 /** The `who` of such a maintenance. It cannot be an operator's name, which always contains `@`. */
 const shutdownAuthor = 'shutdown';
 
+export const isShutdownMaintenance = (maintenance: HostFacts['maintenance']): boolean =>
+	maintenance?.kind === 'maintenance' && maintenance.said.who === shutdownAuthor;
+
 /**
  * Returns the maintenance of a host that is shutting down. An operator's maintenance is kept,
  * unless it would end before the agents have stopped.

@@ -3,15 +3,16 @@
 import type { AnnotationId, AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Entry } from '../../model/kv.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification, failedAtMs } from '../host/state.ts';
+import { isVmListNeeded } from '../vms/lifecycle.ts';
+import { isSweepOver } from '../vms/sweep.ts';
 import { currentEarlyReturns } from './early-return.ts';
 import { lastClosedIncident } from './return-to-service.ts';
-import { isVmWatchNeeded } from './vm-watch.ts';
-import { followAfterReturnMs } from './vms.ts';
 
 /**
  * Whether a failed host may have been down since before the end of a maintenance that expires by
@@ -59,6 +60,10 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		Object.entries<Entry<AnnotationValues[Kind]>>(stored.annotations[kind]).flatMap(
 			([host, { value, index }]) => (isNeeded(value, host) ? [] : [{ kind, host, index }]),
 		);
+	const needsVmList = (_: unknown, host: string) => {
+		const list = vmListOf(host, stored);
+		return list !== undefined && isVmListNeeded(list, host, world);
+	};
 	const { blockAfterMs = 0 } = world.settings.fencing;
 	return [
 		...outdatedOfKind('in-repair', ({ until }, host) => {
@@ -66,7 +71,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			return awaitsNotification(world, host) || evaluateHost(host, world).verdict !== 'none';
 		}),
 		...outdatedOfKind('before', ({ at }, host) => {
-			if (host in stored.incidents || now - at < followAfterReturnMs) return true;
+			if (host in stored.incidents || now - at < timersMs.followAfterReturn) return true;
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
@@ -84,10 +89,12 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {
 			const closed = lastClosedIncident(host, stored)?.record;
 			const isRecent =
-				closed?.opened_at === opened_at && now - closed.closed_at < followAfterReturnMs;
+				closed?.opened_at === opened_at && now - closed.closed_at < timersMs.followAfterReturn;
 			return isRecent || currentEarlyReturns(world).some((other) => other.host === host);
 		}),
-		...outdatedOfKind('vm-watch', (watch, host) => isVmWatchNeeded(watch, host, world)),
+		...outdatedOfKind('must-run', needsVmList),
+		...outdatedOfKind('vm-watch', needsVmList),
+		...outdatedOfKind('vm-sweep', (sweep) => !isSweepOver(sweep, now)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(

@@ -19,6 +19,7 @@ import {
 import type { Snapshot } from '../../model/kv.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
+import { vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
@@ -26,7 +27,6 @@ import { sharedAddresses } from '../host/crash-kernel.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { snapshotLists } from '../network/snapshot.ts';
-import { vmsRunningBefore } from './baseline.ts';
 import { hostIpIn, isDownForBlock } from './block-address.ts';
 import { isReleasedByBlockAfter } from './block-after.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';

@@ -1,16 +1,18 @@
 import {
-	type CommandRecord,
 	failureTimeMs,
 	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
+	isByOperator,
 	nonPowerProofOf,
 	wasPowerOffSent,
 } from '../../model/incident.ts';
+import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
+import { downVmsOf, isUnread } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
-import { baselineOf } from './baseline.ts';
+import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
-import { followAfterReturnMs, isCurrent, recentRecoveries } from './vms.ts';
 
 /**
  * How long a notification may stay `new`, how long a recovery may move no VM, and how long VMs may
@@ -18,17 +20,41 @@ import { followAfterReturnMs, isCurrent, recentRecoveries } from './vms.ts';
  */
 const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_000];
 
-/** Whether all VMs run, and the last has started after Masakari gave up (I17). */
-export const isFinishedByHand = ({ masakari_status, status_at = Infinity, vms }: Incident) =>
-	(masakari_status === 'failed' || masakari_status === 'ignored') &&
-	vms?.running === vms?.total &&
-	(vms?.last_at ?? 0) > status_at;
+/**
+ * Beside its wait, Masakari needs at most this long to begin the first move. Nova may spend a minute
+ * of that in a call to the dead host.
+ */
+const maxFirstMoveMs = 150_000;
+
+/** Returns `masakari.wait` for `recoveryProblem`, unless Nova is moving a VM, which can take long. */
+export function masakariWaitMsOf(host: string, world: Pick<World, 'stored' | 'settings'>) {
+	const isMoving = vmListOf(host, world.stored)?.vms?.some(({ state }) => state === 'moving');
+	return isMoving ? undefined : world.settings.masakariWaitMs;
+}
+
+/**
+ * Whether all VMs run without Masakari's having finished: they never left the host, or the last has
+ * started after Masakari gave up (I17).
+ */
+export function isFinishedByHand({
+	masakari_status,
+	status_at = Infinity,
+	vms,
+}: Incident): boolean {
+	if (!vms || vms.running < vms.total) return false;
+	const hasGivenUp = masakari_status === 'failed' || masakari_status === 'ignored';
+	return !!vms.stayed || (hasGivenUp && (vms.last_at ?? 0) > status_at);
+}
 
 /**
  * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
  * has ended it and will not retry. `stalled` means that it makes no progress.
  */
-export function recoveryProblem(incident: Incident, now: number): 'failed' | 'stalled' | null {
+export function recoveryProblem(
+	incident: Incident,
+	now: number,
+	masakariWaitMs = Infinity,
+): 'failed' | 'stalled' | null {
 	const {
 		state,
 		masakari_status: status = 'new',
@@ -42,8 +68,13 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 	if (status === 'finished' && vms) {
 		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
 	}
-	const idleMs =
-		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
+	// An engine that was restarted leaves the status at `running` for a day, also if all VMs run.
+	if (vms?.total && vms.running === vms.total) return null;
+	const msSince = (...times: number[]) =>
+		now - Math.max(...times.map((at) => zeroIfFarAhead(at, now)));
+	const hasNotBegun = status === 'running' && !!vms?.total && vms.running + vms.failed === 0;
+	if (hasNotBegun && msSince(status_at) >= masakariWaitMs + maxFirstMoveMs) return 'stalled';
+	const idleMs = msSince(notified_at, vms?.last_at ?? 0);
 	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
 }
 
@@ -66,6 +97,20 @@ export function suggestedMasakariWaitSeconds(incident: Incident): number | null 
 	return nova?.down_at === undefined ? 60 : 0;
 }
 
+type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
+
+/**
+ * Whether the finding about a returned host's VMs stands for the problem of its recovery. Masakari
+ * has to fail once the host is back, and that would be a second page for the same VMs.
+ */
+function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored']): boolean {
+	const list = vmListOf(host, stored);
+	if (!list || isUnread(list)) return false;
+	const { closed_at, status_at = 0 } = record;
+	const hadProblem = status_at <= closed_at && recoveryProblem(record, closed_at) !== null;
+	return !hadProblem && downVmsOf(list).some(({ state }) => state !== 'moving');
+}
+
 /** Returns the recoveries of hosts that are back, if they have a problem that is not acknowledged. */
 export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 	recentRecoveries({ stored, now }).filter(
@@ -73,36 +118,32 @@ export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 
 			!one.record.acknowledged &&
 			recoveryProblem(one.record, now) &&
 			!stored.incidents[one.host] &&
-			isCurrent(one, stored),
+			isCurrent(one, stored) &&
+			!isLeftToVmFinding(one, stored),
 	);
 
-/** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
-export const automaticAcknowledgement = (at: number): CommandRecord => ({
-	who: 'hostmonitor',
-	why: 'its VMs are ACTIVE in Nova',
-	at,
-});
-
 /**
- * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
- * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
- * was running there or the incident was closed by `forget`. A host is left out once Nova has shown
- * that its VMs run again, or a later evacuation counts them.
+ * Returns the hosts that we powered off or blocked, and that came back before Masakari was notified.
+ * A power-off is left out if the host's list shows what became of its VMs. A block never is, because
+ * Nova shows a VM as running even if it was cut off from its disks. `needsOperator` is true until that
+ * is acknowledged, unless no VM was running there or the incident was closed by `forget`.
  */
 export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, fencing, closed_at, acknowledged } = record;
-		const wasPoweredOff =
-			fencing?.proven_at !== undefined &&
-			(wasPowerOffSent(record) || nonPowerProofOf(record) === 'block');
-		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
-		if (acknowledged?.who === automaticAcknowledgement(now).who) return [];
+		const wasBlocked = nonPowerProofOf(record) === 'block';
+		const wasFenced = fencing?.proven_at !== undefined && (wasPowerOffSent(record) || wasBlocked);
+		if (state === 'notified' || !wasFenced || now - closed_at > timersMs.followAfterReturn)
+			return [];
+		if (acknowledged && !isByOperator(acknowledged)) return [];
 		const host = hostOfRecord(key, record);
 		const later = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
 		if (later?.state === 'notified' && later.vms) return [];
-		// A baseline taken after the power-off may list the VMs as stopped.
+		const listed = vmsRunningBefore(host, record, stored);
+		if (listed && !wasBlocked) return [];
 		const baseline = baselineOf(host, record, stored);
-		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? 0);
+		// A baseline taken after the power-off may list the VMs as stopped.
+		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? Infinity);
 		return [
 			{ host, key, record, needsOperator: reason === 'returned' && !acknowledged && !wasEmpty },
 		];

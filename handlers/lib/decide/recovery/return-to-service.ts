@@ -17,8 +17,8 @@ import type { ComputeService, Evacuation, SegmentHost } from '../../model/openst
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
 import { isComputeAlive } from '../host/heartbeats.ts';
+import { countOldCopies } from '../vms/evacuations.ts';
 import { disabledByOperator } from './baseline.ts';
-import { countOldCopies } from './evacuations.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
 interface ReturningHost {

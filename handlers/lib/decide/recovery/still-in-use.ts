@@ -7,8 +7,8 @@
 import { isUpNowhere, type Vector } from '../../model/health.ts';
 import { finalStatuses } from '../../model/incident.ts';
 import type { Settings } from '../../model/settings.ts';
+import { vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { vmsRunningBefore } from './baseline.ts';
 import { recoveryProblem } from './problems.ts';
 
 /**

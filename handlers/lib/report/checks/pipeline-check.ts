@@ -25,9 +25,9 @@ import {
 	incidentFinding,
 	oldCopyFindings,
 	recoveryFinding,
-	stoppedVmFindings,
 } from '../findings/incident-findings.ts';
 import { cloudSituation, inSituation } from '../findings/situation.ts';
+import { vmFindings } from '../findings/vm-findings.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */
 const maxLockMs = 120_000;
@@ -148,7 +148,6 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...earlyReturnFindings(plan),
 		...oldCopyFindings(world),
 		...blockedHostFindings(plan),
-		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),
 	];
 	for (const [host, { value }] of Object.entries(incidents)) {
@@ -164,6 +163,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		const ofHost = facts.incident ? null : hostFindingWithoutIncident(facts, plan);
 		if (ofHost) findings.push(ofHost);
 	}
+	findings.push(...vmFindings(plan, findings));
 	const cloud = cloudSituation(plan);
 	return worstFirst(findings).map((found) => inSituation(found, plan, cloud));
 }

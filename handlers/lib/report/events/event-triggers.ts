@@ -12,6 +12,7 @@ import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { isAboutToBeLifted, mayBeFenced } from '../../decide/recovery/block.ts';
 import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
+import { isFinishedByHand } from '../../decide/recovery/problems.ts';
 import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { reworded } from '../../messages/parts.ts';
@@ -25,6 +26,7 @@ import {
 	hostOfRecord,
 	type Incident,
 } from '../../model/incident.ts';
+import { mayHaveDownVms } from '../../model/stored-vm-lists.ts';
 import type { View } from '../../model/view.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
 import { decidePipelineFindings } from '../checks/pipeline-check.ts';
@@ -34,25 +36,17 @@ import {
 	groupFinding,
 	isAboutUnreachableHost,
 	type Members,
-	partitionFindings,
 	unrecoveredGroups,
 } from '../findings/host-groups.ts';
 import { failedRecoveryTriggers, recoveryFailureCodes, withRefences } from './recovery-triggers.ts';
-import {
-	type EventTrigger,
-	maxHostsWithOwnVmEvents,
-	triggerGroupOf,
-	triggerOf,
-} from './trigger.ts';
+import { type EventTrigger, maxEventAgeMs, triggerGroupOf, triggerOf } from './trigger.ts';
+import { downVmTriggers, vmsRunAgainTriggers } from './vm-triggers.ts';
 
 /**
  * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
  * takes time), a controller's restart, and a Masakari outage.
  */
 const [recoveryGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
-
-/** An outage that ended longer ago than this causes no event. */
-const maxEventAgeMs = 3_600_000;
 
 /**
  * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
@@ -108,9 +102,23 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
 
-function recoveredTriggers(host: string, incident: Incident, { stored }: World): EventTrigger[] {
+/** Whether an operator has moved the last VMs, after Masakari had given up or had lost the recovery. */
+function isMovedByOperator(incident: Incident, now: number): boolean {
+	const { vms, masakari_status } = incident;
+	if (!vms?.total || vms.running < vms.total || vms.stayed) return false;
+	const isLost = masakari_status === 'running' && now - (vms.last_at ?? now) >= masakariGraceMs;
+	return isLost || isFinishedByHand(incident);
+}
+
+function recoveredTriggers(
+	host: string,
+	incident: Incident,
+	{ stored, now }: World,
+): EventTrigger[] {
 	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
-	if (!hasMovedAllVms(incident) || stillSendsHeartbeats(incident)) return [];
+	const hasMoved = hasMovedAllVms(incident) || isMovedByOperator(incident, now);
+	if (!hasMoved || stillSendsHeartbeats(incident)) return [];
+	if (!vms && mayHaveDownVms(host, stored)) return [];
 	const found = finding('host-reported', 1, { name, uuid, status: 'finished', vms });
 	const recovery = withRefences(host, incident, stored);
 	const worded = reworded(found, recoveredWording(recovery));
@@ -149,30 +157,13 @@ function hostBackTriggerOfIncident(
 	return { ...trigger, host, actor: attempt.controller };
 }
 
-/** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
-function stoppedVmTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
-	const triggersOf = (members: Members): EventTrigger[] => {
-		if (members.length > maxHostsWithOwnVmEvents) {
-			const group = triggerGroupOf(members, triggersOf);
-			return [{ ...triggerOf('host-back', [], groupFinding(members, plan)), group }];
-		}
-		return members.flatMap((found) =>
-			found.code === 'vms-stopped' && found.why.since !== undefined && found.host !== null
-				? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
-				: [],
-		);
-	};
-	const stopped = findings.filter(({ code }) => code === 'vms-stopped');
-	return partitionFindings(stopped, plan).flatMap(triggersOf);
-}
-
 /** Whether a host's VMs need an operator, so that no all-clear may be sent for it. */
 const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean =>
 	findings.some(
 		({ level, code, host: other }) =>
 			other === host &&
 			level === 2 &&
-			(code === 'vms-stopped' || recoveryFailureCodes.includes(code)),
+			(code === 'vms-stopped' || code === 'vms-down' || recoveryFailureCodes.includes(code)),
 	);
 
 /** The VMs of a host that is back may have I/O errors, which is recorded when its block is lifted. */
@@ -244,7 +235,7 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 	if (incident?.state === 'notified') {
 		const isFinal = finalStatuses.some((status) => status === incident.masakari_status);
 		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert(host, findings);
-		return isSettled ? 'evacuated' : 'unsettled';
+		return isSettled && !mayHaveDownVms(host, world.stored) ? 'evacuated' : 'unsettled';
 	}
 	if (incident || verdict !== 'none') {
 		const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
@@ -252,7 +243,8 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
 	}
 	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
-	return hasAlarm(host, findings, world) ? 'unsettled' : 'back';
+	const isUnsettled = hasAlarm(host, findings, world) || mayHaveDownVms(host, world.stored);
+	return isUnsettled ? 'unsettled' : 'back';
 }
 
 /** What one cycle contributes to the event queue. */
@@ -287,10 +279,9 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
 		const isLatest = !stored.incidents[host] && lastClosedIncident(host, stored)?.key === key;
-		return [
-			...recoveredTriggers(host, value, world),
-			...(isLatest ? [hostBackTriggerOfIncident(host, value, findings)] : []),
-		];
+		const back = isLatest && hostBackTriggerOfIncident(host, value, findings);
+		const isDue = back && (back.level === 'critical' || !mayHaveDownVms(host, stored));
+		return [...recoveredTriggers(host, value, world), ...(isDue ? [back] : [])];
 	});
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
@@ -305,7 +296,8 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),
 			...endedOutageTriggers,
-			...stoppedVmTriggers(findings, plan),
+			...downVmTriggers(findings, plan),
+			...vmsRunAgainTriggers(world),
 			...failedRecoveryTriggers(findings, plan),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value, world),
@@ -313,7 +305,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...unrecoveredGroups(findings, plan).flatMap((members) => unrecoveredTriggers(members, plan)),
 		],
 		isBack: (host, observer) => {
-			if (!mayEnd(observer)) return false;
+			if (!mayEnd(observer) || mayHaveDownVms(host, stored)) return false;
 			// A host that may be flapping has to complete its cooldown.
 			if (hasFailedRepeatedly(host, plan)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;

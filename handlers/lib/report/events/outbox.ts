@@ -234,6 +234,22 @@ function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 	});
 }
 
+/** Narrows an alarm of last resort to the hosts whose last event is no other alarm. */
+function withoutAlarmedHosts(trigger: EventTrigger, queue: EventQueue): EventTrigger[] {
+	if (!trigger.isLastResort) return [trigger];
+	const isAlarmed = (name: string) => {
+		const [last] = queue
+			.filter(
+				({ state, host, group }) => state !== 'young' && (group?.hosts ?? [host]).includes(name),
+			)
+			.sort((a, b) => b.at - a.at);
+		return last?.level === 'critical' && last.code !== trigger.code;
+	};
+	const hosts = hostsOfTrigger(trigger);
+	const others = hosts.filter((host) => !isAlarmed(host));
+	return others.length === hosts.length ? [trigger] : (trigger.group?.narrowTo?.(others) ?? []);
+}
+
 export function decideQueue(
 	stored: EventQueue,
 	observation: EventObservation,
@@ -250,7 +266,9 @@ export function decideQueue(
 		(trigger.group ? withGroupKey : withHostKey)(trigger, before);
 	const triggers = fittingTriggers(
 		uncoveredTriggers(
-			observation.triggers.filter((trigger) => !isOutdated(trigger)),
+			observation.triggers.flatMap((trigger) =>
+				isOutdated(trigger) ? [] : withoutAlarmedHosts(trigger, before),
+			),
 			before,
 		),
 		before,
@@ -282,7 +300,8 @@ export function decideQueue(
 	for (const trigger of [...newTriggers.values(), ...allClears]) add(trigger);
 	for (const [host, since] of returnedHosts) {
 		const isQueued = queue.some(
-			(event) => event.kind === 'host-back' && event.host === host && event.at > since,
+			({ kind, host: other, level, at }) =>
+				kind === 'host-back' && level === 'info' && other === host && at > since,
 		);
 		const trigger = hostBackTrigger(host, since);
 		if (!isQueued && !isOutdated(trigger)) add(trigger);

@@ -30,6 +30,8 @@ export interface EventTrigger extends Message {
 	readonly host: string | null;
 	/** The condition must last this long before an event is sent. */
 	readonly minDurationMs?: number;
+	/** It is dropped for hosts whose last event is another alarm. */
+	readonly isLastResort?: boolean;
 	/** The controller that performed the action, and therefore sends the event. */
 	readonly actor?: string;
 	/** Its host, or each of its hosts, is down on all networks. */
@@ -70,6 +72,9 @@ export const triggerGroupOf = (
 		return first ? triggersOf([first, ...others]) : [];
 	},
 });
+
+/** An outage that ended longer ago than this causes no event. */
+export const maxEventAgeMs = 3_600_000;
 
 /** Up to this many hosts with an alert about their VMs have their own events, which list the VMs. */
 export const maxHostsWithOwnVmEvents = 2;

@@ -33,7 +33,8 @@ import {
 import type { Finding, HeldHostFacts } from '../../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../../model/health.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { timersMs } from '../../model/timers.ts';
+import { downVmsOn } from '../../model/stored-vm-lists.ts';
+import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import { type HostFacts, pausesInForce, type World } from '../../model/world.ts';
 import { finding } from './findings.ts';
@@ -42,7 +43,8 @@ import { flappingFindingOr } from './flapping.ts';
 /**
  * A host that left Consul and has not returned is a warning, and then critical, after these times.
  */
-const [leftWarnSeconds, leftCriticalSeconds] = [1800, 7200];
+const leftEmptySeconds = [1800, 7200] as const;
+const leftWithVmsSeconds = [timers.unconfirmedVms, timers.vmsAfterShutdown] as const;
 
 /** Consul can take this long to accept an agent that has moved to another port. */
 const agentRejoinMs = 300_000;
@@ -81,11 +83,10 @@ export function failedHostLevel(
 	if (isDownOnPurpose) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
 		const wasForcedOut = left.some((network) => hasCatalogOutageOn(network, hostState));
-		return wasForcedOut || ageSeconds >= leftCriticalSeconds
-			? 2
-			: ageSeconds >= leftWarnSeconds
-				? 1
-				: 0;
+		const hasVms = downVmsOn(host, world.stored).length > 0;
+		const [warnSeconds, criticalSeconds] = hasVms ? leftWithVmsSeconds : leftEmptySeconds;
+		if (wasForcedOut || ageSeconds >= criticalSeconds) return 2;
+		return ageSeconds >= warnSeconds ? 1 : 0;
 	}
 	// A host that no gate holds is only waiting for its grace period.
 	const { settings } = world;

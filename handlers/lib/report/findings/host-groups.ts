@@ -48,8 +48,8 @@ const isUnevaluated = ({ code, host }: Finding, { view }: Plan): boolean =>
 /** Returns what the hosts of a group have in common, or null if the finding is never grouped. */
 function causeOf(found: Finding, plan: Plan): string | null {
 	const { code, why: facts } = found;
-	if (code === 'vms-stopped') return facts.since === undefined ? null : code;
-	if (code === 'host-flapping') return code;
+	if (code === 'vms-stopped') return facts.since === undefined ? null : `${code} ${found.level}`;
+	if (code === 'vms-down' || code === 'host-flapping') return code;
 	const isForecast = 'dead' in facts && !facts.dead;
 	if (isForecast || !(isAboutUnrecoveredHost(found) || code === 'left-alone')) return null;
 	const isHeldInStorm =
@@ -59,11 +59,11 @@ function causeOf(found: Finding, plan: Plan): string | null {
 }
 
 /**
- * Returns when the host failed, in seconds: wall time for `vms-stopped`, and otherwise since boot.
+ * Returns when the host failed, in seconds: wall time for findings about VMs, and otherwise since boot.
  * So only the times of findings with the same cause can be compared.
  */
 function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): number | null {
-	if (code === 'vms-stopped') return (facts.since ?? 0) / 1000;
+	if (code === 'vms-stopped' || code === 'vms-down') return (facts.since ?? 0) / 1000;
 	const state = view.hosts.get(host ?? '');
 	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
@@ -160,6 +160,7 @@ function racksOf(members: Members, { world }: Plan): string[] {
 function affectedVmsOf(members: Members, plan: Plan) {
 	const counts = members.map(({ code, host, why: facts }) => {
 		if ('uuid' in facts && 'vms' in facts && facts.vms) return facts.vms.total - facts.vms.running;
+		if (code === 'vms-down') return facts.down;
 		return code === 'vms-stopped' ? facts.stopped : affectedVms(host ?? '', plan);
 	});
 	if (counts.every((count) => typeof count === 'number')) return counts.reduce((a, b) => a + b);

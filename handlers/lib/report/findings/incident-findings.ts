@@ -10,10 +10,8 @@ import {
 	unacknowledgedEarlyReturns,
 } from '../../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../../decide/recovery/fencing.ts';
-import { powerOffsWithoutNotification, recoveryProblem } from '../../decide/recovery/problems.ts';
-import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
+import { masakariWaitMsOf, recoveryProblem } from '../../decide/recovery/problems.ts';
 import { needsPowerOff } from '../../decide/recovery/still-in-use.ts';
-import { hostsWithStoppedVms } from '../../decide/recovery/vm-watch.ts';
 import { reasonNotToRefence } from '../../decide/refence.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type {
@@ -23,7 +21,7 @@ import type {
 	NotifiedHostFacts,
 } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { type ClosedIncident, type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import { type Incident, nonPowerProofOf } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { finding } from './findings.ts';
@@ -35,6 +33,7 @@ interface HostCondition {
 	readonly isBack: boolean;
 	readonly isUp?: boolean;
 	readonly hasReturnedEarly?: boolean;
+	readonly waitMs?: number | undefined;
 }
 
 /** Returns the incident's proof, if it still holds. Only a block does for a host that has run since. */
@@ -46,12 +45,12 @@ export function standingProof(incident: Incident, hasRun: boolean): NotifiedHost
 
 export function recoveryFinding(
 	incident: Incident,
-	{ isBack, isUp = isBack, hasReturnedEarly = false }: HostCondition,
+	{ isBack, isUp = isBack, hasReturnedEarly = false, waitMs }: HostCondition,
 	now: number,
 ): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
 	const details: NotifiedHostFacts = { name, uuid, status: masakari_status ?? 'accepted', vms };
-	const problem = acknowledged ? null : recoveryProblem(incident, now);
+	const problem = acknowledged ? null : recoveryProblem(incident, now, waitMs);
 	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
 	if (isBack) return finding('coming-back', 1, details);
 	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
@@ -92,39 +91,6 @@ export const oldCopyFindings = ({ stored }: World): Finding[] =>
 		return { ...finding('vms-run-twice', 2, { name: value.name, returned }), host };
 	});
 
-/** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
-const isStillForcedDown = (record: ClosedIncident | undefined): boolean =>
-	record?.nova !== undefined && !record.served_at;
-
-/**
- * Reports hosts that are back without an evacuation, and whose VMs have to be started: we powered
- * them off, or Nova shows their VMs stopped.
- */
-export function stoppedVmFindings(world: World): Finding[] {
-	const poweredOff = powerOffsWithoutNotification(world);
-	const shownByNova = hostsWithStoppedVms(world).filter(
-		({ host }) => !poweredOff.some((other) => other.host === host && other.needsOperator),
-	);
-	return [
-		...shownByNova.map(({ host, watch: { name, stopped, at } }) => {
-			const record = lastClosedIncident(host, world.stored)?.record;
-			const forced_down = record?.state !== 'notified' && isStillForcedDown(record);
-			const details = { name, forced_down, stopped: stopped.length, since: at };
-			return { ...finding('vms-stopped', 2, details), host };
-		}),
-		...poweredOff
-			.filter(({ host }) => !shownByNova.some((other) => other.host === host))
-			.map(({ host, record, needsOperator }) => {
-				const details = {
-					name: record.name,
-					forced_down: isStillForcedDown(record),
-					...(nonPowerProofOf(record) === 'block' && { blocked: true as const }),
-				};
-				return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
-			}),
-	];
-}
-
 function progressOf(incident: Incident): IncidentProgress {
 	const { state, attempt, fencing, nova } = incident;
 	if (fencing && (state === 'fencing' || fencing.error !== undefined)) {
@@ -152,7 +118,12 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
-		return recoveryFinding(incident, { isBack: mayClose, isUp, hasReturnedEarly }, world.now);
+		const waitMs = masakariWaitMsOf(host, world);
+		return recoveryFinding(
+			incident,
+			{ isBack: mayClose, isUp, hasReturnedEarly, waitMs },
+			world.now,
+		);
 	}
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.

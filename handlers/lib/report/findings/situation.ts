@@ -2,25 +2,26 @@
 
 import { isPlannedOutage } from '../../decide/host/probes.ts';
 import type { Plan } from '../../decide/plan.ts';
-import { disabledByOperator, vmsRunningBefore } from '../../decide/recovery/baseline.ts';
+import { disabledByOperator } from '../../decide/recovery/baseline.ts';
 import { messageFor } from '../../messages/findings.ts';
 import type { Finding, Situation } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { powerOffMode } from '../../model/settings.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
+import { isUnread, mustRun } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { standingProof } from './incident-findings.ts';
 
 /** Returns how many VMs were running when the host failed, or null if Nova has not said. */
 export function vmCountOf(host: string, { stored }: World): number | null {
-	const incident = stored.incidents[host]?.value;
-	const watch = stored.annotations['vm-watch'][host]?.value;
-	// A watch that has been checked is that of an earlier outage.
-	const watched = watch?.checked_at === undefined ? watch?.running : undefined;
-	const running = (incident && vmsRunningBefore(host, incident, stored)) ?? watched;
-	return incident?.vms?.total ?? running?.length ?? null;
+	const list = vmListOf(host, stored);
+	// The list of a host that has been back is that of an earlier outage.
+	const isCurrent = list && list.back_at === undefined && !isUnread(list);
+	const listed = isCurrent ? list.vms?.filter(mustRun).length : undefined;
+	return stored.incidents[host]?.value.vms?.total ?? listed ?? null;
 }
 
-/** Like `vmCountOf`, for a message. Nova is not asked for the VMs of a host that is down on purpose. */
+/** Like `vmCountOf`, for a message. A host that is down on purpose is probably empty. */
 export function affectedVms(host: string, { world, view, hosts }: Plan) {
 	const facts = hosts.get(host);
 	const isPlanned = view.hosts.get(host)?.isPlanned || (facts && isPlannedOutage(facts));

@@ -7,6 +7,7 @@ import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../decide/recovery/early-return.ts';
 import {
 	isFinishedByHand,
+	masakariWaitMsOf,
 	problemsOfReturnedHosts,
 	recoveryProblem,
 } from '../../decide/recovery/problems.ts';
@@ -21,6 +22,8 @@ import {
 } from '../../model/incident.ts';
 import type { Totals } from '../../model/kv.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
+import { downVmsOn, vmLists } from '../../model/stored-vm-lists.ts';
+import { downStates } from '../../model/vm-list.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
 import { decidePipelineFindings, isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
 import { groupFinding, lostNetworksOf, unrecoveredGroups } from '../findings/host-groups.ts';
@@ -51,7 +54,7 @@ function countByLabel(
  * Returns the `state` label of an incident. After the notification it is Masakari's status, unless
  * the VMs need an operator.
  */
-function stateLabelOf(incident: Incident, now: number): string {
+function stateLabelOf(host: string, incident: Incident, world: World): string {
 	const { state, masakari_status = 'new', acknowledged } = incident;
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
@@ -60,7 +63,7 @@ function stateLabelOf(incident: Incident, now: number): string {
 	if (hasMovedAllVms(incident) || isFinishedByHand(incident)) return 'finished';
 	return masakari_status === 'ignored'
 		? masakari_status
-		: (recoveryProblem(incident, now) ?? masakari_status);
+		: (recoveryProblem(incident, world.now, masakariWaitMsOf(host, world)) ?? masakari_status);
 }
 
 /** Returns a sample for each group and each single host that needs an operator. */
@@ -111,7 +114,7 @@ function hostMetrics(plan: Plan): Metric[] {
 		const facts = plan.hosts.get(host);
 		// The alert rules of every release page for `stalled`.
 		const state =
-			facts && needsPowerOff(facts, world) ? 'stalled' : stateLabelOf(record, world.now);
+			facts && needsPowerOff(facts, world) ? 'stalled' : stateLabelOf(host, record, world);
 		return {
 			labels: { host, state: early.has(host) ? 'alive' : state },
 			value: Math.round(record.opened_at / 1000),
@@ -125,9 +128,18 @@ function hostMetrics(plan: Plan): Metric[] {
 		gauge('hosts', hostCounts),
 		gauge('hosts_unrecovered', [{ value: unrecovered.size }]),
 		gauge('outage_hosts', outageSamples(findings, plan)),
+		gauge('vms_down', downVmSamples(world)),
 		gauge('hosts_held', countByLabel('gate', holdingGates)),
 		gauge('incident_opened_timestamp_seconds', openedSamples),
 	];
+}
+
+/** Every state is exported, so that a sum is 0 and not absent while no VM is down. */
+function downVmSamples({ stored }: World): Sample[] {
+	const vms = vmLists(stored).flatMap(([host]) => downVmsOn(host, stored));
+	return downStates.map((state) => {
+		return { labels: { state }, value: vms.filter((vm) => vm.state === state).length };
+	});
 }
 
 function controllerMetrics({ view, world }: Plan, version: string): Metric[] {

@@ -6,6 +6,8 @@ export const helpTexts = {
 		'Number of hosts that have or may have failed, are not being evacuated, and need an operator.',
 	outage_hosts:
 		'Number of hosts that need an operator, for each group that failed together and each single host.',
+	vms_down:
+		'Number of VMs that ran when their host failed and are not known to run again, by state.',
 	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
 		'Unix time at which an incident was opened, for each that is open or still needs an operator.',

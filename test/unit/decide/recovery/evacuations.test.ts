@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { countOldCopies, isAnyVmMoving } from '#core/decide/recovery/evacuations.ts';
+import { countOldCopies, isAnyVmMoving } from '#core/decide/vms/evacuations.ts';
 
 const recordsOf = (statuses: readonly string[]) =>
 	statuses.map((status) => ({ vm: 'a', status, to: 'n2' }));

@@ -83,6 +83,7 @@ const incidentShape = shape.kvValue({
 			why: shape.listOf(shape.text),
 			first_at: optionalTime,
 			last_at: optionalTime,
+			stayed: shape.optional(shape.count),
 		}),
 	),
 	recover: shape.optional(commandRecordShape),

@@ -6,8 +6,10 @@
 
 import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import { downSinceMs, type VmList } from '../../model/vm-list.ts';
 
-const isOpen = ({ status }: Evacuation): boolean =>
+export const isOpenEvacuation = ({ status }: Evacuation): boolean =>
 	status === 'accepted' || status === 'pre-migrating';
 
 function newestOfEachVm(evacuations: readonly Evacuation[]): Evacuation[] {
@@ -17,18 +19,10 @@ function newestOfEachVm(evacuations: readonly Evacuation[]): Evacuation[] {
 	return [...newest.values()];
 }
 
-/**
- * Returns each VM's newest record, unless the VM is on the host although that record is completed: it
- * has come back since, or never left. `onSource` has the host's VMs.
- */
-export function currentEvacuations(
-	evacuations: readonly Evacuation[],
-	onSource: readonly Vm[],
-): Evacuation[] {
-	const stayed = new Set(onSource.map(({ id }) => id));
-	return newestOfEachVm(evacuations).filter(
-		({ vm, status }) => status !== 'completed' || !stayed.has(vm),
-	);
+/** Returns each VM's newest record, unless that is older than the outage. Nova's clock may be behind. */
+export function currentEvacuations(evacuations: readonly Evacuation[], list: VmList): Evacuation[] {
+	const since = downSinceMs(list.vms ?? [], list) - timersMs.maxFutureTime;
+	return newestOfEachVm(evacuations).filter(({ createdAt = since }) => createdAt >= since);
 }
 
 /**
@@ -41,7 +35,7 @@ export function isAnyVmMoving(
 ): boolean {
 	const mayBeMoving = ({ vm }: Evacuation) =>
 		onSource?.some(({ id, status }) => id === vm && ['REBUILD', 'ERROR'].includes(status)) ?? true;
-	return newestOfEachVm(evacuations).filter(isOpen).some(mayBeMoving);
+	return newestOfEachVm(evacuations).filter(isOpenEvacuation).some(mayBeMoving);
 }
 
 /** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */
@@ -73,7 +67,8 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
 	for (const evacuation of evacuations) {
 		const { vm, status } = evacuation;
 		if (status === 'completed') cleanedUp.add(vm);
-		if (status === 'done' || (isOpen(evacuation) && !cleanedUp.has(vm))) withOldCopy.add(vm);
+		if (status === 'done' || (isOpenEvacuation(evacuation) && !cleanedUp.has(vm)))
+			withOldCopy.add(vm);
 	}
 	return withOldCopy.size;
 }

@@ -1,0 +1,122 @@
+/** Reads from Nova all that a list of VMs depends on. It stores nothing, so commands use it too. */
+
+import type { Context } from '../context.ts';
+import { currentEvacuations } from '../decide/vms/evacuations.ts';
+import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/states.ts';
+import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
+import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
+import { isUnread, isUnsettled, type ListedVm, type VmList } from '../model/vm-list.ts';
+import { failureReasonOf } from '../observe.ts';
+
+/** `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it. */
+export type VmReadResult =
+	| { readonly ok: true; readonly value: VmReading }
+	| {
+			readonly ok: false;
+			readonly reason: 'away' | 'slow' | 'refused' | 'unlisted';
+			readonly error: string;
+			readonly service?: ComputeService;
+	  };
+
+type ReadContext = Pick<Context, 'clock' | 'settings' | 'latestRequestStart'> & {
+	readonly nova: Nova;
+};
+
+const maxParallelRequests = 8;
+
+/** Asks about each item, a few at a time. It ends with the first batch that has a failure. */
+async function readEach<T>(
+	keys: readonly string[],
+	read: (key: string) => Promise<NovaResult<T>>,
+	{ clock, latestRequestStart }: ReadContext,
+): Promise<Map<string, T>> {
+	const answers = new Map<string, T>();
+	for (let i = 0; i < keys.length && answers.size === i; i += maxParallelRequests) {
+		if (i > 0 && clock.uptime() > latestRequestStart) break;
+		const ask = async (key: string) => {
+			const answer = await read(key);
+			if (answer.ok) answers.set(key, answer.value);
+		};
+		await Promise.all(keys.slice(i, i + maxParallelRequests).map(ask));
+	}
+	return answers;
+}
+
+/** Finds VMs that have left their host: on the destinations of their evacuations, or one by one. */
+async function readElsewhere(
+	ids: readonly string[],
+	evacuations: readonly Evacuation[],
+	context: ReadContext,
+): Promise<Map<string, Vm | null>> {
+	const { nova } = context;
+	const wanted = new Set(ids);
+	const targets = new Set(evacuations.flatMap(({ vm, to }) => (to && wanted.has(vm) ? to : [])));
+	const onTargets = await readEach([...targets], nova.readVms, context);
+	const found = new Map<string, Vm | null>();
+	for (const [host, vms] of onTargets)
+		for (const vm of vms) if (wanted.has(vm.id)) found.set(vm.id, { ...vm, host });
+	const missing = onTargets.size < targets.size ? [] : ids.filter((id) => !found.has(id));
+	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
+}
+
+/** Reads the action logs that could change a VM's state, or that a start depends on. */
+function readStoppers(
+	list: VmList,
+	onHost: readonly Vm[],
+	circumstances: Circumstances,
+	context: ReadContext,
+): Promise<Map<string, Stopper | null>> {
+	const isOpen = ({ is_stopped_by_nova }: ListedVm) =>
+		!is_stopped_by_nova || context.settings.startsVms;
+	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm, circumstances.now) && isOpen(vm));
+	const ids = new Set([...listed, ...newVmsOn(list, onHost, circumstances)].map(({ id }) => id));
+	const stopped = onHost.filter(({ id, status }) => status === 'SHUTOFF' && ids.has(id));
+	const keys = stopped.map(({ id }) => id);
+	return readEach(keys, context.nova.readStopper, context);
+}
+
+export async function readVms(
+	list: VmList,
+	circumstances: Circumstances,
+	context: ReadContext,
+): Promise<VmReadResult> {
+	const { nova } = context;
+	const { name, vms = [] } = list;
+	const [service, onHost, records] = await Promise.all([
+		nova.readService(name),
+		nova.readVms(name),
+		circumstances.recovery === 'none'
+			? ({ ok: true, value: [] } as const)
+			: nova.readEvacuations(name),
+	]);
+	if (!service.ok) return { ok: false, reason: failureReasonOf(service), error: service.error };
+	if (service.value === null)
+		return {
+			ok: false,
+			reason: 'unlisted',
+			error: `Nova lists no nova-compute service on ${name}`,
+		};
+	const found = { service: service.value };
+	const failed = (failure: NovaFailure): VmReadResult => {
+		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
+	};
+	if (!onHost.ok) return failed(onHost);
+	if (!records.ok) return failed(records);
+	const evacuations = currentEvacuations(records.value, list);
+	const isFirstReading = isUnread(list);
+	const wanted = new Set([
+		...vms.filter((vm) => isUnsettled(vm, circumstances.now)).map(({ id }) => id),
+		...evacuations.flatMap(({ vm, status, createdAt }) =>
+			isFirstReading && (status !== 'completed' || createdAt) ? vm : [],
+		),
+	]);
+	for (const { id } of onHost.value) wanted.delete(id);
+	const [elsewhere, stoppers] = await Promise.all([
+		readElsewhere([...wanted], evacuations, context),
+		readStoppers(list, onHost.value, circumstances, context),
+	]);
+	// A first reading that lacks a VM would leave it off the list for good.
+	if (isFirstReading && elsewhere.size < wanted.size)
+		return failed({ ok: false, error: `Nova does not list the VMs that have left ${name}` });
+	return { ok: true, value: { ...found, onHost: onHost.value, evacuations, elsewhere, stoppers } };
+}

@@ -1,0 +1,116 @@
+/**
+ * Brings one host's list of VMs up to date, and stores what follows from it. No recovery depends on
+ * this, so a request that fails is only repeated later, and removes nothing from the list.
+ */
+
+import type { Context } from '../context.ts';
+import { nameInNova } from '../decide/gates/disks.ts';
+import { storedHeartbeats } from '../decide/host/heartbeats.ts';
+import { rekeyMasakariHosts } from '../decide/network/host-match.ts';
+import { canStartOn, vmsToStart, withStartsBegun } from '../decide/vms/auto-start.ts';
+import { isReadFrequently, type ListToRead } from '../decide/vms/lifecycle.ts';
+import { type Circumstances, withReading } from '../decide/vms/states.ts';
+import { journalTexts } from '../messages/journal.ts';
+import { type Incident, isEvacuationOver } from '../model/incident.ts';
+import { recoveryOf, watchOfList } from '../model/stored-vm-lists.ts';
+import { isUnread, type ListedVm, type VmList } from '../model/vm-list.ts';
+import { isSameJson, type World } from '../model/world.ts';
+import { readMasakari } from '../observe.ts';
+import { putAnnotation } from '../store.ts';
+import { readVms, type VmReadResult } from './read-vms.ts';
+
+/** A list after a reading. If that has failed, its VMs are as they were. */
+export interface ReadList {
+	readonly list: VmList;
+	readonly reading: VmReadResult;
+}
+
+/** Returns how far Masakari is with the VMs of this incident. */
+export function progressOf(incident: Incident | undefined): Circumstances['recovery'] {
+	if (incident?.state !== 'notified') return 'none';
+	return isEvacuationOver(incident) ? 'over' : 'evacuating';
+}
+
+/**
+ * Reads Nova for a list, and returns the result without storing it. Returns null without Nova.
+ * `incident` replaces the stored one, if the caller has read a newer status from Masakari.
+ */
+export async function readVmList(
+	{ facts: { host }, list: last }: ListToRead,
+	world: World,
+	context: Context,
+	incident: Incident | undefined = recoveryOf(host, last, world.stored)?.record,
+): Promise<ReadList | null> {
+	const { nova, clock } = context;
+	if (nova === null) return null;
+	const circumstances = { recovery: progressOf(incident), now: world.now };
+	const readAs = (name: string) => readVms({ ...last, name }, circumstances, { ...context, nova });
+	let reading = await readAs(nameInNova(host, world) ?? last.name);
+	// Nova and Consul may differ in a host's DNS suffix. Masakari has the same host name as Nova.
+	const mayAskMasakari = !world.masakari && clock.uptime() <= context.latestRequestStart;
+	if (!reading.ok && reading.reason === 'unlisted' && mayAskMasakari) {
+		const masakari = rekeyMasakariHosts(await readMasakari(context), world);
+		const name = nameInNova(host, { ...world, masakari });
+		if (name && name !== last.name) reading = await readAs(name);
+	}
+	if (reading.ok) return { list: withReading(last, reading.value, circumstances), reading };
+	// A Nova that has never answered may be one that the controllers cannot reach at all.
+	const isFinal =
+		['refused', 'unlisted'].includes(reading.reason) || !storedHeartbeats(world.stored);
+	return { list: isUnread(last) && isFinal ? { ...last, is_unlistable: true } : last, reading };
+}
+
+/** Returns false if another run has changed the list since KV was read. Its reading may be the later. */
+async function storeList(host: string, list: VmList, { stored }: World, context: Context) {
+	const last = stored.annotations['must-run'][host]?.value;
+	if (isSameJson(last, list)) return true;
+	if (!(await putAnnotation(context, stored, 'must-run', host, list))) return false;
+	// Compat 0.5.0: that release deletes the watch of a host that is reported.
+	const watch = stored.incidents[host]?.value.state === 'notified' ? null : watchOfList(list);
+	if (watch && !isSameJson(watch, last && watchOfList(last)))
+		await putAnnotation(context, stored, 'vm-watch', host, watch);
+	return true;
+}
+
+async function startVms(host: string, vms: readonly ListedVm[], { nova, log }: Context) {
+	const start = async (vm: ListedVm) => {
+		const started = await nova?.startVm(vm);
+		const error = started?.ok === false ? started.error : null;
+		const fields = { host, vm: vm.id, decision: 'start-vm', ...(error && { reason: error }) };
+		log(error ? 'warn' : 'info', journalTexts.startingVm(vm.name, error === null), fields);
+	};
+	await Promise.all(vms.map(start));
+}
+
+/** No VM is started this long after the observation, because a pause may have been set since. */
+const maxStartDelaySeconds = 45;
+
+/** Returns the VMs that may be started on this reading. */
+function vmsToStartNow({ facts }: ListToRead, read: ReadList, world: World, { clock }: Context) {
+	const { list, reading } = read;
+	if (!reading.ok || clock.uptime() - world.uptime > maxStartDelaySeconds) return [];
+	const { service, stoppers } = reading.value;
+	const vms = vmsToStart(facts, list, world).filter(({ id }) => stoppers.has(id));
+	if (vms.length === 0) return [];
+	const progress = progressOf(recoveryOf(facts.host, list, world.stored)?.record);
+	return canStartOn(service, progress === 'over') ? vms : [];
+}
+
+/** Reads and stores a list, and starts VMs if `start_vms` says so. Each start is stored first (I21). */
+export async function updateVmList(
+	due: ListToRead,
+	world: World,
+	context: Context,
+	incident?: Incident,
+): Promise<ReadList | null> {
+	const { host } = due.facts;
+	const { now } = world;
+	const read = await readVmList(due, world, context, incident);
+	if (read === null) return null;
+	const toStart = vmsToStartNow(due, read, world, context);
+	const isDated = read.reading.ok && (isReadFrequently(read.list, now) || toStart.length > 0);
+	const dated = isDated ? { ...read.list, checked_at: now } : read.list;
+	const list = toStart.length > 0 ? withStartsBegun(dated, toStart, now) : dated;
+	if (await storeList(host, list, world, context)) await startVms(host, toStart, context);
+	return { ...read, list };
+}

@@ -1,0 +1,80 @@
+/** Decides which recoveries are followed in Masakari and Nova, and for how long. */
+
+import {
+	finalStatuses,
+	hostOfRecord,
+	type Incident,
+	isEvacuationOver,
+	type NotificationStatus,
+} from '../../model/incident.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { Stored, World } from '../../model/world.ts';
+import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
+import { lastClosedIncident } from './return-to-service.ts';
+
+/**
+ * No follow-up happens this soon after the notification. Nothing has changed yet, and Nova is busy
+ * with Masakari's requests.
+ */
+const firstFollowDelayMs = 4000;
+
+/**
+ * Whether Masakari and Nova still have to be polled for the progress of a recovery. `runningBefore`
+ * has the ids of the VMs that were running before it.
+ */
+export function needsFollowUp(
+	incident: Incident,
+	now: number,
+	runningBefore: readonly string[] = [],
+): boolean {
+	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
+	if (Math.abs(now - (incident.notified_at ?? 0)) < firstFollowDelayMs) return false;
+	if (status === undefined || !finalStatuses.includes(status)) return true;
+	if (isVerifyingForceDown(incident, now)) return true;
+	// Failed VMs are still counted, because operators may move them. If there is no count, Nova has
+	// been unavailable since the recovery began.
+	const hasPendingVms = vms ? vms.running < vms.total : runningBefore.length > 0;
+	return hasPendingVms && now - status_at < timersMs.followAfterEnd;
+}
+
+/** Returns the recoveries of the hosts that came back recently. */
+export const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+	Object.entries(stored.history).flatMap(([key, { value: record }]) => {
+		const { state, reason, closed_at } = record;
+		const isRecent = reason === 'returned' && now - closed_at < timersMs.followAfterReturn;
+		return isRecent && state === 'notified'
+			? [{ host: hostOfRecord(key, record), key, record }]
+			: [];
+	});
+
+type Recovery = ReturnType<typeof recentRecoveries>[number];
+
+/** Whether a recovery still matters: it is unfinished, or its host has had no outage since. */
+export const isCurrent = ({ host, key, record }: Recovery, stored: Stored): boolean =>
+	!isEvacuationOver(record) ||
+	(!stored.incidents[host] && lastClosedIncident(host, stored)?.key === key);
+
+/** Returns those of them that are still followed. Once Masakari has ended one, only its VMs are. */
+export const followedRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
+	recentRecoveries({ stored, now }).filter(
+		({ record }) => !isEvacuationOver(record) && needsFollowUp(record, now),
+	);
+
+/**
+ * Returns the incident with a new status from Masakari. A final status clears an acknowledgement,
+ * which was given for a stalled recovery and not for its result. It is kept if the host still sends
+ * heartbeats.
+ */
+export function withMasakariStatus(
+	incident: Incident,
+	status: NotificationStatus,
+	now: number,
+): Incident {
+	const { acknowledged: _, ...unacknowledged } = incident;
+	const needsNewAcknowledgement = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);
+	return {
+		...(needsNewAcknowledgement ? unacknowledged : incident),
+		masakari_status: status,
+		status_at: now,
+	};
+}

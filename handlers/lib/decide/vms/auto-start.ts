@@ -1,0 +1,71 @@
+/**
+ * `start_vms: auto`: decides which VMs hostmonitor starts on a host that has crashed and is back (I21).
+ * It starts a VM only where Nova has it, and evacuates none.
+ */
+
+import type { StartObjection } from '../../model/finding.ts';
+import { isEvacuationOver } from '../../model/incident.ts';
+import type { ComputeService } from '../../model/openstack.ts';
+import { isAcknowledged, recoveryOf } from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
+import { isHitByFailure, type ListedVm, type VmList } from '../../model/vm-list.ts';
+import { type HostFacts, pausesInForce, type World } from '../../model/world.ts';
+
+const maxTries = 3;
+/** VMs that all boot at once would overload their host and its storage. */
+const maxStartsAtOnce = 10;
+
+function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObjection | null {
+	const { host, vector, maintenance, incident } = facts;
+	const { settings, stored } = world;
+	if (settings.mode === 'observe') return 'observes';
+	if (pausesInForce(world).length > 0) return 'paused';
+	if (maintenance) return 'maintenance';
+	const isHealthy = Object.values(vector).every((health) => health === 'up');
+	if (!isHealthy || incident || list.back_at === undefined) return 'unhealthy';
+	if (stored.annotations.blocked[host]) return 'blocked';
+	const record = recoveryOf(host, list, stored)?.record;
+	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
+	if (record?.nova && !record.served_at) return 'forced-down';
+	// One of those VMs may be what crashes the host.
+	const { at, started_at = -Infinity } = list;
+	return started_at < at && at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;
+}
+
+function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
+	const { status, on, is_stopped_by_nova, tries = 0 } = vm;
+	const isKnown = status === 'SHUTOFF' && !on && is_stopped_by_nova && isHitByFailure(vm, list);
+	if (!isKnown) return 'cause-unknown';
+	return tries >= maxTries ? 'tries-used-up' : null;
+}
+
+const stoppedVmsOf = ({ vms = [] }: VmList) => vms.filter(({ state }) => state === 'stopped');
+
+/** Returns why some stopped VM of the host is left to an operator, or null if none is. */
+export const startObjection = (facts: HostFacts, list: VmList, world: World) =>
+	objectionToHost(facts, list, world) ??
+	stoppedVmsOf(list).flatMap((vm) => objectionToVm(vm, list) ?? [])[0] ??
+	null;
+
+/** Returns the VMs to start now, first those with the fewest tries. */
+export function vmsToStart(facts: HostFacts, list: VmList, world: World): ListedVm[] {
+	if (!world.settings.startsVms) return [];
+	const vms = stoppedVmsOf(list).filter((vm) => objectionToVm(vm, list) === null);
+	if (vms.length === 0 || objectionToHost(facts, list, world)) return [];
+	if (isAcknowledged(facts.host, list, world.stored)) return [];
+	return vms.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0)).slice(0, maxStartsAtOnce);
+}
+
+/**
+ * Whether Nova can start VMs on the host. If it is disabled and our recovery does not explain that,
+ * an operator is at work, or another monitor has begun an evacuation.
+ */
+export const canStartOn = ({ isUp, isEnabled }: ComputeService, isRecoveryOver: boolean): boolean =>
+	isUp && (isEnabled || isRecoveryOver);
+
+/** Returns the list to store before Nova is asked to start these VMs. */
+export function withStartsBegun(list: VmList, vms: readonly ListedVm[], now: number): VmList {
+	const tried = (vm: ListedVm): ListedVm =>
+		vms.includes(vm) ? { ...vm, state: 'starting', tries: (vm.tries ?? 0) + 1, tried_at: now } : vm;
+	return { ...list, vms: (list.vms ?? []).map(tried), started_at: now };
+}

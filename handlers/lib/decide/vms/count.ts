@@ -1,0 +1,56 @@
+/**
+ * Sums up a list of VMs for the incident that is to recover them. Masakari can report a recovery as
+ * finished although VMs do not run, and as failed although they do.
+ */
+
+import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
+import type { Incident, VmCount } from '../../model/incident.ts';
+import { isUnread, type ListedVm, mustRun, type VmList } from '../../model/vm-list.ts';
+
+/** At most this many VMs are listed by name. */
+const maxNamedVms = 5;
+
+/**
+ * Why a VM is still on its failed host. `failed`: Nova could not move it. `skipped`: Masakari has
+ * finished without it. `given-up`: Masakari has ended with an error. `waits`: it may still be moved.
+ */
+export type WhyLeft = 'failed' | 'skipped' | 'given-up' | 'waits';
+
+export function whyLeft({ status }: ListedVm, incident: Incident | undefined): WhyLeft {
+	if (status === 'ERROR') return 'failed';
+	const { masakari_status } = incident ?? {};
+	if (masakari_status === 'finished') return 'skipped';
+	return masakari_status === 'failed' || masakari_status === 'ignored' ? 'given-up' : 'waits';
+}
+
+/** Returns the count to store in the incident. It is undefined until Nova has listed the VMs. */
+export function countVms(list: VmList, incident: Incident, now: number): VmCount | undefined {
+	const { vms: previous } = incident;
+	const vms = list.vms?.filter(mustRun);
+	if (!vms || isUnread(list)) return previous;
+	// The list of a later outage has only those VMs of this one that were still down.
+	const isComplete = previous && previous.running === previous.total;
+	if (isComplete && vms.length === 0) return previous;
+	const running = vms.filter(({ state }) => state === 'running');
+	const stayed = running.filter(({ on }) => on === undefined).length;
+	const failed = vms.filter(({ status }) => status === 'ERROR');
+	const skipped = vms.filter((vm) => vm.state === 'left' && whyLeft(vm, incident) === 'skipped');
+	const why = [
+		...failed.map(({ name, fault }) => reasons.vmFailed(name, fault ?? null)),
+		...skipped.map(({ name }) => reasons.vmSkipped(name)),
+	];
+	const moved = running.length - stayed;
+	const hasProgress = moved > (previous?.running ?? 0) - (previous?.stayed ?? 0);
+	const firstAt = previous?.first_at ?? (moved > 0 ? now : undefined);
+	const lastAt = hasProgress ? now : previous?.last_at;
+	return {
+		total: vms.length,
+		running: running.length,
+		failed: failed.length,
+		why: why.slice(0, maxNamedVms).map((reason) => shorten(reason, 200)),
+		...(firstAt !== undefined && { first_at: firstAt }),
+		...(lastAt !== undefined && { last_at: lastAt }),
+		...(stayed > 0 && { stayed }),
+	};
+}

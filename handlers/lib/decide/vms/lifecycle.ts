@@ -1,0 +1,176 @@
+/**
+ * Decides when a host gets a list of VMs, when Nova is read for it, and when it is deleted. The list
+ * is stored even if Nova does not answer, so that the outage is not forgotten meanwhile.
+ */
+
+import { isUpNowhere } from '../../model/health.ts';
+import { failureTimeMs, isEvacuationOver, lacksVmCount } from '../../model/incident.ts';
+import {
+	isAcknowledged,
+	mayHaveDownVms,
+	recoverySince,
+	vmListOf,
+	vmLists,
+} from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
+import {
+	downVmsOf,
+	isUnread,
+	isUnsettled,
+	type ListedVm,
+	type VmList,
+} from '../../model/vm-list.ts';
+import type { HostFacts, World } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { isPlannedOutage } from '../host/probes.ts';
+import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
+import { otherViews } from '../host/vote.ts';
+import { addressIn } from '../network/snapshot.ts';
+import { vmsToStart } from './auto-start.ts';
+
+/** The VMs of a host that has just come back are read this often. */
+const checkIntervalMs = 30_000;
+
+/**
+ * Whether a host in maintenance has gone down without a shutdown, in which its agents would have
+ * left. The agent of a Consul server never leaves, so its crash looks like its reboot.
+ */
+function hasCrashedInMaintenance(facts: HostFacts, { snapshots }: World): boolean {
+	const { host, maintenance, left, vector } = facts;
+	const isServer = Object.values(snapshots).some(({ servers }) => servers.includes(host));
+	return maintenance !== null && left.length === 0 && isUpNowhere(vector) && !isServer;
+}
+
+/** Null if the host is neither down nor back, or if controllers would change its list in turns. */
+function conditionOf({ host, verdict, vector, incident }: HostFacts, world: World) {
+	if (incident || verdict === 'recovery') return 'down';
+	const ofPeers = otherViews(world).flatMap(([, { hosts }]) => hosts.get(host) ?? []);
+	if (verdict === 'none')
+		return ofPeers.some((state) => phaseOf(state) === 'failed') ? null : 'back';
+	const isUpForPeer = ofPeers.some((state) => isSeenAlive(state) && phaseOf(state) !== 'unknown');
+	return isUpNowhere(vector) && !isUpForPeer ? 'down' : null;
+}
+
+/** Returns a VM as the list of its host's next outage has it. */
+function carriedOver({ tries, tried_at, ...vm }: ListedVm, last: VmList): ListedVm {
+	const state = vm.state === 'stopped' ? vm.state : 'left';
+	return { ...vm, state, ...(!last.is_planned && { since: vm.since ?? last.at }) };
+}
+
+/** Returns the list of an outage that began at `at`. VMs that are still down after the last one stay. */
+function newList(facts: HostFacts, at: number, last: VmList | undefined, world: World): VmList {
+	const { host, name, incident, last: state } = facts;
+	const isDownOnPurpose = phaseOf(state) === 'failed' ? state?.isPlanned : isPlannedOutage(facts);
+	const isPlanned = isDownOnPurpose && !incident && !hasCrashedInMaintenance(facts, world);
+	const isOpen = last && mayHaveDownVms(host, world.stored);
+	const carried = isOpen ? downVmsOf(last).map((vm) => carriedOver(vm, last)) : [];
+	return {
+		version: 1,
+		name: last?.name ?? incident?.name ?? name,
+		at,
+		...(isPlanned && { is_planned: true }),
+		...(carried.length > 0 && { vms: carried, is_partial: true }),
+		...(isOpen && last.stopped_after && { stopped_after: last.stopped_after }),
+		...(last?.started_at && { started_at: last.started_at }),
+	};
+}
+
+function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World) {
+	const { host, incident } = facts;
+	const { stored, now } = world;
+	// An incident can end while Consul has its host down, if Nova has that in service again (I17).
+	const closedAt = recoverySince(last?.at ?? now, host, { ...stored, incidents: {} })?.record
+		.closed_at;
+	const endedAt = last?.back_at ?? (last && closedAt && closedAt >= last.at ? closedAt : undefined);
+	if (last && endedAt === undefined) return last;
+	// What has become of the VMs of an old evacuation says nothing about that evacuation.
+	if (!last && incident && isEvacuationOver(incident) && !lacksVmCount(incident, now))
+		return undefined;
+	const failedAt = (incident ? failureTimeMs(incident) : failedAtMs(facts.last)) ?? now;
+	return newList(facts, Math.max(Math.min(failedAt, now), (endedAt ?? 0) + 1), last, world);
+}
+
+function listOfReturnedHost(facts: HostFacts, last: VmList | undefined, world: World) {
+	const { uptime, now } = world;
+	// The outage was over before a check of any controller had stored a list for it.
+	const start = phaseOf(facts.last, uptime) === 'cooldown' ? lastOutageStart(facts.last) : null;
+	const failedAt = start === null ? null : Math.round(now - (uptime - start) * 1000);
+	const isUnlisted = failedAt !== null && failedAt > (last?.back_at ?? (last ? Infinity : 0));
+	const list = isUnlisted ? newList(facts, failedAt, last, world) : last;
+	if (!list || list.back_at !== undefined) return list;
+	const stopped_after = list.stopped_after ?? list.at;
+	return { ...list, back_at: Math.max(now, list.at), ...(isUnread(list) && { stopped_after }) };
+}
+
+/** Returns the host's list as it follows from its health, before Nova is read. */
+export function currentVmList(facts: HostFacts, world: World): VmList | undefined {
+	const last = vmListOf(facts.host, world.stored);
+	const condition = conditionOf(facts, world);
+	if (condition === null) return last;
+	return (condition === 'down' ? listOfDownHost : listOfReturnedHost)(facts, last, world);
+}
+
+/** Whether the host is back, and its VMs are about to change, so that every cycle may read them. */
+export function isReadFrequently(list: VmList, now: number): boolean {
+	const { vms = [], back_at, heard_at = back_at, acknowledged } = list;
+	if (heard_at === undefined || acknowledged) return false;
+	const isRecent = now - heard_at < timersMs.lastPowerStateSync;
+	return vms.some((vm) => vm.state === 'unknown' || (isRecent && isUnsettled(vm, now)));
+}
+
+export interface ListToRead {
+	readonly facts: HostFacts;
+	readonly list: VmList;
+}
+
+/**
+ * Returns the lists for which Nova is to be read, first those that have changed. A cycle takes only
+ * the urgent ones. The check `masakari` takes `all` that a reading could change.
+ */
+export function listsToRead(
+	hosts: ReadonlyMap<string, HostFacts>,
+	world: World,
+	which: 'urgent' | 'all',
+): { readonly changed: ListToRead[]; readonly others: ListToRead[] } {
+	const { stored, now } = world;
+	const lists = new Map(vmLists(stored));
+	const [changed, others]: [ListToRead[], ListToRead[]] = [[], []];
+	for (const host of new Set([...hosts.keys(), ...lists.keys()])) {
+		const facts = hosts.get(host) ?? evaluateHost(host, world);
+		const [last, list] = [lists.get(host), currentVmList(facts, world)];
+		if (!list || (last && !isVmListNeeded(last, host, world) && list.at === last.at)) continue;
+		const { vms, back_at, checked_at = 0 } = list;
+		const isDue = Math.abs(now - checked_at) >= checkIntervalMs;
+		const isUrgent =
+			(isUnread(list) && !list.is_unlistable) ||
+			(isDue && (isReadFrequently(list, now) || vmsToStart(facts, list, world).length > 0));
+		// Nova gives a dead host VMs until it notices the failure.
+		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
+		const mayChange = () =>
+			(isUnread(list) || mayGrow || vms?.some((vm) => isUnsettled(vm, now))) &&
+			!isAcknowledged(host, list, stored);
+		if (list.at !== last?.at || back_at !== last.back_at) changed.push({ facts, list });
+		else if (isUrgent || (which === 'all' && mayChange())) others.push({ facts, list });
+	}
+	return { changed, others };
+}
+
+/**
+ * Whether a list must stay in KV. One that is settled outlasts the host's cooldown, in which the host
+ * would get a new one, and the hour in which another crash rules out a second automatic start.
+ */
+export function isVmListNeeded(list: VmList, host: string, world: World): boolean {
+	const { stored, snapshots, now } = world;
+	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
+	if (!isListed) return false;
+	const { vms, back_at, running_at = 0, started_at = 0 } = list;
+	if (back_at === undefined || stored.incidents[host] || stored.annotations.blocked[host])
+		return true;
+	const isAwaited = vms !== undefined || now - back_at < timersMs.followAfterReturn;
+	return (
+		(isAwaited && mayHaveDownVms(host, stored)) ||
+		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
+		vms?.some(({ watched_until = 0 }) => now < watched_until) ||
+		now - started_at < timersMs.repeatedCrash
+	);
+}

@@ -1,0 +1,165 @@
+/**
+ * Finds the lists of VMs in KV, and the incidents that belong to them.
+ *
+ * Compat 0.5.0: that release has a host's VMs in the annotations `before` and `vm-watch`. A list is
+ * made of them if it has written them. Otherwise they are our copies, which it needs after a rollback.
+ */
+
+import type { Baseline, VmWatch } from './annotations.ts';
+import {
+	type ClosedIncident,
+	failureTimeMs,
+	hostOfRecord,
+	type Incident,
+	isByOperator,
+	isEvacuationOver,
+} from './incident.ts';
+import { timersMs } from './timers.ts';
+import {
+	downSinceMs,
+	downVmsOf,
+	isUnread,
+	type ListedVm,
+	mustRun,
+	type VmList,
+} from './vm-list.ts';
+import type { Stored } from './world.ts';
+
+/** An incident. `key` is that of its history record, if it is closed. */
+export interface Recovery {
+	readonly record: Incident & Partial<ClosedIncident>;
+	readonly key?: string;
+}
+
+/** Returns the host's open incident, or else the last that was open or evacuating at or after `since`. */
+export function recoverySince(since: number, host: string, stored: Stored): Recovery | undefined {
+	const open = stored.incidents[host]?.value;
+	if (open) return { record: open };
+	const [last] = Object.entries(stored.history)
+		.filter(([key, { value }]) => {
+			const isEvacuating = value.state === 'notified' && !isEvacuationOver(value);
+			const endedAt = isEvacuating
+				? value.closed_at + timersMs.followAfterReturn
+				: Math.max(value.closed_at, value.status_at ?? 0);
+			return endedAt >= since && hostOfRecord(key, value) === host;
+		})
+		.sort(([, a], [, b]) => b.value.closed_at - a.value.closed_at);
+	return last && { key: last[0], record: last[1].value };
+}
+
+/** Returns the incident that is or was to recover the VMs of a list. */
+export const recoveryOf = (host: string, list: VmList, stored: Stored): Recovery | undefined =>
+	recoverySince(downSinceMs(list.vms ?? [], list), host, stored);
+
+/** Returns the baseline of this incident, unless it belongs to an earlier outage. */
+export function baselineOf(
+	host: string,
+	{ opened_at }: Incident,
+	{ annotations }: Stored,
+): Baseline | undefined {
+	const baseline = annotations.before[host]?.value;
+	return baseline && opened_at - baseline.at < 2 * timersMs.baselineRefresh ? baseline : undefined;
+}
+
+const vmOfId = (id: string, state: ListedVm['state']): ListedVm => ({
+	id,
+	name: id,
+	state,
+	status: state === 'stopped' ? 'SHUTOFF' : 'ACTIVE',
+});
+
+function listOfBaseline(host: string, stored: Stored): VmList | undefined {
+	const { at = 0, running, is_copy } = stored.annotations.before[host]?.value ?? {};
+	if (!running || is_copy) return undefined;
+	const record = recoverySince(at, host, stored)?.record;
+	if (record?.state !== 'notified' || !baselineOf(host, record, stored)) return undefined;
+	const { name, vms, closed_at: back_at } = record;
+	const state = vms && vms.running === vms.total ? 'running' : 'left';
+	const listed = running.map((id) => vmOfId(id, state));
+	return { version: 1, name, at: failureTimeMs(record), vms: listed, ...(back_at && { back_at }) };
+}
+
+function listOfWatch({ running, stopped, is_copy, ...watch }: VmWatch): VmList | undefined {
+	if (is_copy) return undefined;
+	const { checked_at: back_at, heard_at = Infinity } = watch;
+	const isCompared = (back_at ?? 0) - heard_at >= timersMs.powerStateSync;
+	const watched = { watched_until: heard_at + timersMs.lastPowerStateSync };
+	const vms = running.map((id) => {
+		if (stopped.includes(id)) return vmOfId(id, 'stopped');
+		return isCompared ? { ...vmOfId(id, 'running'), ...watched } : vmOfId(id, 'left');
+	});
+	return { ...watch, vms, ...(back_at && { back_at }) };
+}
+
+/** Returns the list of the host's last outage, if it has one. */
+export function vmListOf(host: string, stored: Stored): VmList | undefined {
+	const own = stored.annotations['must-run'][host]?.value;
+	const watch = stored.annotations['vm-watch'][host]?.value;
+	const [ofWatch, ofBaseline] = [watch && listOfWatch(watch), listOfBaseline(host, stored)];
+	const isWatchLater = ofWatch && ofWatch.at > (ofBaseline?.back_at ?? Infinity);
+	const old = isWatchLater ? ofWatch : (ofBaseline ?? ofWatch);
+	const isOfLaterOutage = own && old && old.at > (own.back_at ?? own.at + timersMs.stormWindow);
+	if (!own || (old && (isOfLaterOutage || !own.vms))) return old;
+	const acknowledged = watch?.acknowledged;
+	return acknowledged && acknowledged.at > own.at ? { ...own, acknowledged } : own;
+}
+
+export function vmLists(stored: Stored): (readonly [host: string, list: VmList])[] {
+	const { annotations } = stored;
+	const kinds = [annotations['must-run'], annotations['vm-watch'], annotations.before];
+	return [...new Set(kinds.flatMap(Object.keys))].flatMap((host) => {
+		const list = vmListOf(host, stored);
+		return list ? [[host, list] as const] : [];
+	});
+}
+
+/** Returns the value of `vm-watch` that stands for a list. That release ignores planned outages. */
+export function watchOfList({ name, at, vms, ...list }: VmList): VmWatch | null {
+	const own = vms?.filter((vm) => mustRun(vm) && !vm.on);
+	if (!own || list.is_planned) return null;
+	const stopped = own.filter(({ state }) => state === 'stopped');
+	return {
+		version: 1,
+		name,
+		at: downSinceMs(stopped, { name, at, ...list }),
+		running: own.filter((vm) => vm.state !== 'running' || vm.watched_until).map(({ id }) => id),
+		stopped: stopped.map(({ id }) => id),
+		...(list.back_at && { checked_at: list.back_at }),
+		...(list.heard_at && { heard_at: list.heard_at }),
+		...(list.acknowledged && { acknowledged: list.acknowledged }),
+		is_copy: true,
+	};
+}
+
+/** Whether an operator has taken over the VMs of a list, or the incident that was to recover them. */
+export function isAcknowledged(host: string, list: VmList, stored: Stored): boolean {
+	const ofIncident = recoveryOf(host, list, stored)?.record.acknowledged;
+	return (
+		!!list.acknowledged || (!!ofIncident && isByOperator(ofIncident) && ofIncident.at > list.at)
+	);
+}
+
+/** Returns the host's VMs that are down, and that no operator has acknowledged. */
+export function downVmsOn(host: string, stored: Stored): ListedVm[] {
+	const list = vmListOf(host, stored);
+	const down = downVmsOf(list);
+	return list && down.length > 0 && !isAcknowledged(host, list, stored) ? down : [];
+}
+
+/** Whether VMs of the host are down, or Nova has yet to list them. It then gets no all-clear. */
+export function mayHaveDownVms(host: string, stored: Stored): boolean {
+	const list = vmListOf(host, stored);
+	const mayHave = list && (downVmsOf(list).length > 0 || (isUnread(list) && !list.is_unlistable));
+	return !!mayHave && !isAcknowledged(host, list, stored);
+}
+
+/** Returns the ids of all VMs that ran when this incident's host failed, or undefined if unknown. */
+export function vmsRunningBefore(
+	host: string,
+	{ opened_at, closed_at = Infinity }: Recovery['record'],
+	stored: Stored,
+): string[] | undefined {
+	const list = vmListOf(host, stored);
+	const isOfIncident = list && list.at <= closed_at && (list.back_at ?? Infinity) >= opened_at;
+	return isOfIncident && !isUnread(list) ? list.vms?.map(({ id }) => id) : undefined;
+}
