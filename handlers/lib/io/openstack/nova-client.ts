@@ -138,7 +138,9 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				response = await send(authorization, method, path, body);
 			}
 			const { status } = response;
-			if (status === 202) return { ok: true, value: parseBody(null, `${method} ${path}`) };
+			// An action is answered without a body: an evacuation with 200, and the others with 202.
+			if (method === 'POST' && (status === 200 || status === 202))
+				return { ok: true, value: parseBody(null, `${method} ${path}`) };
 			if (status === 200)
 				return { ok: true, value: parseBody(response.json(), `${method} ${path}`) };
 			return { ok: false, error: `Nova: ${describeResponse(response)}`, status };

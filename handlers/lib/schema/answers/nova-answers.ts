@@ -53,6 +53,8 @@ const migration = shape.object({
 const action = shape.object({
 	action: shape.orNull(shape.text),
 	user_id: shape.orNull(shape.text),
+	/** `Error` if it has failed. */
+	message: shape.optional(anything),
 });
 /** The actions after which a VM runs. A failed evacuation is logged too, so that is none of them. */
 const startingActions = ['create', 'start', 'reboot', 'resume', 'unpause', 'unshelve', 'unrescue'];
@@ -119,11 +121,20 @@ export const parseVms: Parse<Vm[]> = (value, key) => parseVmList(value, key).ser
  * the VM's power was a stop. nova-compute stops a VM without a user.
  */
 export const parseStopper: Parse<Stopper | null> = (value, key) => {
-	const last = parseActionList(value, key).instanceActions.find(
+	// A start that has failed leaves the VM stopped by whoever had stopped it.
+	const log = parseActionList(value, key).instanceActions.filter(
+		({ message }) => message !== 'Error',
+	);
+	const index = log.findIndex(
 		({ action }) => action === 'stop' || startingActions.includes(action ?? ''),
 	);
-	if (last?.action !== 'stop') return null;
-	return last.user_id === null ? 'nova' : 'user';
+	if (log[index]?.action !== 'stop') return null;
+	// nova-compute also stops a VM again that it finds running after its owner's stop.
+	for (const { action, user_id } of log.slice(index)) {
+		if (action !== 'stop') break;
+		if (user_id !== null) return 'user';
+	}
+	return 'nova';
 };
 
 /** `GET /os-migrations`, the newest first. */

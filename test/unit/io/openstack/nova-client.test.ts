@@ -1,12 +1,12 @@
 /**
- * Tests the Nova client against a fake Nova: reading and updating a compute service, old
+ * Tests the Nova client against a fake Nova: compute services, VMs and their actions, old
  * microversions, and failures.
  */
 
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
-import { openNova } from '#core/io/openstack/nova-client.ts';
+import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { listenUntilEnd } from '#test/support/servers/json-server.ts';
 
 const signal = new AbortController().signal;
@@ -46,6 +46,8 @@ const vm = {
 	metadata: {},
 	addresses: {},
 	progress: 0,
+	updated: '2026-12-17T11:03:43Z',
+	'OS-EXT-STS:task_state': null,
 	'OS-EXT-SRV-ATTR:host': 'n1',
 };
 
@@ -94,6 +96,15 @@ const parsedService = {
 	updatedAt: Date.parse('2026-12-17T11:03:32.955Z'),
 };
 
+const parsedVm = {
+	id: vm.id,
+	name: vm.name,
+	status: 'ACTIVE',
+	fault: null,
+	host: 'n1',
+	updatedAt: Date.parse(vm.updated),
+};
+
 test("a dead host's service, VMs and evacuations are read", async (t) => {
 	const failed = { ...migration, id: 1, status: 'error', dest_compute: null };
 	const message = 'No valid host was found. ';
@@ -107,19 +118,17 @@ test("a dead host's service, VMs and evacuations are read", async (t) => {
 		],
 	});
 	assert.deepEqual(await nova.readService('n3'), { ok: true, value: parsedService });
-	const { id, name } = vm;
+	const { id } = vm;
+	const createdAt = Date.parse('2026-12-17T11:03:36.499Z');
 	assert.deepEqual(await nova.readVms('n3'), {
 		ok: true,
-		value: [
-			{ id, name, status: 'ERROR', fault: 'No valid host was found.' },
-			{ id, name, status: 'ACTIVE', fault: null },
-		],
+		value: [{ ...parsedVm, status: 'ERROR', fault: 'No valid host was found.' }, parsedVm],
 	});
 	assert.deepEqual(await nova.readEvacuations('n3'), {
 		ok: true,
 		value: [
-			{ vm: id, status: 'done', to: 'n1' },
-			{ vm: id, status: 'error', to: null },
+			{ vm: id, status: 'done', to: 'n1', createdAt },
+			{ vm: id, status: 'error', to: null, createdAt },
 		],
 	});
 });
@@ -156,6 +165,98 @@ test('a Nova that is older than Pike is called with microversion 2.11', async (t
 		`11 PUT os-services/enable {${host}}`,
 	]);
 });
+
+const otherVm = { ...vm, id: service.id };
+for (const [what, servers, expected] of [
+	[
+		'is read with its task',
+		[{ ...vm, 'OS-EXT-STS:task_state': 'powering-on' }],
+		{ ...parsedVm, task: 'powering-on' },
+	],
+	['that Nova does not list is null', [], null],
+	['is not mistaken for another if Nova ignores the filter', [otherVm, vm], parsedVm],
+] as const) {
+	test(`a single VM ${what}`, async (t) => {
+		const call = `GET servers/detail?uuid=${vm.id}&all_tenants=1`;
+		const { nova } = await open(t, 93, { [call]: [200, { servers }] });
+		assert.deepEqual(await nova.readVm(vm.id), { ok: true, value: expected });
+	});
+}
+
+test('stopped VMs are read in pages, from a time in UTC', async (t) => {
+	const { nova, requests } = await open(t, 93, {});
+	await nova.readStoppedVms(0);
+	await nova.readStoppedVms(0, vm.id);
+	const call =
+		'53 GET servers/detail?status=SHUTOFF&changes-since=1970-01-01T00%3A00%3A00.000Z&limit=200';
+	assert.deepEqual(requests, [`${call}&all_tenants=1`, `${call}&marker=${vm.id}&all_tenants=1`]);
+});
+
+const byOwner = (action: string) => ({ action, user_id: 'ann', message: null });
+const failed = (action: string) => ({ ...byOwner(action), message: 'Error' });
+const novasStop = { action: 'stop', user_id: null, message: null };
+for (const [what, newestFirst, expected] of [
+	["Nova's own stop", [novasStop, byOwner('create')], 'nova'],
+	["an owner's stop", [byOwner('stop'), byOwner('create')], 'user'],
+	['a stop and a start', [byOwner('start'), novasStop], null],
+	['a stop and a hard reboot', [byOwner('reboot'), novasStop], null],
+	['a stop and a start that failed', [failed('start'), novasStop], 'nova'],
+	['a stop and a lock', [byOwner('lock'), novasStop], 'nova'],
+	["an owner's stop that Nova repeated", [novasStop, byOwner('stop')], 'user'],
+	["an owner's stop that failed, and Nova's", [novasStop, failed('stop')], 'nova'],
+	[
+		"an owner's stop and start, and Nova's stop",
+		[novasStop, byOwner('start'), byOwner('stop')],
+		'nova',
+	],
+	['no action', [], null],
+] as const) {
+	test(`after ${what}, the stopper is ${expected}`, async (t) => {
+		const call = `GET servers/${vm.id}/os-instance-actions`;
+		const { nova } = await open(t, 93, { [call]: [200, { instanceActions: newestFirst }] });
+		assert.deepEqual(await nova.readStopper(vm.id), { ok: true, value: expected });
+	});
+}
+
+const actionCall = `POST servers/${vm.id}/action`;
+const start = (nova: Nova) => nova.startVm({ id: vm.id, status: 'SHUTOFF' });
+const reboot = (nova: Nova) => nova.startVm({ id: vm.id, status: 'ERROR' });
+const evacuate = (nova: Nova) => nova.evacuateVm(vm.id);
+for (const [what, act, status, body] of [
+	['a start', start, 202, '{"os-start":null}'],
+	['a start from ERROR', reboot, 202, '{"reboot":{"type":"HARD"}}'],
+	['an evacuation', evacuate, 200, '{"evacuate":{}}'],
+] as const) {
+	test(`${what} is one POST at microversion 2.14, whose response has no body`, async (t) => {
+		const { nova, requests } = await open(t, 96, { [actionCall]: [status, undefined] });
+		assert.deepEqual(await act(nova), { ok: true, value: null });
+		assert.deepEqual(requests, [`14 ${actionCall} ${body}`]);
+	});
+
+	test(`${what} is not repeated after a 5xx`, async (t) => {
+		for (const code of [500, 502, 503, 504]) {
+			const { nova, requests } = await open(t, 93, {
+				[actionCall]: fault('computeFault', code, 'No'),
+			});
+			assert.deepEqual(await act(nova), { ok: false, error: `Nova: ${code} No`, status: code });
+			assert.equal(requests.length, 1);
+		}
+	});
+
+	test(`${what} is not repeated after a broken connection, even one that was reused`, async (t) => {
+		let postCount = 0;
+		const server = createServer((request, response) => {
+			if (request.method === 'GET')
+				return void response.setHeader('Content-Type', 'application/json').end('{"services":[]}');
+			postCount++;
+			request.socket.destroy();
+		});
+		const authorization = { endpoint: '', nova: await listenUntilEnd(t, server), headers: {} };
+		const nova = openNova(async () => authorization, limits);
+		assert.deepEqual(await nova.readServices(), { ok: true, value: [] });
+		assert.deepEqual([(await act(nova)).ok, postCount], [false, 1]);
+	});
+}
 
 const migrationsRemainMessage =
 	'Unable to force up host n1 as `done` evacuation migration records remain.';
