@@ -1,11 +1,12 @@
 /**
  * The contract tests of Nova. They check the behaviour that hostmonitor relies on, and run against
- * both the stand-in and the real Nova. VMs are slow to boot, so the tests share three, in order.
+ * both the stand-in and the real Nova. VMs are slow to boot, so the tests share four, in order.
  */
 
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
+import { type NovaResult, openNova } from '#core/io/openstack/nova-client.ts';
 import {
 	isHypervisor,
 	isServiceState,
@@ -32,11 +33,16 @@ export interface NovaUnderTest {
 	readonly newerVm: string;
 	/** Another running VM of `host`, which is never evacuated. */
 	readonly strandedVm: string;
+	/** Another one, which nobody stops or evacuates. */
+	readonly crashedVm: string;
 	/** An enabled host without VMs, whose nova-compute does not run. */
 	readonly downHost: string;
 	/** Kills the nova-compute of `host`. */
 	killCompute(): Promise<void>;
-	startCompute(): Promise<void>;
+	/** Starts it as after a boot of the host, on which no guest runs. */
+	bootHost(): Promise<void>;
+	/** Sets a VM to ERROR, as a failed evacuation does. */
+	failVm(id: string): Promise<void>;
 	deleteVm(id: string): Promise<void>;
 	close(): Promise<void>;
 }
@@ -51,9 +57,26 @@ function assertRefused(reply: Reply, status: number, message: RegExp): void {
 	assert.match(String(valueAt(error, 'message')), message);
 }
 
+async function resultOf<T>(call: Promise<NovaResult<T>>): Promise<T> {
+	const result = await call;
+	return result.ok ? result.value : assert.fail(result.error);
+}
+
 /** Registers the contract tests for the Nova that `start` returns. */
 export function describeNovaContract(name: string, start: () => Promise<NovaUnderTest>): void {
 	let nova: NovaUnderTest;
+
+	const client = openNova(
+		async () => ({ endpoint: '', nova: nova.url, headers: { 'X-Auth-Token': nova.tokens.admin } }),
+		{
+			signal: new AbortController().signal,
+			timeoutMs: 60_000,
+			connectTimeoutMs: 60_000,
+			now: Date.now,
+		},
+	);
+	const readStoppedIds = async (offsetMs: number, marker?: string) =>
+		(await resultOf(client.readStoppedVms(Date.now() + offsetMs, marker))).map(({ id }) => id);
 
 	/** `call` is a method and a path. */
 	function request(
@@ -345,17 +368,15 @@ export function describeNovaContract(name: string, start: () => Promise<NovaUnde
 			] as const) {
 				test(`a VM that was ${state.status} is ${state.status} after its evacuation`, async () => {
 					const vm = nova[key];
-					const reply = await act(vm, { evacuate: {} });
-					assert.deepEqual([reply.status, reply.text], [200, '']);
-					const { to } = await untilEvacuation(vm, 'done');
+					assert.equal(await resultOf(client.evacuateVm(vm)), null);
+					const { to, createdAt = 0 } = await untilEvacuation(vm, 'done');
+					assert.ok(Math.abs(Date.now() - createdAt) < 120_000);
 					await untilState(vm, state);
+					assert.equal((await resultOf(client.readVm(vm)))?.host, to);
+					assert.equal(await resultOf(client.readStopper(vm)), state === stopped ? 'user' : null);
 					assert.ok(await findVm(`host=${to}`, vm));
 					assert.equal(await findVm(`host=${nova.host}`, vm), undefined);
-					const [{ action, request_id }] = await readActions(vm);
-					assert.deepEqual(
-						[action, request_id],
-						['evacuate', reply.headers['x-openstack-request-id']],
-					);
+					assert.equal((await readActions(vm))[0].action, 'evacuate');
 				});
 			}
 
@@ -364,6 +385,7 @@ export function describeNovaContract(name: string, start: () => Promise<NovaUnde
 				const reply = await act(vm, body);
 				assert.equal(reply.status, 202);
 				assert.deepEqual(await readState(vm), { ...running, task: 'powering-off' });
+				assert.equal((await resultOf(client.readVm(vm)))?.task, 'powering-off');
 				assert.deepEqual(await readEvents(vm, reply), []);
 				assertRefused(await act(vm, body), 409, /task_state powering-off$/);
 			});
@@ -374,11 +396,72 @@ export function describeNovaContract(name: string, start: () => Promise<NovaUnde
 					400,
 					/^Unable to force up host .* records remain/,
 				);
-				await nova.startCompute();
+				await nova.bootHost();
 				for (const vm of [nova.olderVm, nova.newerVm]) await untilEvacuation(vm, 'completed');
 				assert.equal((await updateService(nova.host, inService)).status, 200);
 				await until('the host is up', async () => (await readService(nova.host)).isUp);
 			});
+		});
+
+		describe('after the host has booted', () => {
+			test('nova-compute stops a VM that ran, and logs that without a user', async () => {
+				const vm = nova.crashedVm;
+				await untilState(vm, stopped);
+				const [{ action, user_id, project_id, message }, ...earlier] = await readActions(vm);
+				assert.deepEqual(
+					[action, user_id, project_id, message, earlier.length],
+					['stop', null, null, null, 1],
+				);
+				assert.equal(await resultOf(client.readStopper(vm)), 'nova');
+				const { host, task, updatedAt = 0 } = (await resultOf(client.readVm(vm))) ?? {};
+				assert.deepEqual([host, task], [nova.host, undefined]);
+				assert.ok(Math.abs(Date.now() - updatedAt) < 120_000);
+			});
+
+			test("a stop that was asked for while the host was down is finished, and stays the user's", async () => {
+				await untilState(nova.strandedVm, stopped);
+				assert.equal(await resultOf(client.readStopper(nova.strandedVm)), 'user');
+			});
+
+			test('the stopped VMs of all hosts are listed from a time on, and after any marker', async () => {
+				const { newerVm, olderVm, crashedVm, strandedVm } = nova;
+				const all = await readStoppedIds(-600_000);
+				assert.deepEqual(all.slice(0, 3), [newerVm, crashedVm, strandedVm]);
+				for (const marker of [newerVm, olderVm])
+					assert.deepEqual(await readStoppedIds(-600_000, marker), all.slice(1));
+				assert.deepEqual(await readStoppedIds(600_000), []);
+				const reply = await request(`GET /servers/detail?all_tenants=1&marker=${unknownId}`);
+				assertRefused(reply, 400, /^marker .* not found/);
+			});
+
+			test('a stopped VM is started, and then has no stopper', async () => {
+				const id = nova.crashedVm;
+				await resultOf(client.startVm({ id, status: 'SHUTOFF' }));
+				await untilState(id, running);
+				assert.equal(await resultOf(client.readStopper(id)), null);
+			});
+
+			test('a VM in ERROR refuses os-start, and runs after a hard reboot', async () => {
+				const id = nova.strandedVm;
+				await nova.failVm(id);
+				assertRefused(await act(id, { 'os-start': null }), 409, /vm_state error$/);
+				await resultOf(client.startVm({ id, status: 'ERROR' }));
+				await untilState(id, running);
+				assert.equal((await readActions(id))[0].action, 'reboot');
+			});
+		});
+
+		test('a deleted VM is not found by its id, nor among the stopped ones, but is still a marker', async () => {
+			const vm = nova.newerVm;
+			const [first, ...others] = await readStoppedIds(-600_000);
+			assert.equal(first, vm);
+			await nova.deleteVm(vm);
+			await until('the deletion', async () => (await request(`GET /servers/${vm}`)).status === 404);
+			assert.deepEqual(await listVms(`uuid=${vm}`), { servers: [] });
+			assert.deepEqual(
+				[await readStoppedIds(-600_000), await readStoppedIds(-600_000, vm)],
+				[others, others],
+			);
 		});
 
 		test('a deleted VM is listed only among the changes', async () => {

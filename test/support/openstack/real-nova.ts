@@ -96,6 +96,14 @@ export function createComputeService(site: Site, host: string, options: Ini = {}
 	});
 }
 
+/**
+ * Has the fake driver report these VMs as shut down after its next start, as libvirt does after a
+ * boot. By itself it forgets its VMs, and Nova leaves a VM that is not found `ACTIVE`.
+ */
+export function shutDownAtNextStart(site: Site, host: string, vms: readonly string[]): void {
+	site.write(`state/${host}/shut-down-vms`, vms.join('\n'));
+}
+
 /** Resolves when Nova can schedule VMs on all of these hosts. */
 export async function untilComputesUp(
 	site: Site,

@@ -1,6 +1,6 @@
 /**
  * The stand-in's Keystone: users, application credentials, tokens and the catalog. It enforces no
- * expiry and no access rules.
+ * expiry, and access rules only for Nova.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -26,6 +26,14 @@ export interface Credential {
 	readonly secret: string;
 	readonly user: User;
 	readonly expiresAt?: number;
+	/** Without any, it may make every call. */
+	readonly accessRules?: readonly AccessRule[];
+}
+
+interface AccessRule {
+	readonly service: string;
+	readonly method: string;
+	readonly path: string;
 }
 
 /** The message for every password that is not the current one. */
@@ -63,6 +71,7 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 	readonly #users: readonly User[];
 	readonly #now: () => number;
 	readonly #userByToken = new Map<string, User>();
+	readonly #rulesByToken = new Map<string, readonly AccessRule[]>();
 	#tokenCount = 0;
 
 	constructor(users: readonly User[], now: () => number) {
@@ -85,15 +94,24 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 	}
 
 	/** Tokens are numbered: `t1`, `t2` … */
-	issueToken(name: string): string {
+	issueToken(name: string, accessRules?: readonly AccessRule[]): string {
 		const token = `t${++this.#tokenCount}`;
 		this.#userByToken.set(token, this.user(name));
+		if (accessRules) this.#rulesByToken.set(token, accessRules);
 		return token;
 	}
 
 	/** Returns the user whose valid token the request has. */
 	authenticate({ headers }: Pick<ApiRequest, 'headers'>): User | undefined {
 		return this.#userByToken.get(String(headers['x-auth-token']));
+	}
+
+	/** Whether the access rules of the request's token allow this call to a service. */
+	allows(service: string, request: ApiRequest): boolean {
+		const rules = this.#rulesByToken.get(String(request.headers['x-auth-token']));
+		const matches = (rule: AccessRule) =>
+			rule.service === service && findRoute({ [`${rule.method} ${rule.path}`]: rule }, request);
+		return rules?.some(matches) ?? true;
 	}
 
 	handle(request: ApiRequest): ApiResponse {
@@ -118,7 +136,14 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 		},
 		'POST /v3/users/*/application_credentials': (user, { body }) => {
 			const sent = (key: string) => String(valueAt(body, 'application_credential', key));
-			const credential = { id: randomUUID(), name: sent('name'), secret: sent('secret'), user };
+			const rules = valueAt(body, 'application_credential', 'access_rules');
+			const credential = {
+				id: randomUUID(),
+				name: sent('name'),
+				secret: sent('secret'),
+				user,
+				...(Array.isArray(rules) && { accessRules: rules }),
+			};
 			this.credentials.push(credential);
 			this.emit('credential', 'created');
 			return { status: 201, json: { application_credential: credentialFields(credential) } };
@@ -153,17 +178,21 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 
 	#logInByCredential(sent: unknown): ApiResponse {
 		const key = valueAt(sent, 'id') === undefined ? 'name' : 'id';
-		return this.#withCredential(key, valueAt(sent, key), ({ id, secret, user }) =>
+		return this.#withCredential(key, valueAt(sent, key), ({ id, secret, user, accessRules }) =>
 			secret === valueAt(sent, 'secret')
-				? this.#newTokenResponse(user, { application_credential: { id } })
+				? this.#newTokenResponse(user, { application_credential: { id } }, accessRules)
 				: unauthorized,
 		);
 	}
 
-	#newTokenResponse(user: User, extraFields: object = {}): ApiResponse {
+	#newTokenResponse(
+		user: User,
+		extraFields: object = {},
+		accessRules?: readonly AccessRule[],
+	): ApiResponse {
 		return {
 			status: 201,
-			headers: { 'X-Subject-Token': this.issueToken(user.name) },
+			headers: { 'X-Subject-Token': this.issueToken(user.name, accessRules) },
 			json: { token: { ...this.#tokenFields(user), ...extraFields } },
 		};
 	}

@@ -98,7 +98,8 @@ export async function startStandIn(options: StandInOptions = {}): Promise<StandI
 		if (request.path.startsWith('/v3/')) return keystone.handle(request);
 		const user = keystone.authenticate(request);
 		if (!user) return unauthorized;
-		if (request.path.startsWith('/v2.1/')) return handleNova(nova, user, request);
+		if (request.path.startsWith('/v2.1/'))
+			return keystone.allows('compute', request) ? handleNova(nova, user, request) : unauthorized;
 		return handlePlacement(nova, request);
 	});
 	const [keystoneUrl, novaUrl] = [`${origin}/v3`, `${origin}/v2.1`];

@@ -1,6 +1,7 @@
 /** Runs the Nova contract tests against the real Nova. They leave their hosts in service. */
 
 import { describeNovaContract } from '#test/support/contract/nova.ts';
+import { shutDownAtNextStart } from '#test/support/openstack/real-nova.ts';
 import { computeHosts } from '#test/support/openstack/with-consul.ts';
 import { hostsWithoutConsul, openTestbed } from './testbed.ts';
 import { createMemberUser } from './tokens.ts';
@@ -15,6 +16,8 @@ describeNovaContract('the real Nova', async () => {
 	await rest('POST', `${url}/os-aggregates`, { aggregate: { name: 'contract' } });
 	const group = { server_group: { name: 'contract', policy: 'affinity' } };
 	await rest('POST', `${url}/os-server-groups`, group, { 'openstack-api-version': 'compute 2.64' });
+	const strandedVm = await nova.bootVm('stranded', host);
+	const crashedVm = await nova.bootVm('crashed', host);
 	return {
 		url,
 		tokens: {
@@ -23,11 +26,18 @@ describeNovaContract('the real Nova', async () => {
 		},
 		host,
 		downHost,
-		strandedVm: await nova.bootVm('stranded', host),
+		strandedVm,
+		crashedVm,
 		olderVm: await nova.bootVm('older', host),
 		newerVm: await nova.bootVm('newer', host),
 		killCompute: () => compute.kill(),
-		startCompute: () => compute.start(),
+		bootHost: async () => {
+			shutDownAtNextStart(openstack.site, host, [strandedVm, crashedVm]);
+			await compute.start();
+		},
+		failVm: async (id) => {
+			await rest('POST', `${url}/servers/${id}/action`, { 'os-resetState': { state: 'error' } });
+		},
 		deleteVm: async (id) => void (await rest('DELETE', `${url}/servers/${id}`)),
 		close: async () => {},
 	};

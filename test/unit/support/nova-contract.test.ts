@@ -7,10 +7,11 @@ import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 describeNovaContract("the stand-in's Nova", async () => {
 	const [host, downHost] = ['n1', 'n2'];
 	const downHosts = new Set([downHost]);
-	const [stranded, older, newer] = [newServer(1, host), newServer(2, host), newServer(3, host)];
+	const [stranded, crashed] = [newServer(1, host), newServer(2, host)];
+	const [older, newer] = [newServer(3, host), newServer(4, host)];
 	const { nova, novaUrl, keystone, close } = await startStandIn({
 		hosts: [host, downHost, 'n3'],
-		servers: [stranded, older, newer],
+		servers: [stranded, crashed, older, newer],
 		users: [monitorUser, { name: 'tenant', password: 'winter', role: 'member' }],
 		sendsHeartbeats: (name) => !downHosts.has(name),
 	});
@@ -22,12 +23,16 @@ describeNovaContract("the stand-in's Nova", async () => {
 		host,
 		downHost,
 		strandedVm: stranded.id,
+		crashedVm: crashed.id,
 		olderVm: older.id,
 		newerVm: newer.id,
 		killCompute: async () => void downHosts.add(host),
-		startCompute: async () => {
+		bootHost: async () => {
 			downHosts.delete(host);
-			nova.removeEvacuatedVms(host);
+			nova.bootHost(host);
+		},
+		failVm: async (id) => {
+			for (const server of nova.servers) if (server.id === id) server.status = 'ERROR';
 		},
 		deleteVm: async (id) => {
 			for (const server of nova.servers) if (server.id === id) server.status = 'DELETED';

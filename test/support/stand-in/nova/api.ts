@@ -13,7 +13,14 @@ import {
 	serviceFields,
 	vmStates,
 } from './fields.ts';
-import { type Action, hostOf, type Nova, type Server, type Service } from './state.ts';
+import {
+	type Action,
+	hostOf,
+	type Nova,
+	type PowerAction,
+	type Server,
+	type Service,
+} from './state.ts';
 
 interface NovaRequest extends ApiRequest {
 	readonly nova: Nova;
@@ -80,17 +87,19 @@ function withServer(handle: (server: Server, request: NovaRequest) => ApiRespons
 
 const matchesFilter = (filter: string | null, value: string) => filter === null || filter === value;
 
-/** A full page links to a next one, even if that is empty. */
+/** A full page links to a next one, even if that is empty. The marker need not match the filters. */
 function page<Row extends { readonly id: string }>(
 	{ nova, query }: NovaRequest,
 	key: string,
 	all: readonly Row[],
 	fieldsOf: (row: Row) => object = (row) => row,
+	matches: (row: Row) => boolean = () => true,
 ): ApiResponse {
 	const marker = query.get('marker');
 	const size = Math.min(Number(query.get('limit') ?? Infinity), nova.pageSize);
 	const from = all.findIndex(({ id }) => id === marker) + 1;
-	const rows = all.slice(from, from + size).map(fieldsOf);
+	if (marker !== null && from === 0) return refusal(400, `marker [${marker}] not found`);
+	const rows = all.slice(from).filter(matches).slice(0, size).map(fieldsOf);
 	nova.rowsSent += rows.length;
 	const links = rows.length === size && { [`${key}_links`]: [{ rel: 'next' }] };
 	return { json: { [key]: rows, ...links } };
@@ -126,13 +135,13 @@ function listGroups({ nova, query, user }: NovaRequest): ApiResponse {
 /** Lists the newest first. Deleted VMs are listed only as changes. */
 function listServers(request: NovaRequest): ApiResponse {
 	const { nova, query } = request;
-	const [host, since] = [query.get('host'), query.get('changes-since')];
-	const found = nova.servers
-		.filter((server) => matchesFilter(host, hostOf(server)))
-		.filter(({ status, updatedAt }) =>
-			since ? updatedAt >= Date.parse(since) : status !== 'DELETED',
-		);
-	return page(request, 'servers', found.reverse(), serverFields);
+	const since = query.get('changes-since');
+	const matches = (server: Server) =>
+		matchesFilter(query.get('host'), hostOf(server)) &&
+		matchesFilter(query.get('uuid'), server.id) &&
+		matchesFilter(query.get('status'), server.status) &&
+		(since ? server.updatedAt >= Date.parse(since) : server.status !== 'DELETED');
+	return page(request, 'servers', [...nova.servers].reverse(), serverFields, matches);
 }
 
 // Updates of a service
@@ -178,6 +187,10 @@ function actOnServer(server: Server, request: NovaRequest): ApiResponse {
 			return policyRefusal('servers:start', request) ?? setPower(server, 'start', request);
 		case 'os-stop':
 			return policyRefusal('servers:stop', request) ?? setPower(server, 'stop', request);
+		case 'reboot':
+			if (valueAt(request.body, 'reboot', 'type') !== 'HARD')
+				return refusal(400, 'The stand-in has only the hard reboot.');
+			return policyRefusal('servers:reboot', request) ?? setPower(server, 'reboot', request);
 		case 'evacuate':
 			return policyRefusal('os-evacuate', request) ?? evacuate(server, request);
 		default:
@@ -189,16 +202,19 @@ function accepted(status: number, { requestId }: Action): ApiResponse {
 	return { status, headers: { 'X-OpenStack-Request-Id': requestId } };
 }
 
-function setPower(
-	server: Server,
-	name: 'start' | 'stop',
-	{ nova, user }: NovaRequest,
-): ApiResponse {
+const statusesThatAllow = {
+	start: ['SHUTOFF'],
+	stop: ['ACTIVE', 'ERROR'],
+	reboot: ['ACTIVE', 'SHUTOFF', 'ERROR'],
+};
+
+function setPower(server: Server, name: PowerAction, { nova, user }: NovaRequest): ApiResponse {
 	const conflict = (state: string) =>
 		refusal(409, `Cannot '${name}' instance ${server.id} while it is in ${state}`);
-	const allowed = name === 'start' ? ['SHUTOFF'] : ['ACTIVE', 'ERROR'];
-	if (!allowed.includes(server.status)) return conflict(`vm_state ${vmStates[server.status]}`);
-	if (server.task !== null) return conflict(`task_state ${server.task}`);
+	if (!statusesThatAllow[name].includes(server.status))
+		return conflict(`vm_state ${vmStates[server.status]}`);
+	const isRepeatedReboot = name === 'reboot' && server.task === 'rebooting_hard';
+	if (server.task !== null && !isRepeatedReboot) return conflict(`task_state ${server.task}`);
 	return accepted(202, nova.setPower(server, name, user.name));
 }
 

@@ -50,7 +50,7 @@ export const serverFields = (server: Server) => ({
 	name: server.name,
 	description: server.description,
 	tenant_id: projectId,
-	status: server.status,
+	status: server.task === 'rebooting_hard' ? 'HARD_REBOOT' : server.status,
 	updated: `${timeText(server.updatedAt).slice(0, 19)}Z`,
 	image: server.imageId === null ? '' : { id: server.imageId },
 	flavor: server.flavor,
@@ -62,11 +62,12 @@ export const serverFields = (server: Server) => ({
 	...(server.status === 'ERROR' && { fault: { message: noValidHost } }),
 });
 
-export const migrationFields = ({ id, server, from, to, status }: Evacuation) => ({
+export const migrationFields = ({ id, server, from, to, status, createdAt }: Evacuation) => ({
 	id,
 	instance_uuid: server.id,
 	source_compute: from,
 	dest_compute: to,
+	created_at: timeText(createdAt),
 	status,
 });
 
@@ -75,7 +76,7 @@ export const actionFields = (server: Server, action: Action, minorVersion: numbe
 	instance_uuid: server.id,
 	request_id: action.requestId,
 	user_id: action.user,
-	project_id: projectId,
+	project_id: action.user === null ? null : projectId,
 	start_time: timeText(action.at),
 	message: action.result === 'Error' ? 'Error' : null,
 	...(minorVersion >= 58 && { updated_at: timeText(action.at) }),
@@ -85,6 +86,7 @@ const eventNames = {
 	create: 'compute__do_build_and_run_instance',
 	start: 'compute_start_instance',
 	stop: 'compute_stop_instance',
+	reboot: 'compute_reboot_instance',
 	evacuate: 'compute_rebuild_instance',
 };
 

@@ -18,11 +18,19 @@ export interface Service {
 	forcedDown: boolean;
 }
 
+const taskOfAction = {
+	start: 'powering-on',
+	stop: 'powering-off',
+	reboot: 'rebooting_hard',
+} as const;
+export type PowerAction = keyof typeof taskOfAction;
+
 /** An entry of a VM's instance action log. */
 export interface Action {
-	readonly name: 'create' | 'start' | 'stop' | 'evacuate';
+	readonly name: 'create' | PowerAction | 'evacuate';
 	readonly requestId: string;
-	readonly user: string;
+	/** Null if nova-compute has done it by itself. */
+	readonly user: string | null;
 	readonly at: number;
 	/** Null if no nova-compute has taken it up. */
 	readonly result: 'Success' | 'Error' | null;
@@ -35,7 +43,7 @@ export interface Server {
 	/** Nova shows the last of these hosts. Two running copies destroy the VM's disk. */
 	hostsWithCopy: readonly string[];
 	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'SOFT_DELETED' | 'DELETED';
-	task: 'powering-on' | 'powering-off' | null;
+	task: (typeof taskOfAction)[PowerAction] | null;
 	updatedAt: number;
 	/** Null if it boots from a volume. */
 	readonly imageId: string | null;
@@ -56,6 +64,7 @@ export interface Evacuation {
 	readonly server: Server;
 	readonly from: string;
 	readonly to: string | null;
+	readonly createdAt: number;
 	status: 'done' | 'completed' | 'error';
 }
 
@@ -143,13 +152,13 @@ export class Nova {
 		return this.#sendsHeartbeats(host) ? this.#now() : 0;
 	}
 
-	/** Starts or stops a VM. Without its nova-compute it only gets a task, which does not end. */
-	setPower(server: Server, name: 'start' | 'stop', user: string): Action {
+	/** Starts, stops or reboots a VM. Without its nova-compute it only gets a task. */
+	setPower(server: Server, name: PowerAction, user: string): Action {
 		if (!this.#sendsHeartbeats(hostOf(server))) {
-			server.task = name === 'start' ? 'powering-on' : 'powering-off';
+			server.task = taskOfAction[name];
 			return this.#record(server, { name, user, result: null });
 		}
-		server.status = name === 'start' ? 'ACTIVE' : 'SHUTOFF';
+		server.status = name === 'stop' ? 'SHUTOFF' : 'ACTIVE';
 		return this.#record(server, { name, user, result: 'Success' });
 	}
 
@@ -161,7 +170,14 @@ export class Nova {
 			!server.hostsWithCopy.includes(service.host);
 		const [from, to] = [hostOf(server), this.services.find(canTakeIt)?.host ?? null];
 		const id = this.evacuations.length + 1;
-		this.evacuations.push({ id, server, from, to, status: to ? 'done' : 'error' });
+		this.evacuations.push({
+			id,
+			server,
+			from,
+			to,
+			createdAt: this.#now(),
+			status: to ? 'done' : 'error',
+		});
 		server.task = null;
 		if (to === null) {
 			server.status = 'ERROR';
@@ -183,6 +199,24 @@ export class Nova {
 			const { server } = evacuation;
 			server.hostsWithCopy = server.hostsWithCopy.filter((other) => other !== host);
 			evacuation.status = 'completed';
+		}
+	}
+
+	/**
+	 * Does what nova-compute does after its host has booted, and no guest runs: it removes the copies
+	 * of evacuated VMs, finishes pending tasks, and stops the other `ACTIVE` VMs without a user.
+	 */
+	bootHost(host: string): void {
+		this.removeEvacuatedVms(host);
+		for (const server of this.servers.filter((candidate) => hostOf(candidate) === host)) {
+			if (server.task !== null) {
+				server.status = server.task === 'powering-off' ? 'SHUTOFF' : 'ACTIVE';
+				server.task = null;
+				server.updatedAt = this.#now();
+			} else if (server.status === 'ACTIVE') {
+				server.status = 'SHUTOFF';
+				this.#record(server, { name: 'stop', user: null, result: 'Success' });
+			}
 		}
 	}
 
