@@ -84,8 +84,8 @@
 
 - name: forced-out-is-planned
   breaks: "A failed host that was forced out of Consul counts as a planned outage."
-  find: "return wasForcedOut ||"
-  replace: "return (wasForcedOut && ageSeconds < 0) ||"
+  find: "if (wasForcedOut ||"
+  replace: "if ((wasForcedOut && ageSeconds < 0) ||"
   test: "a host that was forced out of Consul while it was down is critical at once"
   attack: "a forged leave for a dead host is critical at once, and an operator can have the host recovered"
 
@@ -1611,3 +1611,27 @@
   find: "if (gate.isOpenedByBlockAfter && usesBlockAfter) continue;"
   replace: ""
   test: "a dark rack is blocked in one round, and then reported although that exceeds the hourly limit"
+
+- name: all-clear-before-vms-run
+  breaks: "A host that is back gets an all-clear before Nova has shown its VMs running."
+  find: "if (!mayEnd(observer) || mayHaveDownVms(host, stored)) return false;"
+  replace: "if (!mayEnd(observer)) return false;"
+  test: "a host that reboots while Nova is away gets no all-clear until its VM runs"
+
+- name: owners-stop-ignored
+  breaks: "A VM that its owner has stopped counts as stopped by the failure."
+  find: "if (stopper === 'user' || isLate)"
+  replace: "if (isLate)"
+  test: "start_vms starts what a crash has stopped without a page, and not what an owner has"
+
+- name: start-during-evacuation
+  breaks: "A VM is started while Masakari may still evacuate it."
+  find: "if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';"
+  replace: ""
+  test: "start_vms waits for the end of an evacuation, and pages meanwhile"
+
+- name: start-in-crash-loop
+  breaks: "VMs are started again and again on a host that keeps crashing."
+  find: "at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;"
+  replace: "at < started_at ? 'crashed-again' : null;"
+  test: "start_vms pages instead if the host crashes again within the hour"

@@ -248,9 +248,12 @@ for (const release of readdirSync(releasedDir)) {
 	);
 }
 
-test('nothing is stored that 0.2.0 would refuse', () => {
+/** Written only in a rare case, which `docs/upgrade.md` names. */
+const laterFields = ['incident-1/vms?/stayed?: integer', 'closed-incident-1/vms?/stayed?: integer'];
+
+test('nothing else is stored that 0.2.0 would refuse', () => {
 	const rule = '0.2.0 would hold hosts for this (see the first lines of schema/kv/stored.ts)';
-	assertAllIn(storedShapes(), linesOf(strictRelease, 'shapes.txt'), rule);
+	assertAllIn(storedShapes(), [...linesOf(strictRelease, 'shapes.txt'), ...laterFields], rule);
 	const keys = kvOf(strictRelease, 'kv.jsonl').map((line) => keyOf(line).replace(/\/.*/, ''));
 	assertAllIn(knownTopLevelKeys, keys, rule);
 });

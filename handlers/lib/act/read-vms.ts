@@ -68,7 +68,7 @@ function readStoppers(
 ): Promise<Map<string, Stopper | null>> {
 	const isOpen = ({ is_stopped_by_nova }: ListedVm) =>
 		!is_stopped_by_nova || context.settings.startsVms;
-	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm, circumstances.now) && isOpen(vm));
+	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm) && isOpen(vm));
 	const ids = new Set([...listed, ...newVmsOn(list, onHost, circumstances)].map(({ id }) => id));
 	const stopped = onHost.filter(({ id, status }) => status === 'SHUTOFF' && ids.has(id));
 	const keys = stopped.map(({ id }) => id);
@@ -90,12 +90,9 @@ export async function readVms(
 			: nova.readEvacuations(name),
 	]);
 	if (!service.ok) return { ok: false, reason: failureReasonOf(service), error: service.error };
-	if (service.value === null)
-		return {
-			ok: false,
-			reason: 'unlisted',
-			error: `Nova lists no nova-compute service on ${name}`,
-		};
+	const error = `Nova lists no nova-compute service on ${name}`;
+	const unlisted = { ok: false, reason: 'unlisted', error } as const;
+	if (service.value === null) return unlisted;
 	const found = { service: service.value };
 	const failed = (failure: NovaFailure): VmReadResult => {
 		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
@@ -105,7 +102,7 @@ export async function readVms(
 	const evacuations = currentEvacuations(records.value, list);
 	const isFirstReading = isUnread(list);
 	const wanted = new Set([
-		...vms.filter((vm) => isUnsettled(vm, circumstances.now)).map(({ id }) => id),
+		...vms.filter(isUnsettled).map(({ id }) => id),
 		...evacuations.flatMap(({ vm, status, createdAt }) =>
 			isFirstReading && (status !== 'completed' || createdAt) ? vm : [],
 		),
@@ -115,6 +112,13 @@ export async function readVms(
 		readElsewhere([...wanted], evacuations, context),
 		readStoppers(list, onHost.value, circumstances, context),
 	]);
+	// Nova also lists nothing if it has lost the host's cell since its first answer.
+	const isEmpty = isFirstReading && onHost.value.length === 0;
+	if (isEmpty || [...elsewhere.values()].includes(null)) {
+		const again = await nova.readService(name);
+		if (!again.ok) return failed(again);
+		if (again.value === null) return unlisted;
+	}
 	// A first reading that lacks a VM would leave it off the list for good.
 	if (isFirstReading && elsewhere.size < wanted.size)
 		return failed({ ok: false, error: `Nova does not list the VMs that have left ${name}` });

@@ -27,7 +27,7 @@ import {
 } from '../model/incident.ts';
 import { hostIdOf } from '../model/names.ts';
 import { recoveryOf, vmLists } from '../model/stored-vm-lists.ts';
-import { downVmsOf, isUnread, type VmList, type VmSweep } from '../model/vm-list.ts';
+import { downVmsOf, isUnread, isUnsettled, type VmList, type VmSweep } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 import { updateVmList } from './update-vm-list.ts';
@@ -90,10 +90,10 @@ export async function trackVms(
 	};
 	const { changed, others } = listsToRead(hosts, world, which);
 	const due = [...rotated(changed), ...rotated(others)].slice(0, maxHostsAtOnce);
-	// A list without a VM that is down is not read again, so its incident may have missed its last change.
+	// A list that is settled is not read again, so its incident may have missed its last change.
 	const settled = vmLists(world.stored).filter(
 		([host, list]) =>
-			downVmsOf(list).length === 0 &&
+			!list.vms?.some(isUnsettled) &&
 			!followed.has(host) &&
 			!due.some((one) => one.facts.host === host),
 	);

@@ -108,7 +108,7 @@ export async function updateVmList(
 	const read = await readVmList(due, world, context, incident);
 	if (read === null) return null;
 	const toStart = vmsToStartNow(due, read, world, context);
-	const isDated = read.reading.ok && (isReadFrequently(read.list, now) || toStart.length > 0);
+	const isDated = read.reading.ok && isReadFrequently(read.list);
 	const dated = isDated ? { ...read.list, checked_at: now } : read.list;
 	const list = toStart.length > 0 ? withStartsBegun(dated, toStart, now) : dated;
 	if (await storeList(host, list, world, context)) await startVms(host, toStart, context);

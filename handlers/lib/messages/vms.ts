@@ -33,7 +33,7 @@ export const vmMessages = {
 			summary,
 			evidence: sentences(
 				!stopped && `hostmonitor had ${blocked ? 'blocked it in Ceph' : 'powered it off'}`,
-				maybe && "Some may be stopped on purpose: Nova's action log does not tell",
+				maybe && "Their owners may have stopped some: Nova's action log does not tell",
 				not_started && `start_vms does not start them, because ${objectionTexts[not_started]}`,
 			),
 			outlook: `hostmonitor does not start them${forced_down ? ', and Nova still has the host forced down' : ''}.`,

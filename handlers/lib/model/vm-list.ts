@@ -30,7 +30,7 @@ const listedVmShape = shape.object({
 	on: shape.optional(shape.name),
 	/** The start of an earlier outage, if it has been down since then. */
 	since: shape.optional(shape.time),
-	/** It runs, but Nova or Masakari may still stop it because of the outage. */
+	/** It runs, but Nova or Masakari may still stop it. The first reading after this time ends that. */
 	watched_until: shape.optional(shape.time),
 	/** Nova's action log shows that no user has stopped it. Without this, its owner may have. */
 	is_stopped_by_nova: shape.optional(shape.boolean),
@@ -104,8 +104,7 @@ export const isDown = ({ state }: ListedVm): boolean => downStates.some((one) =>
 export const mustRun = (vm: ListedVm): boolean => isDown(vm) || vm.state === 'running';
 
 /** Whether a reading of Nova can still change a VM's state. */
-export const isUnsettled = (vm: ListedVm, now: number): boolean =>
-	isDown(vm) || now < (vm.watched_until ?? 0);
+export const isUnsettled = (vm: ListedVm): boolean => isDown(vm) || vm.watched_until !== undefined;
 
 /** Whether Nova has yet to list the VMs of this outage. */
 export const isUnread = ({ vms, is_partial }: VmList): boolean => !vms || is_partial === true;

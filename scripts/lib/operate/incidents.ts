@@ -307,7 +307,10 @@ async function runAcknowledge(
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	const hasStoppedVms = await acknowledgeVms(host, stored, acknowledged, operator);
+	// A stalled recovery that then fails alerts again, so its VMs stay on their list.
+	const hasStoppedVms =
+		closedWithProblem.every(({ record }) => record.state !== 'notified') &&
+		(await acknowledgeVms(host, stored, acknowledged, operator));
 	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored }).some(isAbout);
 	if (hasReturnedEarly)
 		await updateAnnotation(

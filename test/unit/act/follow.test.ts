@@ -32,7 +32,10 @@ test('a recovery that Masakari has finished is followed until each VM runs or ha
 		const { running, total, why } = incidentIn(sandbox)?.vms ?? assert.fail('a count');
 		return [running, total, ...why];
 	};
-	assert.deepEqual([incidentIn(sandbox)?.masakari_status, vmCount()], ['finished', [0, 2]]);
+	assert.deepEqual(
+		[incidentIn(sandbox)?.masakari_status, vmCount()],
+		['finished', [0, 2, ...['a', 'b'].map(reasons.vmSkipped)]],
+	);
 	sandbox.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
 	sandbox.nova.vms = {
 		n1: [vm('b', 'ERROR', 'No valid host was found.')],
@@ -81,6 +84,11 @@ test('a single heartbeat may be from before the power-off', async () => {
 test('the status in Masakari is followed even if Nova refuses all requests', async () => {
 	const sandbox = createFencingSandbox();
 	sandbox.nova.refusal = 'Nova: 403';
+	(sandbox.open().nova ?? assert.fail()).readVms = async () => ({
+		ok: false,
+		error: '',
+		status: 403,
+	});
 	await sandbox.runCycles(12);
 	const { masakari_status, vms } = incidentIn(sandbox) ?? assert.fail('an incident');
 	assert.deepEqual([masakari_status, vms], ['finished', undefined]);
@@ -197,6 +205,20 @@ async function sandboxAfterNotification(status: NotificationStatus, refusal: str
 }
 const failedFinding = '2 recovery-failed n1: hostmonitor acknowledge n1';
 
+test('a recovery that 0.5.0 began is counted by its baseline', async () => {
+	const { sandbox, masakari } = await sandboxAfterNotification('running');
+	for (const key of ['must-run/n1/', 'vm-watch/n1/'])
+		sandbox.kv.deleteCas(key, sandbox.kv.read(key)?.ModifyIndex ?? 0);
+	const { at } = storedIn(sandbox).annotations.before['n1']?.value ?? assert.fail();
+	putInKv(sandbox, 'before/n1/', { version: 1, at, running: ['a', 'b'] });
+	sandbox.nova.evacuations = ['a', 'b', 'c'].map((id) => ({ vm: id, status: 'done', to: 'n2' }));
+	sandbox.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'SHUTOFF'), vm('c', 'ERROR')] };
+	masakari.status = 'finished';
+	await sandbox.runCycles(1);
+	const { total, running, failed } = incidentIn(sandbox)?.vms ?? assert.fail('a count');
+	assert.deepEqual([total, running, failed], [2, 1, 0]);
+});
+
 test('VMs are counted later if Nova was unavailable until Masakari had finished', async () => {
 	const { sandbox, findings } = await sandboxAfterNotification('finished', 'Nova: 503');
 	sandbox.nova.refusal = null;
@@ -229,9 +251,9 @@ test('a cell that becomes unreachable between two requests does not change the c
 	assert.deepEqual(await findings(), [failedFinding]);
 });
 
-for (const [where, hosts] of [
-	['down', { ...fourHealthyHosts, n1: 'down/down/down' }],
-	['back', fourHealthyHosts],
+for (const [where, hosts, expected] of [
+	['down', { ...fourHealthyHosts, n1: 'down/down/down' }, failedFinding],
+	['back', fourHealthyHosts, '2 vms-stopped n1: hostmonitor restart-vms n1'],
 ] as const) {
 	test(`a failed recovery is critical although its stall was acknowledged, while the host is ${where}`, async () => {
 		const { sandbox, masakari, findings } = await sandboxAfterNotification('new');
@@ -241,8 +263,9 @@ for (const [where, hosts] of [
 		await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 		assert.deepEqual(await findings(), where === 'down' ? ['1 host-reported n1'] : []);
 		masakari.status = 'failed';
+		sandbox.nova.vms = { n1: [vm('a', 'SHUTOFF')] };
 		await sandbox.runCycles(1);
-		assert.deepEqual(await findings(), [failedFinding]);
+		assert.deepEqual(await findings(), [expected]);
 	});
 }
 

@@ -1,4 +1,4 @@
-/** Tests the check of the VMs of a host that is back without having been evacuated. */
+/** Tests the list of VMs of a host that is back, with the credentials of 0.5.0: no action log. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,7 +11,7 @@ import {
 	fourHealthyHosts,
 } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
-import { incidentIn, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
+import { incidentIn, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 
 function setVms({ nova }: FencingSandbox, ...statuses: string[]): void {
 	const vms = statuses.map((status, i) => ({
@@ -46,11 +46,11 @@ async function afterOutage(down: Readonly<Record<string, string>>, cycles: numbe
 }
 const storm = { n1: 'down/down/down', n2: 'down/down/down' };
 
-/** Returns the number of stopped VMs of each `vms-stopped`, or `unknown`. */
+/** Returns the number of stopped VMs of each critical `vms-stopped`, or `unknown`. */
 async function stoppedCounts(sandbox: FencingSandbox) {
 	const findings = decidePipelineFindings((await runOneCycle(sandbox)).plan);
-	return findings.flatMap(({ code, why }) =>
-		code === 'vms-stopped' ? [why.stopped ?? 'unknown'] : [],
+	return findings.flatMap(({ code, level, why }) =>
+		code === 'vms-stopped' && level === 2 ? [why.stopped ?? 'unknown'] : [],
 	);
 }
 
@@ -73,7 +73,12 @@ test('VMs that a held host had running are critical until they run again, and no
 	assert.deepEqual(await stoppedCounts(sandbox), [1]);
 	setVms(sandbox, 'SHUTOFF', 'ACTIVE', 'SHUTOFF');
 	await runFor(sandbox, 720);
-	assert.deepEqual([await stoppedCounts(sandbox), await events()], [[], [true]]);
+	assert.deepEqual(
+		[await stoppedCounts(sandbox), await events()],
+		[[], [true, 'info host-back null']],
+	);
+	await runFor(sandbox, 240);
+	assert.deepEqual(Object.keys(storedIn(sandbox).annotations['must-run']), []);
 	assert.deepEqual(Object.keys(storedIn(sandbox).annotations['vm-watch']), []);
 });
 
@@ -115,6 +120,36 @@ for (const [what, healths, expected] of outagesInMaintenance) {
 	});
 }
 
+test('VMs that a shutdown has stopped are critical after 25 minutes, unless the host is in maintenance', async () => {
+	const sandbox = await afterOutage({ n1: 'left/left/left' }, 1);
+	setVms(sandbox, 'SHUTOFF', 'SHUTOFF', 'SHUTOFF');
+	await runFor(sandbox, 1500);
+	assert.deepEqual(await stoppedCounts(sandbox), [2]);
+	await runOperatorCommand(sandbox, 'maintenance', 'n1', '--reason', 'work');
+	assert.deepEqual(await stoppedCounts(sandbox), []);
+});
+
+test('the alert that 0.5.0 has raised stays, under the same key, and ends when its VM runs', async () => {
+	const sandbox = await afterOutage({}, 0);
+	const at = sandbox.open().clock.now() - 600_000;
+	const [running, stopped] = [['vm-0', 'vm-1'], ['vm-0']];
+	const watch = { version: 1, name: 'n1', at, running, stopped, checked_at: at + 500_000 };
+	putInKv(sandbox, 'vm-watch/n1/', { ...watch, heard_at: at + 100_000 });
+	setVms(sandbox, 'SHUTOFF', 'ACTIVE');
+	for (const seconds of [0, 60]) {
+		await runFor(sandbox, seconds);
+		const { triggers } = decideTriggers((await runOneCycle(sandbox)).plan);
+		assert.deepEqual(
+			triggers.filter(({ host }) => host === 'n1').map(({ about }) => about),
+			[['n1', at, 'vms-stopped']],
+		);
+	}
+	setVms(sandbox, 'ACTIVE', 'ACTIVE');
+	await runFor(sandbox, 60);
+	assert.deepEqual(await stoppedCounts(sandbox), []);
+	assert.deepEqual(storedIn(sandbox).annotations['vm-watch']['n1']?.value.stopped, []);
+});
+
 test('a clean reboot soon after an outage raises no alert', async () => {
 	const sandbox = await afterOutage(storm, 1);
 	await runFor(sandbox, 300);
@@ -150,9 +185,10 @@ test('the alert for a host that we powered off ends once its VMs run again', asy
 	sandbox.hosts = fourHealthyHosts;
 	setVms(sandbox, 'SHUTOFF');
 	await runFor(sandbox, 180);
-	assert.deepEqual(await stoppedCounts(sandbox), ['unknown']);
+	assert.deepEqual(await stoppedCounts(sandbox), [1]);
 	setVms(sandbox, 'ACTIVE');
-	await runFor(sandbox, 60);
+	await runFor(sandbox, 1200);
+	assert.equal(sandbox.kv.read('must-run/n1/'), null);
 	assert.deepEqual(await stoppedCounts(sandbox), []);
 });
 

@@ -77,7 +77,7 @@ test('each hostmonitor command in the runbook or in a finding exists, with its o
 	const code = page.match(/```.*?```|`[^`]+`/gs) ?? [];
 	const text = [...code, ...fixes].join('\n');
 	const commandLines =
-		text.match(/hostmonitor [a-z]+(?: (?:--?[\w-]+|'[^']*'|[A-Z\d][\w…]*|keys))*/g) ?? [];
+		text.match(/hostmonitor [a-z][a-z-]*(?: (?:--?[\w-]+|'[^']*'|[A-Z\d][\w…]*|keys))*/g) ?? [];
 	const invalid = commandLines.filter((line) => {
 		const [, name = '', ...rest] = line.split(' ');
 		const command = commands[name];

@@ -32,6 +32,7 @@ const layers: readonly (readonly string[])[] = [
 	below('handlers/lib/', 'decide/'),
 	below('handlers/lib/decide/', 'gates/'),
 	below('handlers/lib/decide/', 'recovery/'),
+	below('handlers/lib/decide/', 'vms/'),
 	below('handlers/lib/decide/', 'host/'),
 	below('handlers/lib/decide/', 'network/'),
 	below('handlers/lib/', 'schema/kv/codecs/'),

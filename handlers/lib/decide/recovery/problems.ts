@@ -46,6 +46,15 @@ export function isFinishedByHand({
 	return !!vms.stayed || (hasGivenUp && (vms.last_at ?? 0) > status_at);
 }
 
+/** Whether an operator has moved the last VMs, after Masakari had given up or had lost the recovery. */
+export function isMovedByOperator(incident: Incident, { settings, now }: World): boolean {
+	const { vms, masakari_status, status_at = Infinity } = incident;
+	if (!vms?.last_at || vms.running < vms.total || vms.stayed) return false;
+	const stallMs = Math.min((settings.masakariWaitMs ?? Infinity) + maxFirstMoveMs, maxNoProgressMs);
+	const isLost = masakari_status === 'running' && vms.last_at - status_at >= stallMs;
+	return (isLost && now - vms.last_at >= maxVmStartMs) || isFinishedByHand(incident);
+}
+
 /**
  * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
  * has ended it and will not retry. `stalled` means that it makes no progress.

@@ -6,6 +6,7 @@
 import { isUpNowhere } from '../../model/health.ts';
 import { failureTimeMs, isEvacuationOver, lacksVmCount } from '../../model/incident.ts';
 import {
+	downVmsOn,
 	isAcknowledged,
 	mayHaveDownVms,
 	recoverySince,
@@ -26,7 +27,6 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { addressIn } from '../network/snapshot.ts';
-import { vmsToStart } from './auto-start.ts';
 
 /** The VMs of a host that has just come back are read this often. */
 const checkIntervalMs = 30_000;
@@ -110,13 +110,9 @@ export function currentVmList(facts: HostFacts, world: World): VmList | undefine
 	return (condition === 'down' ? listOfDownHost : listOfReturnedHost)(facts, last, world);
 }
 
-/** Whether the host is back, and its VMs are about to change, so that every cycle may read them. */
-export function isReadFrequently(list: VmList, now: number): boolean {
-	const { vms = [], back_at, heard_at = back_at, acknowledged } = list;
-	if (heard_at === undefined || acknowledged) return false;
-	const isRecent = now - heard_at < timersMs.lastPowerStateSync;
-	return vms.some((vm) => vm.state === 'unknown' || (isRecent && isUnsettled(vm, now)));
-}
+/** Whether the host is back, and its VMs may change at any moment, so that the cycles read them. */
+export const isReadFrequently = ({ vms = [], back_at, acknowledged }: VmList): boolean =>
+	back_at !== undefined && !acknowledged && vms.some(isUnsettled);
 
 export interface ListToRead {
 	readonly facts: HostFacts;
@@ -141,14 +137,11 @@ export function listsToRead(
 		if (!list || (last && !isVmListNeeded(last, host, world) && list.at === last.at)) continue;
 		const { vms, back_at, checked_at = 0 } = list;
 		const isDue = Math.abs(now - checked_at) >= checkIntervalMs;
-		const isUrgent =
-			(isUnread(list) && !list.is_unlistable) ||
-			(isDue && (isReadFrequently(list, now) || vmsToStart(facts, list, world).length > 0));
+		const isUrgent = (isUnread(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
 		// Nova gives a dead host VMs until it notices the failure.
 		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
 		const mayChange = () =>
-			(isUnread(list) || mayGrow || vms?.some((vm) => isUnsettled(vm, now))) &&
-			!isAcknowledged(host, list, stored);
+			(isUnread(list) || mayGrow || vms?.some(isUnsettled)) && !isAcknowledged(host, list, stored);
 		if (list.at !== last?.at || back_at !== last.back_at) changed.push({ facts, list });
 		else if (isUrgent || (which === 'all' && mayChange())) others.push({ facts, list });
 	}
@@ -163,14 +156,15 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const { stored, snapshots, now } = world;
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
 	if (!isListed) return false;
-	const { vms, back_at, running_at = 0, started_at = 0 } = list;
+	const { back_at, running_at = 0, started_at = 0 } = list;
 	if (back_at === undefined || stored.incidents[host] || stored.annotations.blocked[host])
 		return true;
-	const isAwaited = vms !== undefined || now - back_at < timersMs.followAfterReturn;
+	// Only a VM that is known to be down is waited for without a limit.
+	const mayChange = isUnread(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
-		(isAwaited && mayHaveDownVms(host, stored)) ||
+		downVmsOn(host, stored).length > 0 ||
+		(mayChange && now - back_at < timersMs.followAfterReturn) ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
-		vms?.some(({ watched_until = 0 }) => now < watched_until) ||
 		now - started_at < timersMs.repeatedCrash
 	);
 }

@@ -91,9 +91,12 @@ type Judgement = Pick<ListedVm, 'state' | 'watched_until' | 'is_stopped_by_nova'
 
 function judgeRunning(last: ListedVm, isOnHost: boolean, evidence: Evidence): Judgement {
 	const { list, recovery, now } = evidence;
+	const runningAndWatched = (until: number): Judgement => {
+		return { state: 'running', ...(now < until && { watched_until: until }) };
+	};
 	if (!isOnHost) {
 		const until = (last.on && last.watched_until) || now + stopAfterMoveMs;
-		return { state: 'running', ...(recovery === 'evacuating' && { watched_until: until }) };
+		return runningAndWatched(recovery === 'evacuating' ? until : now);
 	}
 	if (list.back_at === undefined) return { state: 'left' };
 	// Only nova-compute turns SHUTOFF into ACTIVE. ERROR can be reset by anybody.
@@ -101,8 +104,8 @@ function judgeRunning(last: ListedVm, isOnHost: boolean, evidence: Evidence): Ju
 	const { heard_at = Infinity } = list;
 	if (last.state !== 'running' && now - heard_at < timersMs.powerStateSync)
 		return { state: 'unknown' };
-	const watched_until = last.watched_until ?? heard_at + timersMs.lastPowerStateSync;
-	return { state: 'running', ...(last.state !== 'stopped' && { watched_until }) };
+	const until = last.watched_until ?? heard_at + timersMs.lastPowerStateSync;
+	return runningAndWatched(last.state === 'stopped' ? now : until);
 }
 
 function judgeStopped(last: ListedVm, isOnHost: boolean, evidence: Evidence): Judgement {
@@ -138,7 +141,7 @@ function judge(last: ListedVm, vm: Vm, isOnHost: boolean, evidence: Evidence): J
 
 function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: Evidence): ListedVm {
 	const vm = onHost ?? evidence.reading.elsewhere.get(last.id);
-	if (vm === undefined || !isUnsettled(last, evidence.now)) return last;
+	if (vm === undefined || !isUnsettled(last)) return last;
 	const { id, since, tries, tried_at } = last;
 	if (vm === null) return { id, name: last.name, state: 'deleted', status: 'DELETED' };
 	const { name, project, status, fault, host } = vm;
@@ -173,7 +176,7 @@ export function withReading(
 	].map(({ id, name }): ListedVm => ({ id, name, state: 'left', status: 'ACTIVE' }));
 	const listed = [...new Map([...(last.vms ?? []), ...joining].map((vm) => [vm.id, vm])).values()];
 	const onHost = new Map(reading.onHost.map((vm) => [vm.id, vm]));
-	const watched = listed.flatMap((vm) => (isUnsettled(vm, now) && onHost.get(vm.id)) || []);
+	const watched = listed.flatMap((vm) => (isUnsettled(vm) && onHost.get(vm.id)) || []);
 	const heardForMs = (last.checked_at ?? now) - (heard_at ?? now);
 	const haveAllStopped = watched.every(isStopped);
 	const evidence = { ...circumstances, list, reading, heardForMs, haveAllStopped };

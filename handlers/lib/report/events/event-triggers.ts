@@ -12,7 +12,7 @@ import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { isAboutToBeLifted, mayBeFenced } from '../../decide/recovery/block.ts';
 import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
-import { isFinishedByHand } from '../../decide/recovery/problems.ts';
+import { isMovedByOperator } from '../../decide/recovery/problems.ts';
 import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { reworded } from '../../messages/parts.ts';
@@ -102,21 +102,10 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
 
-/** Whether an operator has moved the last VMs, after Masakari had given up or had lost the recovery. */
-function isMovedByOperator(incident: Incident, now: number): boolean {
-	const { vms, masakari_status } = incident;
-	if (!vms?.total || vms.running < vms.total || vms.stayed) return false;
-	const isLost = masakari_status === 'running' && now - (vms.last_at ?? now) >= masakariGraceMs;
-	return isLost || isFinishedByHand(incident);
-}
-
-function recoveredTriggers(
-	host: string,
-	incident: Incident,
-	{ stored, now }: World,
-): EventTrigger[] {
+function recoveredTriggers(host: string, incident: Incident, world: World): EventTrigger[] {
+	const { stored } = world;
 	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
-	const hasMoved = hasMovedAllVms(incident) || isMovedByOperator(incident, now);
+	const hasMoved = hasMovedAllVms(incident) || isMovedByOperator(incident, world);
 	if (!hasMoved || stillSendsHeartbeats(incident)) return [];
 	if (!vms && mayHaveDownVms(host, stored)) return [];
 	const found = finding('host-reported', 1, { name, uuid, status: 'finished', vms });

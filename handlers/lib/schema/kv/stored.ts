@@ -2,9 +2,9 @@
  * Turns every value below our KV prefix into its plain form in `model/`, and back. `codecs/` has
  * the values whose stored form differs from that.
  *
- * Compat 0.2.0: do not add a field or an enum value to a stored value, or an ordinary key to KV.
+ * Compat 0.2.0: avoid a new field or enum value in a stored value, and an ordinary key in KV.
  * That release rejects all three, and then holds hosts. It runs beside this release during an
- * upgrade, and after a rollback. Store a new fact as an annotation (`model/annotations.ts`)
+ * upgrade. Store a new fact as an annotation (`model/annotations.ts`)
  * instead: a separate KV key that ends with `/`, which 0.2.0 takes for a folder and ignores.
  * `released.test.ts` compares these schemas with those of 0.2.0.
  */

@@ -21,6 +21,21 @@ function wasSwitchedOff(world: World, host: string, unsendableSeconds: number): 
 	return age < secondsSinceReport(world, host) + 30 && age > 30 + unsendableSeconds;
 }
 
+/** Whether the host has VMs, and none has been down or has left since its report. */
+function haveAllVmsRunOn(world: World, host: string): boolean {
+	const { nova, history, downVms } = world;
+	const vms = nova.vmsOn(host);
+	return (
+		history('running', host).age > secondsSinceReport(world, host) &&
+		history('heard', host).age > 300 &&
+		!history('nova-unreadable').was(300) &&
+		!history('nova-slow').was(300) &&
+		!nova.evacuations.some(({ from }) => from === host) &&
+		vms.length > 0 &&
+		!vms.some((vm) => downVms.has(vm))
+	);
+}
+
 const kindClaims: Partial<Record<EventKind, Claim>> = {
 	'host-waits': ({ history }, host, seconds) =>
 		(['stopped', 'agent-unreachable', 'own-link-down', 'switch-down'] as const).some((name) =>
@@ -34,7 +49,7 @@ const codeClaims: Partial<Record<Code, Claim>> = {
 	'recovery-failed': (world, host) => {
 		const moves = world.nova.evacuations.filter(({ from }) => from === host);
 		return (
-			world.lastReportOf(host)?.status !== 'finished' ||
+			(world.lastReportOf(host)?.status !== 'finished' && !haveAllVmsRunOn(world, host)) ||
 			moves.some(({ status }) => status === 'error') ||
 			// It may have been deleted after it was counted.
 			world.nova.vms.some(({ status }) => status === 'DELETED') ||

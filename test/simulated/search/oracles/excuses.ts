@@ -5,7 +5,7 @@
 
 const failures = 'docs/failure-handling.md';
 const oneHost = `${failures}#what-happens-if-one-host-fails`;
-const backByItself = `${failures}#when-a-host-comes-back-by-itself`;
+const vmLimits = 'docs/vms.md#limits';
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
 const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
 const tooEarly = 'docs/early-return.md#when-a-fenced-host-comes-back-too-early';
@@ -34,9 +34,8 @@ export const excuses = {
 	'heartbeats-not-readable': oneHost,
 	'nova-still-hears-it': oneHost,
 	'forgotten-by-consul': controllerFails,
-	'outage-not-observed': backByItself,
-	'stopped-vms-need-nova': backByItself,
-	'reboot-of-a-server-in-maintenance': backByItself,
+	'stopped-vms-need-nova': vmLimits,
+	'reboot-of-a-server-in-maintenance': vmLimits,
 
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,

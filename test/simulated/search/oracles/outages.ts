@@ -84,25 +84,16 @@ function watchSilence(world: World, verdicts: Verdicts, { vm, host, since }: Out
 			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
+		// The manual gives a shutdown 25 min, of which this oracle allows 10 anyway.
 		'clean-shutdown': () =>
-			history('shut-down', host).isTrue ||
-			hasLeftAndNotRejoined(world, host) ||
-			// It was shut down again before Nova could have corrected the VM's status.
-			(isOnlyStopped && history('shut-down', host).longestBetween(stop.to, stop.to + 60) > 0) ||
-			history('shut-down', host).longestBetween(since - 1, since + maxDetectionSeconds) > 0 ||
-			(isOnlyStopped &&
-				history('shut-down', host).longestBetween(stop.from - 1, stop.from + 1) > 0),
+			age < 1200 &&
+			(history('shut-down', host).isTrue ||
+				hasLeftAndNotRejoined(world, host) ||
+				history('shut-down', host).longestBetween(since - 1, since + maxDetectionSeconds) > 0),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => history('kv-lost').was(age) || followsOldCopy(world, host, since),
-		'outage-not-observed': () =>
-			isOnlyStopped && history('quorum').longestBetween(stop.from, stop.to) < 40,
 		'stopped-vms-need-nova': () =>
-			(isOnlyStopped &&
-				(history('nova-unreadable').was(age) ||
-					history('nova-times-out').was(age) ||
-					(isRunning && !history('heard', host).isTrue))) ||
-			(report?.status === 'finished' &&
-				(history('nova-times-out').isTrue || history('nova-away').isTrue)),
+			isOnlyStopped && (history('nova-unreadable').isTrue || history('nova-times-out').isTrue),
 		'joins-a-paged-outage': () =>
 			isRunning &&
 			!nova.canWrite(host) &&

@@ -11,10 +11,10 @@ import { type Feature, networks, type Setup } from '../story.ts';
 const configs = new Map<string, Config>();
 
 /** Uses the product's own parser and defaults. */
-export async function loadConfigFor({
-	fencing: mode,
-	features,
-}: Pick<Setup, 'fencing' | 'features'>): Promise<Config> {
+export async function loadConfigFor(
+	{ fencing: mode, features }: Pick<Setup, 'fencing' | 'features'>,
+	otherSettings: object = {},
+): Promise<Config> {
 	const text = JSON.stringify({
 		networks: Object.fromEntries(
 			networks.map((name) => [name, { http_addr: `unix:///run/consul/${name}.sock` }]),
@@ -30,6 +30,7 @@ export async function loadConfigFor({
 		hosts: { servers: features.includes('converged') },
 		...(features.includes('auto-return') && { return_to_service: 'auto' }),
 		...(features.includes('local-disks') && { vm_disks: 'ask' }),
+		...otherSettings,
 	});
 	const known = configs.get(text);
 	if (known) return known;

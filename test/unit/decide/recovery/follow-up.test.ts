@@ -60,6 +60,9 @@ for (const [masakari_status, seconds, vms, expected] of [
 	['finished', 59, missing, null],
 	['finished', 60, missing, 'failed'],
 	['finished', 3000, { ...missing, running: 3 }, null],
+	// An operator has moved the VMs that a restarted engine has lost.
+	['running', 3000, { ...missing, running: 3 }, null],
+	['failed', 3000, { ...missing, running: 3, stayed: 3 }, null],
 ] as const) {
 	test(`the problem of a recovery that is ${masakari_status} after ${seconds} s is ${expected}`, () => {
 		assert.equal(
