@@ -21,7 +21,8 @@ import {
 	type Incident,
 	isEvacuationOver,
 } from '../model/incident.ts';
-import { recoveryOf } from '../model/stored-vm-lists.ts';
+import { recoveryOf, vmListOf } from '../model/stored-vm-lists.ts';
+import { hasMovingVm } from '../model/vm-list.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 import { updateVmList } from './update-vm-list.ts';
@@ -88,7 +89,8 @@ export async function followRecovery(
 	const progress = isSettled ? null : await readProgress(host, reported, world, context);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const status = statusWith(statusRead.status, isOurs && progress?.isMoving === true);
+	const isMoving = progress?.isMoving ?? hasMovingVm(vmListOf(host, stored));
+	const status = statusWith(statusRead.status, isOurs && isMoving);
 	const counted = { ...incident, masakari_status: status };
 	const vms = (progress && countVms(progress.list, counted, now())) ?? null;
 	let [hasNewStatus, hasNewCount] = [false, false];

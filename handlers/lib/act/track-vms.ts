@@ -27,7 +27,14 @@ import {
 } from '../model/incident.ts';
 import { hostIdOf } from '../model/names.ts';
 import { recoveryOf, vmLists } from '../model/stored-vm-lists.ts';
-import { downVmsOf, isUnread, isUnsettled, type VmList, type VmSweep } from '../model/vm-list.ts';
+import {
+	downVmsOf,
+	hasMovingVm,
+	isUnread,
+	isUnsettled,
+	type VmList,
+	type VmSweep,
+} from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 import { updateVmList } from './update-vm-list.ts';
@@ -41,8 +48,11 @@ const maxHostsAtOnce = 8;
  */
 function withList<T extends Incident>(incident: T, list: VmList, now: number): T {
 	if (incident.state === 'notified') {
-		const vms = countVms(list, incident, now);
-		return vms && !isSameJson(vms, incident.vms) ? { ...incident, vms } : incident;
+		// The cycles have believed Masakari, because Nova was too slow for them (I17).
+		const isUnfinished = incident.masakari_status === 'finished' && hasMovingVm(list);
+		const current = isUnfinished ? { ...incident, masakari_status: 'running' as const } : incident;
+		const vms = countVms(list, current, now);
+		return vms && !isSameJson(vms, current.vms) ? { ...current, vms } : current;
 	}
 	const isSettled = list.back_at !== undefined && !isUnread(list) && downVmsOf(list).length === 0;
 	const wasPoweredOff = wasPowerOffSent(incident) && nonPowerProofOf(incident) !== 'block';

@@ -111,6 +111,9 @@ export const isUnread = ({ vms, is_partial }: VmList): boolean => !vms || is_par
 
 export const downVmsOf = (list: VmList | undefined): ListedVm[] => list?.vms?.filter(isDown) ?? [];
 
+export const hasMovingVm = (list: VmList | undefined): boolean =>
+	list?.vms?.some(({ state }) => state === 'moving') === true;
+
 /** Returns since when these VMs of a list are down. */
 export const downSinceMs = (vms: readonly ListedVm[], { at }: VmList): number =>
 	Math.min(at, ...vms.map(({ since = at }) => since));

@@ -9,7 +9,7 @@ import {
 } from '../../model/incident.ts';
 import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { downVmsOf, isUnread } from '../../model/vm-list.ts';
+import { downVmsOf, hasMovingVm, isUnread } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
@@ -28,8 +28,7 @@ const maxFirstMoveMs = 150_000;
 
 /** Returns `masakari.wait` for `recoveryProblem`, unless Nova is moving a VM, which can take long. */
 export function masakariWaitMsOf(host: string, world: Pick<World, 'stored' | 'settings'>) {
-	const isMoving = vmListOf(host, world.stored)?.vms?.some(({ state }) => state === 'moving');
-	return isMoving ? undefined : world.settings.masakariWaitMs;
+	return hasMovingVm(vmListOf(host, world.stored)) ? undefined : world.settings.masakariWaitMs;
 }
 
 /**
