@@ -73,6 +73,23 @@ groups:
             Next: on a controller, run: hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 
+      - alert: HostmonitorVmsDown
+        expr: |
+          quantile(0.5,
+            sum by (instance) (
+              hostmonitor_check_findings{check="pipeline", code=~"vms-stopped|vms-down", level="critical"}
+                and on (instance) hostmonitor:works
+            ) or 0 * hostmonitor:works
+          ) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: VMs are down after the outage of their host
+          description: >-
+            Nothing is moving or starting them.
+            Next: to see which and why, on a controller run: hostmonitor vms
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-stopped
+
       - alert: HostmonitorVmsRunTwice
         expr: |
           max by (host) (

@@ -22,7 +22,7 @@ import {
 	isEvacuationOver,
 } from '../model/incident.ts';
 import { recoveryOf, vmListOf } from '../model/stored-vm-lists.ts';
-import { hasMovingVm } from '../model/vm-list.ts';
+import { downVmsOf, hasMovingVm, type VmList } from '../model/vm-list.ts';
 import { correctedWallTime, isSameJson, type World } from '../model/world.ts';
 import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 import { updateVmList } from './update-vm-list.ts';
@@ -47,11 +47,15 @@ export async function recordBaseline(
 	await putAnnotation(context, stored, 'before', host, baseline);
 }
 
+/** Returns the list if it is that of this incident. A later outage may have replaced that. */
+const ownList = (list: VmList | undefined, host: string, { uuid }: Incident, { stored }: World) =>
+	list && recoveryOf(host, list, stored)?.record.uuid === uuid ? list : undefined;
+
 /** Updates the list of a recovery's VMs. Null if Nova does not answer, which is not an error. */
 async function readProgress(host: string, incident: Incident, world: World, context: Context) {
 	const facts = evaluateHost(host, world);
-	const last = currentVmList(facts, world);
-	if (!last || recoveryOf(host, last, world.stored)?.record.uuid !== incident.uuid) return null;
+	const last = ownList(currentVmList(facts, world), host, incident, world);
+	if (!last) return null;
 	const due = { facts, list: { ...last, name: incident.name } };
 	const read = await updateVmList(due, world, context, incident);
 	if (!read?.reading.ok) return null;
@@ -89,10 +93,14 @@ export async function followRecovery(
 	const progress = isSettled ? null : await readProgress(host, reported, world, context);
 	// An evacuation after Masakari has failed is an operator's.
 	const isOurs = !isFinal || lastStatus === 'finished';
-	const isMoving = progress?.isMoving ?? hasMovingVm(vmListOf(host, stored));
+	const list = ownList(vmListOf(host, stored), host, incident, world);
+	const isMoving = progress?.isMoving ?? hasMovingVm(list);
 	const status = statusWith(statusRead.status, isOurs && isMoving);
 	const counted = { ...incident, masakari_status: status };
-	const vms = (progress && countVms(progress.list, counted, now())) ?? null;
+	// A slow Nova may have answered only the check `masakari`. `finished` confirms that reading.
+	const isConfirmed = status === 'finished' && list && downVmsOf(list).length === 0;
+	const known = progress?.list ?? (isConfirmed ? list : null);
+	const vms = (known && countVms(known, counted, now())) ?? null;
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

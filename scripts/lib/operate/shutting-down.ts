@@ -52,7 +52,7 @@ export const shuttingDown = defineCommand({
 			'The unit consul@.service runs this command. If you start the agents another way, run it',
 			'before they stop for a shutdown. With `hosts: { servers: true }` it puts this controller',
 			'into maintenance until its own check runs again, so that it is not evacuated. If it is',
-			'not back after two hours, the check becomes critical.',
+			'not back after two hours, or after 25 minutes with running VMs, the check becomes critical.',
 		],
 	],
 	run,

@@ -164,6 +164,12 @@ const cases: readonly (readonly [
 	['a fenced host still sends heartbeats', 20, ['VmsRunTwice'], sendsHeartbeats],
 	['a blocked host still sends heartbeats', 20, ['HostBlocked', 'HostRecovered'], runsWhileBlocked],
 	[
+		'a host is back with stopped VMs',
+		20,
+		['VmsDown'],
+		{ findings: [finding('vms-stopped', 2, { name: 'n1', forced_down: false, stopped: 2 })] },
+	],
+	[
 		'Ceph has lost a block',
 		20,
 		['BlockMissing'],
