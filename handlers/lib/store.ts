@@ -7,6 +7,7 @@
 import type { Context } from './context.ts';
 import { changesBetweenViews } from './decide/changes.ts';
 import { controllersWithoutNova, heartbeatsKey } from './decide/host/heartbeats.ts';
+import { listedKey, nextListedRecord } from './decide/host/listed-by-nova.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { addIncrements, type CounterIncrement, incrementsOf } from './decide/totals.ts';
@@ -306,20 +307,35 @@ const maxHostsWithHeartbeats = 100;
  * another process has stored its own meanwhile, because that reading may be the later one.
  */
 export async function putHeartbeats(
-	context: Pick<Context, 'kv' | 'self' | 'settings' | 'novaRecord'>,
+	context: Pick<Context, 'kv' | 'self' | 'settings' | 'novaRecord' | 'clock'>,
 	{ stored, services, heartbeats }: Pick<World, 'stored' | 'services' | 'heartbeats'>,
 ): Promise<void> {
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value;
 	const kept = [...heartbeats].slice(0, maxHostsWithHeartbeats);
 	const hosts = Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)));
 	const away_for = controllersWithoutNova({ ...context, stored, services });
-	const next = { version: 1, hosts, ...(away_for.length > 0 && { away_for }) } as const;
+	const isKvLost = last === undefined && context.novaRecord.exists();
+	const kv_lost_at = isKvLost ? context.clock.now() : last?.kv_lost_at;
+	const next = {
+		version: 1,
+		hosts,
+		...(away_for.length > 0 && { away_for }),
+		...(kv_lost_at !== undefined && { kv_lost_at }),
+	} as const;
 	if (services?.ok) context.novaRecord.create();
-	if (
-		(last !== undefined || services?.ok || context.novaRecord.exists()) &&
-		!isSameJson(next, last)
-	)
+	if ((last !== undefined || services?.ok || isKvLost) && !isSameJson(next, last))
 		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, next);
+}
+
+/** Stores which hosts Nova has listed, if that has changed. A failed reading changes nothing. */
+export async function putListedHosts(
+	context: Pick<Context, 'kv'>,
+	{ stored, services }: Pick<World, 'stored' | 'services'>,
+): Promise<void> {
+	if (!services?.ok) return;
+	const next = nextListedRecord(services.byHost, stored);
+	if (next.hashes !== stored.annotations.listed[listedKey]?.value.hashes)
+		await putAnnotation(context, stored, 'listed', listedKey, next);
 }
 
 /** Updates an annotation as `updateKey` does. */

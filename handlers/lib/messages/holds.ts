@@ -225,6 +225,11 @@ const remedies: {
 		cause: 'no VM can move',
 		next: "start or return another compute host. If they run, check Nova's message bus.",
 	}),
+	'nova-omits-host': () => ({
+		until: 'Nova lists it again',
+		cause: 'its cell may be down',
+		next: "check the database of its cell, and nova-api's log.",
+	}),
 	'masakari-unreadable': () => ({
 		until: 'Masakari answers again',
 		cause: null,

@@ -178,8 +178,12 @@ export const annotationShapes = {
 		hosts: shape.recordOf(heartbeatsShape),
 		/** The controllers that last found Nova away, or without a host that could take VMs. */
 		away_for: shape.optional(shape.listOf(shape.name)),
+		/** When this value was written anew after a loss of KV, in wall ms. */
+		kv_lost_at: shape.optional(shape.time),
 	}),
 	'must-run': vmListShape,
+	/** KV `listed/nova/`: a hash of each host that Nova has listed, with spaces between them. */
+	listed: shape.kvValue({ hashes: shape.string }),
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
 	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */

@@ -85,6 +85,8 @@ export interface Causes {
 	'nova-away': { error: string };
 	/** Nova has all healthy hosts down, as when its message bus is down. */
 	'nova-has-no-host': unknown;
+	/** Nova has listed the host before and now leaves it out, as when its cell is down. */
+	'nova-omits-host': unknown;
 	'masakari-unreadable': { error: string };
 	/** Masakari does not accept the host's name in a notification. */
 	'name-refused': unknown;

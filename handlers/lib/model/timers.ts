@@ -201,6 +201,11 @@ export const timers = {
 	 */
 	maxKeepOff: 7200,
 	/**
+	 * After a loss of KV, a host that Nova does not list may be in a cell that is down. Within this time
+	 * such a cell is expected back, and its hosts are recorded again.
+	 */
+	listedHostsRebuild: 86_400,
+	/**
 	 * The time for one power-off by a device that has just answered a reading. An agent logs in at
 	 * least three times for it, and waits for the power to drop.
 	 */

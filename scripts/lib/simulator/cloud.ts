@@ -5,6 +5,7 @@
 
 import { runFencingJob } from '#core/act/fencing-job.ts';
 import { heartbeatsKey } from '#core/decide/host/heartbeats.ts';
+import { listedKey, listedRecordOf } from '#core/decide/host/listed-by-nova.ts';
 import { hasFastGossip } from '#core/decide/host/outage.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { noCephClients, withCephClients } from '#core/decide/recovery/block-address.ts';
@@ -118,6 +119,7 @@ export class Cloud implements Environment {
 			}
 		}
 		this.put(annotationKey('heartbeats', heartbeatsKey), { version: 1, hosts: {} });
+		this.put(annotationKey('listed', listedKey), listedRecordOf(hosts));
 		if (settings.fencing.block) this.recordCephClients(settings.fencing.block);
 		for (const controller of this.controllers) this.scheduler.startCheck(controller);
 	}

@@ -217,6 +217,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			'early-return': {},
 			heartbeats: {},
 			'must-run': {},
+			listed: {},
 			'no-spare': {},
 			'old-copies': {},
 			'vm-sweep': {},

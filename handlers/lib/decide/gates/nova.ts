@@ -12,6 +12,7 @@ import {
 	shouldBeSilent,
 	storedHeartbeats,
 } from '../host/heartbeats.ts';
+import { mayHaveBeenListed } from '../host/listed-by-nova.ts';
 import { evacuatedHosts } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
@@ -71,6 +72,9 @@ export const awaitsMissedHeartbeats = (facts: HostFacts, world: World): boolean 
 export function novaHold({ host }: HostFacts, world: World): Cause | null {
 	const { services, stored } = world;
 	if (services === null) return null;
+	// Without its service, the gate `heartbeat` cannot protect the host either.
+	if (services.ok && !services.byHost.has(host) && mayHaveBeenListed(host, world))
+		return { kind: 'nova-omits-host' };
 	if (services.ok)
 		return hasNoOtherHostUp(host, services, world) ? { kind: 'nova-has-no-host' } : null;
 	const isAway =

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { controllersWithoutNova, storedHeartbeats } from '#core/decide/host/heartbeats.ts';
+import { listedRecordOf, nextListedRecord } from '#core/decide/host/listed-by-nova.ts';
 import { plan } from '#core/decide/plan.ts';
 import { readServices } from '#core/observe.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
@@ -111,4 +112,41 @@ test('a Nova that lists no service, as it does without its only cell, is away', 
 	const withoutCell = { ...nova, readServices: async () => ({ ok: true, value: [] }) as const };
 	const services = await readServices(withoutCell, planAfter(30, unreachable).world);
 	assert.equal(services.ok || services.reason, 'away');
+});
+
+const onlyN2 = { ok: true, byHost: new Map([['n2', upInNova]]) } as const;
+
+function worldWithoutN1(listed: readonly string[], kvLostHoursAgo?: number, spec: WorldSpec = {}) {
+	const { world } = planAfter(30, { ...unreachable, services: onlyN2, ...spec });
+	const loss = kvLostHoursAgo && { kv_lost_at: world.now - kvLostHoursAgo * 3_600_000 };
+	const annotations = {
+		...world.stored.annotations,
+		heartbeats: kvEntries({ nova: { version: 1 as const, hosts: {}, ...(loss || {}) } }),
+		listed: kvEntries({ nova: listedRecordOf(listed) }),
+	};
+	const stored = { ...world.stored, annotations, snapshots: kvEntries(world.snapshots) };
+	return { ...world, stored };
+}
+
+const recovered = { kv: { recover: { n1: overrideOf(900) } } };
+for (const [what, world, gates] of [
+	['Nova has listed it before', worldWithoutN1(['n1', 'n2']), ['nova']],
+	['Nova has never listed it', worldWithoutN1(['n2']), []],
+	['KV was lost an hour ago', worldWithoutN1(['n2'], 1), ['nova']],
+	['KV was lost two days ago', worldWithoutN1(['n2'], 48), []],
+	['an operator has run recover', worldWithoutN1(['n1', 'n2'], undefined, recovered), []],
+] as const) {
+	test(`a failed host that Nova leaves out is ${gates.length > 0 ? '' : 'not '}held if ${what}`, () => {
+		assert.deepEqual(closedGatesOf(plan(world)), gates);
+	});
+}
+
+test('a host that Nova leaves out stays recorded until Consul has forgotten it', () => {
+	const { stored } = worldWithoutN1(['n1', 'n2', 'retired']);
+	assert.deepEqual(nextListedRecord(onlyN2.byHost, stored), listedRecordOf(['n1', 'n2']));
+});
+
+test('the record of 10,000 hosts takes less than 80 kB', () => {
+	const hosts = Array.from({ length: 10_000 }, (_, i) => `compute-${i}.region-one.example.org`);
+	assert.ok(JSON.stringify(listedRecordOf(hosts)).length < 80_000);
 });
