@@ -27,6 +27,7 @@ import type { Ceph } from '../io/ceph/ceph.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Block } from '../model/annotations.ts';
+import type { Incident } from '../model/incident.ts';
 import type { Evacuation } from '../model/openstack.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
@@ -55,7 +56,7 @@ interface Observed {
 }
 
 /** Reading Ceph can outlast `timers.commitLifetime`, so the decision is made again on new reads. */
-async function observeAfterCeph(context: Context): Promise<Observed> {
+export async function observeAfterCeph(context: Context): Promise<Observed> {
 	const clients = await (context.ceph ?? withoutCeph)('clients');
 	if (!clients.ok) throw new Error(reasons.cephUnreadable(clients.error));
 	return { clients: clients.addresses, current: plan(await observe(context)) };
@@ -63,7 +64,6 @@ async function observeAfterCeph(context: Context): Promise<Observed> {
 
 /** Returns null once Ceph lists the block, and otherwise the reason why there is no proof. */
 async function setBlock(job: FencingJob, { clients, current }: Observed, context: Context) {
-	const { ceph = withoutCeph, clock, log } = context;
 	const { host } = job;
 	const { hosts, holds, world } = current;
 	const facts = hosts.get(host);
@@ -71,11 +71,21 @@ async function setBlock(job: FencingJob, { clients, current }: Observed, context
 	const incident = facts?.incident;
 	if (!incident || !address || !isCurrentRound(incident, job) || holds.get(host)?.length !== 0)
 		return reasons.blockWithdrawn;
-	const objection = addressObjection(host, world, clients);
-	if (objection !== null) return objection;
 	const isNewBlockAfter =
 		isReleasedByBlockAfter(facts, world) && !hasConfirmedBlock(facts, world.stored);
 	if (isNewBlockAfter && clients.includes(address)) return reasons.stillConnectedToCeph;
+	return blockAddress({ host, address, incident }, { clients, current }, context);
+}
+
+/** Blocks an address if Ceph sees the host there, and records that first (I13). Returns as `setBlock`. */
+export async function blockAddress(
+	{ host, address, incident }: { host: string; address: string; incident: Incident },
+	{ clients, current: { world } }: Observed,
+	context: Context,
+): Promise<string | null> {
+	const { ceph = withoutCeph, clock, log } = context;
+	const objection = addressObjection(host, world, clients);
+	if (objection !== null) return objection;
 	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
 	if (isExpired()) return reasons.blockWithdrawn;
 	await updateBlock(context, host, (last) => newBlock(last, address, incident));

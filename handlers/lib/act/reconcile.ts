@@ -14,6 +14,8 @@ import { journalTexts } from '../messages/journal.ts';
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses } from '../model/incident.ts';
 import type { ComputeService } from '../model/openstack.ts';
+import type { Settings } from '../model/settings.ts';
+import { timersMs } from '../model/timers.ts';
 import type { Stored, World } from '../model/world.ts';
 import { finding } from '../report/findings/findings.ts';
 import { deleteAnnotation, putAnnotation } from '../store.ts';
@@ -29,17 +31,43 @@ function notifiedIncident(host: string, stored: Stored) {
 	return incident?.state === 'notified' ? incident : undefined;
 }
 
-/** Whether nova-compute runs on a host whose VMs may have been evacuated, and no alert says so. */
-function mayRunOldCopies(host: string, service: ComputeService, observed: Observed): boolean {
+/**
+ * Whether a host that was reported without a proof is back, and its nova-compute is not about to
+ * remove the old copies: it lacks the network for that, or has had the time. Their disks need only
+ * the storage network.
+ */
+function isBackWithoutCompute(host: string, { stored, now }: Observed, settings: Settings) {
+	const incident = notifiedIncident(host, stored);
+	if (!incident || !('closed_at' in incident) || incident.fencing?.proven_at !== undefined)
+		return false;
+	const { [settings.heartbeatNetwork ?? '']: management } = stored.snapshots;
+	const isUp = Object.values(stored.snapshots).some(({ value }) => value.up[host] !== undefined);
+	const isCutOff = management !== undefined && management.value.up[host] === undefined;
+	return isUp && (isCutOff || now - Number(incident.closed_at) >= timersMs.computeStart);
+}
+
+/** Whether a host runs whose VMs may have been evacuated, and no alert says so. */
+function mayRunOldCopies(
+	host: string,
+	service: ComputeService,
+	observed: Observed,
+	settings: Settings,
+): boolean {
 	const { stored } = observed;
 	// Nova has a dead host up for a minute if `forced_down` is cleared, so that takes a heartbeat.
 	const beats = observed.heartbeats.get(host);
-	if (!(beats ? sendsHeartbeats(beats) : service.isUp)) return false;
+	const isComputeUp = beats ? sendsHeartbeats(beats) : service.isUp;
+	if (!isComputeUp && !isBackWithoutCompute(host, observed, settings)) return false;
 	if (stored.annotations.blocked[host]) return false;
 	const incident = notifiedIncident(host, stored);
 	const isDisabledByMasakari = !service.isEnabled && !disabledByOperator(service, undefined);
 	if (incident === undefined) return service.isForcedDown || isDisabledByMasakari;
-	return !earlyReturnOf(host, incident, stored);
+	const earlyReturn = earlyReturnOf(host, incident, stored);
+	if (earlyReturn === undefined) return true;
+	// Its last page may say that it is off. Heartbeats right after a power-off may be from before it.
+	const { offs, off_at = 0, copies_at } = earlyReturn;
+	const isSettled = observed.now - off_at >= timersMs.powerOffDetection;
+	return offs > 0 && isSettled && copies_at === undefined;
 }
 
 /** Stores or ends the alarm for a host that has no incident to hold it. */
@@ -74,7 +102,9 @@ async function checkSuspect(
 		if (isInDanger || masakari?.ok)
 			await setAlarm(host, isInDanger ? name : null, observed, context);
 	} else if (evacuations.value.some(({ status }) => status === 'done')) {
-		await putAnnotation(context, stored, 'early-return', host, newEarlyReturn(incident, now));
+		const last = earlyReturnOf(host, incident, stored);
+		const next = last ? { ...last, copies_at: now } : newEarlyReturn(incident, now);
+		await putAnnotation(context, stored, 'early-return', host, next);
 		context.log('warn', journalTexts.returnedEarly(name), { host });
 	}
 }
@@ -84,7 +114,7 @@ export async function findOldCopies(observed: Observed, context: Context): Promi
 	const { stored, services } = observed;
 	if (!services?.ok) return;
 	const suspects = servicesOf(services).filter(([host, service]) =>
-		mayRunOldCopies(host, service, observed),
+		mayRunOldCopies(host, service, observed, context.settings),
 	);
 	const cleared = Object.keys(stored.annotations['old-copies']).filter(
 		(host) => notifiedIncident(host, stored) || !suspects.some(([other]) => other === host),

@@ -1,6 +1,6 @@
 /**
- * Records that a fenced host runs again during its evacuation, and powers it off again (I12). The
- * rules are in `decide/refence.ts` and `decide/recovery/early-return.ts`.
+ * Records that a fenced host runs again during its evacuation, and powers it off again or blocks it
+ * (I12). The rules are in `decide/refence.ts` and `decide/recovery/early-return.ts`.
  *
  * Like any fencing round, each reading and each power-off is revalidated and committed under the
  * lock, and its fence agent runs in a process of its own. If Nova is too slow for the answer that a
@@ -13,15 +13,22 @@ import {
 	needsServiceForPowerOff,
 	newEarlyReturn,
 	powerOffObjection,
+	withBlockResult,
 	withoutSignsOfReturn,
 	withRefenceBegun,
 	withRefenceObjection,
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { mayThisControllerRefence, reasonNotToRefence } from '../decide/refence.ts';
+import { withNonPowerProof } from '../decide/recovery/proof.ts';
+import {
+	addressOfEarlyReturn,
+	mayThisControllerRefence,
+	reasonNotToRefence,
+} from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import { isAnyVmMoving, statusWith } from '../decide/vms/evacuations.ts';
+import { messageOf } from '../errors.ts';
 import type { Lock } from '../lock.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { reasons } from '../messages/reasons.ts';
@@ -33,7 +40,8 @@ import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
-import { putAnnotation, readStored, updateAnnotation } from '../store.ts';
+import { putAnnotation, readStored, updateAnnotation, updateIncident } from '../store.ts';
+import { blockAddress, observeAfterCeph } from './block.ts';
 import { commitIntent } from './commit.ts';
 import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
 import { makeRequestGuard, sendPowerOff, whileLeased } from './fencing-round.ts';
@@ -80,6 +88,40 @@ async function isStillNeeded(
 	);
 }
 
+/**
+ * Blocks the host, if new answers of Masakari, Nova and Ceph and a new observation still allow it.
+ * Returns null once Ceph lists the block, and otherwise the reason why it does not.
+ */
+async function blockReturnedHost(job: FencingJob, committed: Incident, context: Context) {
+	const { host } = job;
+	const { nova } = needsServiceForPowerOff(committed) ? withPatientNova(context) : context;
+	const service = await nova?.readService(committed.name);
+	const status = await readStatus(committed, context);
+	const objection = powerOffObjection(committed, status, service?.ok ? service.value : null);
+	if (objection !== null) return objection;
+	const observed = await observeAfterCeph(context);
+	const { hosts, world } = observed.current;
+	const facts = hosts.get(host);
+	const incident = facts?.incident;
+	const earlyReturn = world.stored.annotations['early-return'][host]?.value;
+	if (!facts || incident?.opened_at !== job.openedAt) return reasons.blockWithdrawn;
+	if (!earlyReturn || !isSameRound(earlyReturn, job)) return reasons.blockWithdrawn;
+	const address = addressOfEarlyReturn(facts, incident, earlyReturn, world);
+	if (address === null || !mayThisControllerRefence(host, world)) return reasons.blockWithdrawn;
+	return blockAddress({ host, address, incident }, observed, context);
+}
+
+/**
+ * Makes the block the incident's proof, which holds while the host runs. It keeps the time of the
+ * first proof: a later one would void the signs that the host runs.
+ */
+const recordBlockAsProof = (job: FencingJob, { uninterruptibleKv, self, clock }: Context) =>
+	updateIncident(uninterruptibleKv, job.host, (incident) => {
+		if (incident.opened_at !== job.openedAt) return incident;
+		const start = { controller: self, now: incident.fencing?.proven_at ?? clock.now() };
+		return withNonPowerProof(incident, 'block', start, powerOffMode);
+	});
+
 /** Runs a committed round, and stores its result unless another round has begun. */
 export async function runRefenceRound(job: FencingJob, context: Context): Promise<void> {
 	const { clock, fence, log, uninterruptibleKv: kv } = context;
@@ -99,6 +141,16 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 		const reading = await whileLeased(context, renew, fence.readPower(host));
 		log('info', journalTexts.powerRead(reading.kind), { host });
 		await record((current) => withRefenceReading(current, reading, clock.now()));
+		return;
+	}
+	if (job.next === 'block') {
+		if (!incident) return;
+		const attempt = blockReturnedHost(job, incident, context).catch(messageOf);
+		const error = await whileLeased(context, renew, attempt);
+		if (error === null) await recordBlockAsProof(job, context);
+		await record((current) => withBlockResult(current, error, clock.now()));
+		if (error === null) log('info', journalTexts.blocked, { host });
+		else log('warn', journalTexts.notBlocked, { host, reason: error });
 		return;
 	}
 	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
@@ -126,7 +178,7 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 }
 
 /**
- * Asks Masakari and Nova before a power-off is committed. `awaitsNova`: only Nova's answer is
+ * Asks Masakari and Nova before a power-off or a block is committed. `awaitsNova`: only Nova's answer is
  * missing, and it may still come.
  */
 async function readObjection({ incident, earlyReturn }: StepOf<'refence'>, context: Context) {
@@ -159,7 +211,7 @@ export async function startRefenceRound(
 	const { host, next } = planned;
 	const [observed, { objection, awaitsNova }] = await Promise.all([
 		observe(context, previous),
-		next === 'off' ? readObjection(planned, context) : { objection: null, awaitsNova: false },
+		next === 'read' ? { objection: null, awaitsNova: false } : readObjection(planned, context),
 	]);
 	const { world, steps } = plan(observed);
 	const step = stepsOf(steps, 'refence').find((other) => other.host === host);

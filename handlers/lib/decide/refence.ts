@@ -5,17 +5,22 @@
  * This cuts the power of a host that is up, so two independent sources must agree: the networks or
  * Nova show it running, and its fence agent reports on. Under the lock, `powerOffObjection` then
  * checks Masakari's and Nova's latest answers.
+ *
+ * With `fencing.block`, a host that cannot be powered off is blocked in Ceph instead (I13). The same
+ * answers and the same orders of an operator forbid that.
  */
 
 import { causeText } from '../messages/hold-causes.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
+import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { majorityDigest } from './host/vote.ts';
+import { blockableAddress } from './recovery/block.ts';
 import { earlyReturnOf, isRunningAgain, mustStayOff } from './recovery/early-return.ts';
 import type { StepOf } from './steps.ts';
 
@@ -28,6 +33,7 @@ export function reasonNotToRefence(
 	incident: Incident,
 	earlyReturn: EarlyReturn,
 	world: World,
+	ignoredGates: readonly GateName[] = [],
 ): string | null {
 	const isStalled = Math.abs(world.now - (incident.notified_at ?? 0)) >= timersMs.maxKeepOff;
 	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
@@ -39,9 +45,34 @@ export function reasonNotToRefence(
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
 	const context = { ...world, states: new Map() };
 	const forbidding = Object.values(gates).filter((gate) => gate.forbidsRefence);
-	const [cause] = forbidding.flatMap((gate) => gate.check(facts, context) ?? []);
+	const [cause] = forbidding
+		.filter((gate) => !ignoredGates.some((name) => gates[name] === gate))
+		.flatMap((gate) => gate.check(facts, context) ?? []);
 	return cause ? causeText(cause) : null;
 }
+
+/**
+ * Returns the address at which a host that has returned early may be blocked, or null. A block needs
+ * no BMC and stops no Consul server, so the reasons that concern only those do not forbid it.
+ */
+export function addressOfEarlyReturn(
+	facts: HostFacts,
+	incident: Incident,
+	earlyReturn: EarlyReturn,
+	world: World,
+): string | null {
+	if (world.settings.fencing.block === undefined) return null;
+	const withoutBmc = { ...earlyReturn, doubt: false, offs: 0 };
+	const reason = reasonNotToRefence(facts, incident, withoutBmc, world, ['power', 'quorum']);
+	return reason === null ? blockableAddress(facts.host, world) : null;
+}
+
+/**
+ * Whether the last round was one of the BMC, and has just failed. So while both fail, the BMC and
+ * Ceph are tried in turns.
+ */
+const hasBmcJustFailed = ({ error, round, block_round, next_try }: EarlyReturn, now: number) =>
+	error !== undefined && block_round !== round && now - next_try <= timersMs.fencingProofLifetime;
 
 /**
  * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
@@ -65,9 +96,14 @@ export function earlyReturnStep(
 	if (!incident || !mustStayOff(incident) || !isRunningAgain(host, incident, world)) return null;
 	const earlyReturn = earlyReturnOf(host, incident, stored);
 	if (earlyReturn === undefined) return { kind: 'record-return', host, incident };
-	if (reasonNotToRefence(facts, incident, earlyReturn, world) !== null) return null;
+	const isLeftOn = reasonNotToRefence(facts, incident, earlyReturn, world) !== null;
+	const isBlockNext =
+		(isLeftOn || hasBmcJustFailed(earlyReturn, now)) &&
+		addressOfEarlyReturn(facts, incident, earlyReturn, world) !== null;
+	if (isLeftOn && !isBlockNext) return null;
 	if (!mayThisControllerRefence(host, world)) return null;
 	if (now < zeroIfFarAhead(earlyReturn.next_try, now)) return 'wait';
+	if (isBlockNext) return { kind: 'refence', host, incident, earlyReturn, next: 'block' };
 	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
 	return { kind: 'refence', host, incident, earlyReturn, next: isOn ? 'off' : 'read' };
 }

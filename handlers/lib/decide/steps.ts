@@ -41,7 +41,7 @@ export type Step =
 			readonly host: string;
 			readonly incident: Incident;
 			readonly earlyReturn: EarlyReturn;
-			readonly next: 'off' | 'read';
+			readonly next: 'off' | 'read' | 'block';
 	  }
 	| { readonly kind: 'close'; readonly host: string; readonly reason: ClosedIncident['reason'] }
 	/** Record in the history that gates held a host until it came back. */

@@ -140,7 +140,12 @@ function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, 
 		return ['hostmonitor is powering it off again.', `if ${name} stays on, cut its power by hand.`];
 	if (state === 'left-on')
 		return ['hostmonitor does not power it off again.', `if virsh lists a VM on ${name}, ${cut}`];
-	const outlook = offs > 0 ? 'hostmonitor has powered it off again.' : 'It is unreachable again.';
+	if (state === 'blocked')
+		return ['hostmonitor has blocked it in Ceph.', `if virsh lists a VM on ${name}, reboot it.`];
+	// A link that flaps looks the same as a host that an operator has switched off.
+	if (offs === 0)
+		return ['It is unreachable now, but may still run.', `unless ${name} is off, ${cut}`];
+	const outlook = 'hostmonitor has powered it off again.';
 	if (ended) return [`${outlook} Its evacuation is over.`, "check its VMs' disks for damage."];
 	return [outlook, `keep ${name} off until its evacuation has ended.`];
 }
@@ -190,10 +195,11 @@ export const evacuationMessages = {
 	'vms-run-twice': ({ name, returned }, { vms }) => {
 		const [outlook, next] = runningAgainParts(name, returned);
 		const reason = returned ? returned.reason : "perhaps fencing.yaml names another host's BMC";
+		const isDown = returned?.state === 'down';
 		const [verb, effect] =
-			returned?.state === 'down'
+			isDown && returned.offs > 0
 				? ['ran during', 'may have run twice']
-				: ['runs despite', 'may be running twice'];
+				: [isDown ? 'ran despite' : 'runs despite', 'may be running twice'];
 		return {
 			summary: `${name} ${verb} its evacuation: ${vmsText(vms || null, effect)}`,
 			evidence: reason ? `Cause: ${reason}` : '',

@@ -84,6 +84,11 @@ const earlyReturnShape = shape.kvValue({
 	next_try: shape.time,
 	/** Why the last attempt failed. */
 	error: shape.optional(shape.text),
+	/** When Nova showed that it has old copies, although it had been powered off again. */
+	copies_at: shape.optional(shape.time),
+	/** The last round that was one in Ceph, and why it set no block. */
+	block_round: shape.optional(shape.count),
+	block_error: shape.optional(shape.text),
 	/** Why Masakari's or Nova's answer forbade the power-off; absent once one is committed. */
 	objection: shape.optional(shape.text),
 	/** When the first and the last of consecutive readings of off were taken while it seemed to run. */

@@ -55,7 +55,7 @@ export type NotifiedHostFacts = AboutHost<{
  * why it is left on, or why the last attempt to power it off failed.
  */
 export interface EarlyReturnFacts {
-	state: 'powering-off' | 'left-on' | 'down';
+	state: 'powering-off' | 'left-on' | 'blocked' | 'down';
 	/** Set if it is down, and Masakari moves no more VMs. */
 	ended?: true;
 	offs: number;

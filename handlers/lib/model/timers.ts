@@ -205,6 +205,8 @@ export const timers = {
 	 * such a cell is expected back, and its hosts are recorded again.
 	 */
 	listedHostsRebuild: 86_400,
+	/** A host that has booted has started nova-compute within this time, which removes its old copies. */
+	computeStart: 300,
 	/**
 	 * The time for one power-off by a device that has just answered a reading. An agent logs in at
 	 * least three times for it, and waits for the power to drop.

@@ -17,7 +17,8 @@ const jobShape = shape.object({
 	 */
 	kind: shape.oneOf('fence', 'refence', 'block', 'force-down'),
 	host: shape.name,
-	next: shape.oneOf('off', 'read'),
+	/** Only a `refence` has `block`. */
+	next: shape.oneOf('off', 'read', 'block'),
 	/** The host's health when the round was committed. Empty for `refence` and `force-down`. */
 	vector: shape.recordOf(healthShape),
 	/** The incident's `opened_at` and the round's number, which identify the commit. */

@@ -69,3 +69,14 @@ test('without fencing, old copies are a page even if KV has lost their evacuatio
 	await cloud.time.runUntil(320);
 	assert.ok(pages.includes('vms-run-twice'));
 });
+
+test('without fencing, old copies are a page even if their nova-compute is dead', async () => {
+	const { cloud, pages } = await startCloud('none');
+	cloud.skipsIdleCycles = false;
+	cloud.networks.cut('n01', 20, 200);
+	cloud.nova.serviceOf('n01').isStarted = false;
+	await cloud.time.runUntil(450);
+	assert.ok(!pages.includes('vms-run-twice'), 'a host that has booted gets time to remove them');
+	await cloud.time.runUntil(700);
+	assert.ok(pages.includes('vms-run-twice'));
+});

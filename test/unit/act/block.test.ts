@@ -398,3 +398,46 @@ test('a missing client lifts a block only if the host is up on the network of th
 	await tryReturn(sandbox);
 	assert.equal(sandbox.cluster.blocked.size, 0);
 });
+
+/** n1 was powered off and reported, and has booted during its evacuation with a dead BMC. */
+async function bootedEarlySandbox(): Promise<CephSandbox> {
+	const sandbox = createCephSandbox();
+	sandbox.bmcs['n1'] = { power: 'on' };
+	sandbox.open().masakari.readNotificationStatus = async () => ({ ok: true, status: 'running' });
+	await sandbox.runCephCycles(10);
+	assert.equal(incidentIn(sandbox)?.masakari_status, 'running');
+	sandbox.onMaintenance.add('n1');
+	sandbox.bmcs['n1'] = { power: 'on', error: 'no answer' };
+	sandbox.hosts = fourHealthyHosts;
+	return sandbox;
+}
+
+test('a host that boots during its evacuation with a dead BMC is blocked, and is said to run', async () => {
+	const sandbox = await bootedEarlySandbox();
+	await runUntil(sandbox, () => sandbox.cluster.blocked.size > 0);
+	const states = decidePipelineFindings(await sandbox.runCephCycles(1)).flatMap(({ why }) =>
+		'returned' in why ? [why.returned?.state] : [],
+	);
+	assert.deepEqual([[...sandbox.cluster.blocked], states], [['n1'], ['blocked']]);
+});
+
+const pause = { version: 1, pauses: { default: overrideOf(900) } };
+const obstaclesToLateBlock: Readonly<Record<string, (sandbox: CephSandbox) => unknown>> = {
+	'it is in maintenance': (sandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf(900)),
+	'a pause begins while Ceph is read': (sandbox) => {
+		sandbox.cluster.onRequest = () => void putInKv(sandbox, 'paused', pause);
+	},
+	'Ceph has a client at an unknown address': ({ cluster }) => cluster.clients.push('router'),
+	'Masakari does not answer': (sandbox) => {
+		sandbox.open().masakari.readNotificationStatus = async () => ({ ok: false, error: '503' });
+	},
+};
+for (const [obstacle, arrange] of Object.entries(obstaclesToLateBlock)) {
+	test(`a host that boots during its evacuation is not blocked if ${obstacle}`, async () => {
+		const sandbox = await bootedEarlySandbox();
+		arrange(sandbox);
+		const current = await sandbox.runCephCycles(12);
+		assert.deepEqual([...sandbox.cluster.blocked], []);
+		assert.ok(criticalCodes(current).includes('vms-run-twice'));
+	});
+}

@@ -1,8 +1,8 @@
 /**
  * Decides when a host is put on Ceph's blocklist, and when that block is lifted. A block ends no VM:
  * it only keeps the old ones from writing. So it is the last resort, for a host that is down on all
- * networks and whose BMC answers no reading. `block-address.ts` decides whether the address is the
- * right one.
+ * networks and whose BMC answers no reading, or one that runs during its evacuation and cannot be
+ * powered off (`decide/refence.ts`). `block-address.ts` decides whether the address is the right one.
  *
  * The annotation `blocked` exists whenever Ceph may have the block. All times are wall ms.
  */
@@ -77,11 +77,17 @@ function isBlockCandidate(facts: HostFacts, world: World): boolean {
  * whatever the heartbeats show: the VMs have lost their disks, and only an evacuation helps them.
  */
 export function addressToBlock(facts: HostFacts, world: World): string | null {
-	const { settings, snapshots, stored, heartbeats, now } = world;
+	const { stored, heartbeats } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
 	const mayRun = world.services?.ok && heartbeats.has(host) && !hasMissedHeartbeats(host, world);
 	if (mayRun && !hasConfirmedBlock(facts, stored)) return null;
+	return blockableAddress(host, world);
+}
+
+/** Returns the host's address on the network of the block, or null if a block of it is unsafe. */
+export function blockableAddress(host: string, world: World): string | null {
+	const { settings, snapshots, stored, now } = world;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
 	const mayBeAnothers =
 		addressChanges(host, world).length > 0 || sharedAddresses(world).has(address ?? '');

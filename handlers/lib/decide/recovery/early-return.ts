@@ -122,15 +122,20 @@ export const needsServiceForPowerOff = (incident: Incident): boolean =>
 /** Returns the early return to commit before a fence agent runs. It blocks others for `leaseMs`. */
 export function withRefenceBegun(
 	earlyReturn: EarlyReturn,
-	next: 'off' | 'read',
+	next: 'off' | 'read' | 'block',
 	now: number,
 	leaseMs: number,
 ): EarlyReturn {
 	// A reading of `on` allows only one power-off.
 	const { on_at: _, ...rest } = earlyReturn;
 	const { objection: __, ...allowed } = rest;
-	const begun = next === 'off' ? { ...allowed, off_at: now } : rest;
-	return { ...begun, round: rest.round + 1, next_try: now + leaseMs };
+	const round = rest.round + 1;
+	const begun = {
+		read: rest,
+		off: { ...allowed, off_at: now },
+		block: { ...allowed, block_round: round },
+	}[next];
+	return { ...begun, round, next_try: now + leaseMs };
 }
 
 /**
@@ -176,6 +181,16 @@ export function withRefenceReading(
 	return now - first >= timersMs.powerOffDetection
 		? { ...rest, doubt: true }
 		: { ...rest, read_off: { first, last: now }, next_try: now + timersMs.firstRetry };
+}
+
+/** Returns the early return with the result of a round in Ceph. `error` is null if it is blocked. */
+export function withBlockResult(
+	earlyReturn: EarlyReturn,
+	error: string | null,
+	now: number,
+): EarlyReturn {
+	const { block_error: _, ...rest } = { ...earlyReturn, next_try: now + timersMs.firstRetry };
+	return error === null ? rest : { ...rest, block_error: shorten(error, 300) };
 }
 
 /** Returns the early return with the result of a power-off. The networks show whether it worked. */

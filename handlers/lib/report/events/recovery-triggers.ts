@@ -2,7 +2,7 @@
 
 import { otherViews } from '../../decide/host/vote.ts';
 import type { Plan } from '../../decide/plan.ts';
-import { earlyReturnOf } from '../../decide/recovery/early-return.ts';
+import { earlyReturnOf, mustStayOff } from '../../decide/recovery/early-return.ts';
 import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
 import { keepsHeartbeats } from '../../decide/recovery/still-in-use.ts';
 import { sentences } from '../../messages/parts.ts';
@@ -55,6 +55,14 @@ const mayFormGroup = (incident: Incident, { incidents }: Stored): boolean =>
 		({ value }) => Math.abs(failureTimeMs(value) - failureTimeMs(incident)) <= timersMs.stormWindow,
 	).length > maxHostsWithOwnVmEvents;
 
+/** Whether a host that was powered off again runs once more, with old copies or an unfinished evacuation. */
+function staysOnAfterRefence(found: Finding, incident: Incident, stored: Stored): boolean {
+	const returned = found.code === 'vms-run-twice' ? found.why.returned : undefined;
+	if (!returned || returned.offs === 0 || returned.reason === null) return false;
+	const hasOldCopies = earlyReturnOf(found.host ?? '', incident, stored)?.copies_at !== undefined;
+	return hasOldCopies || mustStayOff(incident);
+}
+
 function singleTriggers(found: Finding, { stored, settings }: World): EventTrigger[] {
 	const { host, code } = found;
 	const incident = incidentOf(found, stored);
@@ -68,6 +76,11 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	// A crashed host that boots has its management network a moment before its storage network.
 	if (code === 'needs-power-off' && !keepsHeartbeats(incident.vector, settings))
 		return [{ ...trigger, minDurationMs: timersMs.detectionSkew }];
+	// The first page may have said that the host is off again, so one that then stays on needs another.
+	if (staysOnAfterRefence(found, incident, stored)) {
+		const again = triggerOf('recovery-failed', [host, incident.opened_at, code, 'again'], found);
+		return [trigger, { ...trigger, ...again, minDurationMs: timersMs.detectionSkew }];
+	}
 	// No summary: it could say that the host is off, while the alert says that it runs again.
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.

@@ -1,6 +1,7 @@
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { graceStartOf } from '../../decide/host/state.ts';
 import { holdsOn, type Plan } from '../../decide/plan.ts';
+import { hasConfirmedBlock } from '../../decide/recovery/block.ts';
 import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
 import {
 	earlyReturnOf,
@@ -21,7 +22,7 @@ import type {
 	NotifiedHostFacts,
 } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import { type Incident, isEvacuationOver, nonPowerProofOf } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { finding } from './findings.ts';
@@ -68,7 +69,7 @@ export function recoveryFinding(
 export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 	return unacknowledgedEarlyReturns(world).map(({ host, incident, earlyReturn }) => {
 		const facts = hosts.get(host) ?? evaluateHost(host, world);
-		const { offs, error = null, objection = null, next_try } = earlyReturn;
+		const { offs, error = null, objection = null, block_error, next_try } = earlyReturn;
 		// The last allowed power-off may still be under way.
 		const isUnderWay = offs > 0 && error === null && world.now < next_try;
 		const refusal = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
@@ -76,10 +77,19 @@ export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
 		// Another controller may have recorded the return before this one's catalog shows it.
 		const isJustRecorded =
 			offs === 0 && Math.abs(world.now - earlyReturn.at) < timersMs.detectionSkew;
+		const reason = [obstacle ?? error, block_error].filter(Boolean).join('; ') || null;
+		const isBlocked =
+			nonPowerProofOf(incident) === 'block' &&
+			hasConfirmedBlock({ host, incident }, world.stored) &&
+			world.stored.annotations.blocked[host]?.value.listed !== false;
+		const hasEnded = isEvacuationOver(incident) || !(isBlocked || mustStayOff(incident));
+		const running: EarlyReturnFacts = isBlocked
+			? { state: 'blocked', offs, reason: error }
+			: { state: obstacle ? 'left-on' : 'powering-off', offs, reason };
 		const returned: EarlyReturnFacts =
 			isJustRecorded || isRunningAgain(host, incident, world)
-				? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
-				: { state: 'down', offs, reason: null, ...(!mustStayOff(incident) && { ended: true }) };
+				? running
+				: { state: 'down', offs, reason: null, ...(hasEnded && { ended: true }) };
 		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
 	});
 }

@@ -1,4 +1,4 @@
-/** The oracle `two-writers`: a VM has two writers, although a proof is configured. */
+/** The oracle `two-writers`: a VM has two writers although a proof is configured, or no page says so. */
 
 import type { Action } from '#cli/simulator/journal.ts';
 import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
@@ -38,18 +38,24 @@ const isWrongBmcUnnoticeable = (world: World, host: string, at: number) =>
 
 export function watchWriters(world: World, verdicts: Verdicts): void {
 	const { history, nova, hosts, setup } = world;
-	if (setup.fencing === 'none') return;
-	for (const host of hosts) {
+	for (const host of setup.fencing === 'none' ? [] : hosts) {
 		const isExposed = history('running', host).isTrue && !history('blocked', host).isTrue;
 		if (isExposed && world.isEvacuating(host)) countExposure(world, verdicts, host);
 	}
 	for (const vm of nova.vms) if (vm.copies.size > 1) judgeCopies(world, verdicts, vm);
 }
 
-/** Counts for how long a reported host has run while the manual promises another power-off. */
+/** Counts for how long a reported host has run while the manual promises a power-off or a block. */
 function countExposure(world: World, verdicts: Verdicts, host: string): void {
 	const { history, setup, controllers, now } = world;
 	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
+	const canBeBlocked =
+		world.has('block') &&
+		!history('ceph-monitors-away').was(30) &&
+		// Ceph must see each VM at its host's address, and one of them on this host.
+		world.cloud.ceph.clientAddresses.size === 0 &&
+		world.nova.copiesOn(host).length > 0 &&
+		world.nova.canWrite(host);
 	verdicts.countTick(exposureKey(world, host), {
 		'verify-switches-nothing': () => setup.fencing !== 'power-off',
 		'wrong-bmc': () => hasWrongBmc(world, host),
@@ -61,10 +67,12 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			!world.hasQuorum('management') ||
 			wasNovaAway(world, 20) ||
 			history('masakari-away').was(20) ||
-			history('bmc-silent', host).was(20) ||
 			history('bmc-slow', host).isTrue ||
+			// A block follows the first reading that has timed out, or the last power-off.
+			(history('bmc-silent', host).was(20) &&
+				(!canBeBlocked || history('running', host).age < 60)) ||
 			history('bmc-ignores', host).was(120) ||
-			controllers.includes(host),
+			(controllers.includes(host) && !canBeBlocked),
 		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'host-boots-unseen': () =>
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
@@ -78,6 +86,9 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 	});
 }
 
+/** Whether a page says that the danger is over. No field of an event has that. */
+const isPlayedDown = (page: string) => !page.includes('running twice');
+
 function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 	const { history, nova, events, now } = world;
 	const writers = [...vm.copies.keys()].filter((name) => nova.canWrite(name));
@@ -87,13 +98,14 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
 	const isPaged = () =>
 		events.some(
-			({ at, code, hosts }) =>
+			({ at, code, hosts, text }) =>
 				at > reportedAt &&
 				hosts.includes(host) &&
-				(code === 'vms-run-twice' || code === 'block-missing'),
+				((code === 'vms-run-twice' && !isPlayedDown(text)) || code === 'block-missing'),
 		);
 	// `judgeProof` has judged a host that ran when it was reported.
-	if (history('running', host).beganAt < reportedAt - maxProofSeconds) return;
+	const isFenced = world.setup.fencing !== 'none';
+	if (isFenced && history('running', host).beganAt < reportedAt - maxProofSeconds) return;
 	if (verdicts.secondsOf(exposureKey(world, host)) > maxExposureSeconds) {
 		verdicts.judge('two-writers/left-on', `${text}: ${host} was not powered off again`);
 	} else {
@@ -101,6 +113,9 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 			'early-boot-with-a-page': isPaged,
 			acknowledged: () => history('acknowledged', host).was(now - reportedAt),
 			'no-quorum': () => !world.hasQuorum('management'),
+			// Without a proof, only Nova's records tell old copies from a host that has rebooted.
+			'openstack-is-away': () =>
+				!isFenced && (wasNovaAway(world, 20) || history('rabbitmq-away').was(20)),
 			// Then only Nova shows it, by the heartbeats of a host that is forced down.
 			'history-lost-with-kv': () =>
 				history('kv-lost').was(maxSilenceSeconds) ||
