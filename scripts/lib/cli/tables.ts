@@ -33,4 +33,14 @@ export function durationText(ms: number): string {
 	return unit ? `${ms / unit[1]}${unit[0]}` : `${ms}ms`;
 }
 
+/** Formats a duration in at most two units: `45 s`, `12 min`, `3 h 5 min`, `2 d 4 h`. */
+export function compactDurationText(seconds: number): string {
+	if (seconds < 120) return `${seconds} s`;
+	const minutes = Math.round(seconds / 60);
+	if (minutes < 60) return `${minutes} min`;
+	if (minutes < 24 * 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+	const hours = Math.round(minutes / 60);
+	return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
+
 export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);

@@ -10,7 +10,7 @@ import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveHosts } from '../cli/host-arguments.ts';
 import type { Arguments, Options } from '../cli/options.ts';
 import { joinTexts, type Output, type Text, table, toned } from '../cli/output.ts';
-import { jsonText } from '../cli/tables.ts';
+import { compactDurationText, jsonText } from '../cli/tables.ts';
 import { type Outage, type OutageOutcome, outagesIn } from './outages.ts';
 
 const dayMs = 86_400_000;
@@ -39,21 +39,12 @@ export function parseTimeOption(option: string, value: string, now: number): num
 	);
 }
 
-/** Formats a duration in at most two units: `45 s`, `12 min`, `3 h 5 min`, `2 d 4 h`. */
-function compactDurationText(seconds: number): string {
-	if (seconds < 120) return `${seconds} s`;
-	const minutes = Math.round(seconds / 60);
-	if (minutes < 60) return `${minutes} min`;
-	if (minutes < 24 * 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
-	const hours = Math.round(minutes / 60);
-	return `${Math.floor(hours / 24)} d ${hours % 24} h`;
-}
-
 const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, Text>> = {
 	recovering: 'Masakari not notified yet',
 	'not-notified': 'not evacuated',
 	evacuating: 'being evacuated',
 	evacuated: 'evacuated',
+	'vms-stayed': 'back before all its VMs were moved',
 	'evacuation-failed': toned('critical', 'evacuation failed'),
 	'evacuation-stalled': toned('critical', 'evacuation stalled'),
 };

@@ -34,13 +34,17 @@ const heldOf = ({ holds }: CurrentHold): Outage['held'] =>
 
 type OutageRecord = Incident | ClosedIncident | HeldOutage | CurrentHold;
 
-/** What became of the recovery. `recovering` is the time before Masakari is notified. */
+/**
+ * What became of the recovery. `recovering` is the time before Masakari is notified.
+ * `vms-stayed`: all VMs run, and some or all of them on the host itself, which is back.
+ */
 export type OutageOutcome =
 	| 'held'
 	| 'recovering'
 	| 'not-notified'
 	| 'evacuating'
 	| 'evacuated'
+	| 'vms-stayed'
 	| 'evacuation-failed'
 	| 'evacuation-stalled';
 
@@ -68,7 +72,9 @@ export interface Outage {
 		readonly running: number;
 		readonly failed: number;
 		readonly why: readonly string[];
-		/** From the start of the outage until the last of the `running` VMs ran again. */
+		/** How many of the `running` VMs are on the host itself. Absent if none is. */
+		readonly stayed?: number;
+		/** From the start of the outage until the last of the `running` VMs ran again, if all were moved. */
 		readonly running_after_seconds: number | null;
 	} | null;
 	/** `seconds` count from the first event, which may be "last seen up", before the outage. */
@@ -142,7 +148,8 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 				]
 			: [record.notified_at, `notification accepted by Masakari${attemptText} (${uuid})`],
 		[vms?.first_at, 'the first VM is ACTIVE in Nova'],
-		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
+		// That time is of the last move, and the VMs that stayed ran only later.
+		[vms?.last_at, vms ? vmRecoveryText({ ...vms, running: vms.running - (vms.stayed ?? 0) }) : ''],
 		[record.status_at, `evacuation status: ${masakari_status}`],
 		operatorCommandEvent('acknowledged', record.acknowledged),
 		operatorCommandEvent('forgotten', record.forgotten),
@@ -154,6 +161,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
 	if (!('attempt' in record)) return 'held';
 	if (record.state !== 'notified') return 'closed_at' in record ? 'not-notified' : 'recovering';
+	if (record.vms?.stayed && record.vms.running === record.vms.total) return 'vms-stayed';
 	const problem = isFinishedByHand(record) ? 'failed' : recoveryProblem(record, now);
 	if (problem) return `evacuation-${problem}`;
 	return hasMovedAllVms(record) ? 'evacuated' : 'evacuating';
@@ -192,8 +200,9 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 					running: vms.running,
 					failed: vms.failed,
 					why: vms.why,
+					...(vms.stayed && { stayed: vms.stayed }),
 					running_after_seconds:
-						vms.last_at === undefined ? null : secondsBetween(start, vms.last_at),
+						vms.last_at === undefined || vms.stayed ? null : secondsBetween(start, vms.last_at),
 				}
 			: null,
 		timeline: events.map(({ at, text }) => ({
