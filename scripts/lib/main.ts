@@ -35,6 +35,8 @@ import { recover } from './operate/recover.ts';
 import { returnHost } from './operate/return.ts';
 import { shuttingDown } from './operate/shutting-down.ts';
 import { status } from './operate/status.ts';
+import { vms } from './operate/vms/list-command.ts';
+import { restartVms } from './operate/vms/restart-command.ts';
 import { rehearse } from './rehearse/rehearse.ts';
 
 /** Returns the output of `hostmonitor --help`. */
@@ -53,6 +55,8 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 	status: ['list', 'ls', 'state', 'health', 'hosts'],
 	explain: ['why', 'show', 'describe', 'info'],
 	history: ['log', 'logs', 'outages', 'incidents', 'last'],
+	vms: ['instances', 'servers', 'guests'],
+	'restart-vms': ['start-vms'],
 	recover: ['evacuate', 'failover'],
 	return: ['enable', 'restore'],
 	pause: ['stop', 'suspend', 'freeze', 'disable', 'hold'],
@@ -157,7 +161,16 @@ export async function dispatch(
 
 /** All subcommands under the headings of the help. A new one needs its own file and an entry here. */
 const commandGroups = {
-	'On call': { status, explain, history, recover, acknowledge, return: returnHost },
+	'On call': {
+		status,
+		explain,
+		vms,
+		history,
+		recover,
+		'restart-vms': restartVms,
+		acknowledge,
+		return: returnHost,
+	},
 	'Planned work': { maintenance, pause, resume, forget, fence, rotate },
 	'Set-up': { validate, rehearse, events, metrics, protect, installer, import: importCommand },
 	'Called by the installation': { render, tokens, 'shutting-down': shuttingDown },

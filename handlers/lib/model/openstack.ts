@@ -71,6 +71,8 @@ export interface Vm {
 	readonly project?: string;
 	/** It has no image, so it keeps its disk when it is evacuated. */
 	readonly bootsFromVolume?: true;
+	/** The keys of its metadata whose value means true, such as `HA_Enabled`. Absent if none. */
+	readonly trueMetadataKeys?: readonly string[];
 	/** The host of its compute service. Nova shows it only to administrators. */
 	readonly host?: string;
 	/** What Nova is doing to it, such as `powering-on`. Absent if nothing. */

@@ -5,9 +5,12 @@
 
 import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
+import { restartVms } from '#cli/operate/vms/restart-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { openContext } from '#cli/simulator/context.ts';
 import { Process } from '#cli/simulator/process.ts';
+import { Programs } from '#cli/simulator/programs.ts';
 import type { Notification } from '#core/decide/recovery/notification.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
@@ -74,6 +77,34 @@ async function consoleBlock(cloud: Cloud, ...commands: readonly string[][]): Pro
 	return codeBlock('console', transcripts.join('\n\n'));
 }
 
+/**
+ * Shows `vms` and `restart-vms` in a cloud where one host has lost its power and Masakari its
+ * recovery, and another has crashed and booted within its grace period.
+ */
+async function vmExamples(): Promise<Record<string, string>> {
+	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	const { time, nova, engine } = cloud;
+	const programs = new Programs(cloud);
+	[cloud.skipsIdleCycles, nova.resumesVms, engine.waitSeconds] = [true, false, 180];
+	nova.addVm('compute-1');
+	cloud.machine('compute-1').fail('off', failureAt);
+	time.at(operatorAt, () => engine.restart());
+	cloud.machine('compute-2').fail('hung', 1000, 1025);
+	await time.runUntil(1200);
+	const block = async (name: string, command: typeof vms, ...argv: string[]) => {
+		const [{ text }] = await Promise.all([
+			programs.runCommand('control-1', command, argv),
+			time.runUntil(time.seconds + 60),
+		]);
+		return codeBlock('console', `$ hostmonitor ${[name, ...argv].join(' ')}\n${text}`);
+	};
+	return {
+		vms: await block('vms', vms),
+		'restart-vms': await block('restart-vms', restartVms, '--all'),
+		'restart-vms-is-off': await block('restart-vms', restartVms, 'compute-1', '--is-off'),
+	};
+}
+
 /** Shows the hosts that are up and down in the stored snapshot of the storage network. */
 function snapshotBlock({ kv }: Cloud): string {
 	const { entries, index } = kv.readAll();
@@ -91,6 +122,7 @@ async function renderExamples(): Promise<Record<string, string>> {
 	const { cloud: withoutPower } = await cloudAfterFailure(pair);
 	const { notifications } = await cloudAfterFailure(['compute-1']);
 	return {
+		...(await vmExamples()),
 		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
 		'status-storage-switch': await consoleBlock(withoutSwitch, ['status']),
 		'snapshot-storage-switch': snapshotBlock(withoutSwitch),

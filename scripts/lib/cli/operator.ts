@@ -8,6 +8,7 @@ import { InputError, LaterReleaseError, ValueError } from '#core/errors.ts';
 import type { Kv } from '#core/io/consul/kv.ts';
 import { orNullOnError } from '#core/io/failures.ts';
 import { loadMasakariIdentity } from '#core/io/openstack/keystone-client.ts';
+import type { Nova } from '#core/io/openstack/nova-client.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { observeWithMasakari } from '#core/observe.ts';
@@ -19,10 +20,11 @@ import { decodeValue, type KvEntry } from '#core/schema/kv/entry.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { checkWritable, readStoredKeyName, replaceMalformed, updateKey } from '#core/store.ts';
 import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
+import { openOwnNova } from './own-credentials.ts';
 
 /** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */
 export type OperatorContext = Context & {
-	readonly config: Pick<Config, 'kvPrefix' | 'vmDisks'>;
+	readonly config: Pick<Config, 'kvPrefix' | 'vmDisks'> & Partial<Pick<Config, 'capacity'>>;
 	/**
 	 * Identifies this controller's credentials among the answers in the KV key `right-to-notify`.
 	 * Null if they cannot be loaded.
@@ -30,6 +32,8 @@ export type OperatorContext = Context & {
 	readonly requester: string | null;
 	/** Absent in simulations and in-memory tests. */
 	readonly diagnostics?: Diagnostics;
+	/** Logs in with the operator's own credentials. Absent in simulations, where `nova` stands for both. */
+	readonly openOwnNova?: () => Promise<Nova>;
 };
 
 /** Opens the hub's KV, the networks and Masakari in the same way as a check on this controller. */
@@ -45,7 +49,8 @@ export async function openOperatorContext(
 	);
 	// Unusable credentials are reported later, when Masakari is queried.
 	const identity = orNullOnError(() => loadMasakariIdentity(context.config, run.env, run.signal));
-	return { ...context, diagnostics, requester: identity?.digest ?? null };
+	const requester = identity?.digest ?? null;
+	return { ...context, diagnostics, requester, openOwnNova: () => openOwnNova(run) };
 }
 
 /** Observes the world with Masakari, and leaves out the views of controllers that have stopped. */

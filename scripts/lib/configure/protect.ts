@@ -13,7 +13,6 @@ import { request } from '#core/io/http/http.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
-import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-lists.ts';
 import { nameListText } from '#core/messages/text.ts';
@@ -25,6 +24,7 @@ import { valueAt } from '#core/schema/validate.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
+import { loadOwnCloud } from '../cli/own-credentials.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
@@ -68,12 +68,7 @@ interface AdminClient {
 
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
 async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<AdminClient> {
-	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
-		throw new UsageError(
-			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file',
-		);
-	}
-	const { cloud } = loadCloud(undefined, env);
+	const cloud = loadOwnCloud(env);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
 	const { token, urls } = await openKeystoneSession(cloud, requestOptions);

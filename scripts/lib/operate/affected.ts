@@ -1,20 +1,20 @@
 /** Shows the hosts and VMs that an outage affects, for `status`, `explain` and `acknowledge`. */
 
-import { readHostVms } from '#core/act/send-events.ts';
 import { lastOutageStart } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { masakariWaitMsOf, recoveryProblem } from '#core/decide/recovery/problems.ts';
-import { shorten } from '#core/messages/text.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuationOver } from '#core/model/incident.ts';
-import { wasRunning } from '#core/model/vm-list.ts';
+import { isUnread } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 import { readServices } from '#core/observe.ts';
 import { standingProof } from '#core/report/findings/incident-findings.ts';
 import { vmCountOf } from '#core/report/findings/situation.ts';
 import type { OperatorContext } from '../cli/operator.ts';
-import { type Output, section, table } from '../cli/output.ts';
+import { hasText, type Output, section, table } from '../cli/output.ts';
+import { downVmsIn, storedHostVms, withFreshReadings } from './vms/down-vms.ts';
+import { vmName, whyDownText } from './vms/vm-texts.ts';
 
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
@@ -71,25 +71,28 @@ export async function withServices(plan: Plan, { nova }: OperatorContext): Promi
 	return services?.ok ? { ...plan, world: { ...world, services } } : plan;
 }
 
-/** Lists the VMs of a host that do not run again, with Nova's reasons. Empty if there are none. */
+/** `explain` has 40 s for all its requests. */
+const readingLimitSeconds = 10;
+
+/** Lists the VMs of a host that are down, and why. Empty if there are none. */
 export async function readDownVms(
 	host: string,
-	world: Pick<World, 'stored' | 'masakari'>,
-	{ nova }: OperatorContext,
+	world: World,
+	operator: OperatorContext,
 ): Promise<Output> {
-	const vms = await readHostVms(host, true, world, nova);
-	if (vms === null) return `Nova does not list the VMs of ${host}, so some may still be down.`;
-	const { incidents, annotations } = world.stored;
-	const ran = (annotations.before[host] ?? annotations['vm-watch'][host])?.value.running;
-	const rows = vms
-		.filter((vm) => ran?.includes(vm.id) ?? (wasRunning(vm) || vm.status === 'ERROR'))
-		// Nova shows the VMs of a failed host as ACTIVE.
-		.filter(({ status, hasMoved }) => status !== 'ACTIVE' || (!hasMoved && host in incidents))
-		.map(({ name, id, status, fault, hasMoved, bootsFromVolume }) => [
-			shorten(name, 40),
-			id,
-			bootsFromVolume ? 'boots from a volume' : 'boots from an image',
-			shorten(fault ?? (hasMoved || status !== 'ACTIVE' ? status : 'not moved'), 200),
-		]);
-	return section('VMs that are still down:', table(rows));
+	const stored = storedHostVms(world, [host]);
+	const hosts = await withFreshReadings(stored, world, operator, readingLimitSeconds);
+	const [own] = hosts;
+	if (!own || own.isAcknowledged) return [];
+	const rows = downVmsIn(hosts).map((down) => {
+		const { id } = down.vm;
+		const inNova = own.reading?.onHost.find((vm) => vm.id === id) ?? own.reading?.elsewhere.get(id);
+		const disk = inNova?.bootsFromVolume ? 'boots from a volume' : 'boots from an image';
+		return [vmName(down.vm), id, inNova ? disk : '', whyDownText(down, world)];
+	});
+	const source = own.error ? ', by the stored list, because Nova cannot be read' : '';
+	return [
+		section(`VMs that are still down${source}:`, rows.length > 0 ? table(rows) : []),
+		isUnread(own.list) ? `Nova does not list the VMs of ${host}, so some may still be down.` : [],
+	].filter(hasText);
 }

@@ -140,7 +140,9 @@ export async function runExplain(
 		const isHeld = 'holds' in found.why && found.why.holds.length > 0;
 		return findingBlock({ ...found, more: '', details: isHeld ? '' : found.details });
 	});
-	const hasDownVms = findings.some(({ code }) => /^recovery-|^vms-stopped|^died-again/.test(code));
+	const hasDownVms = findings.some(({ code }) =>
+		/^recovery-|^vms-(stopped|down)|^died-again/.test(code),
+	);
 	// The gates above already describe a hold that is in force.
 	const timelines = outages.filter(({ outcome, end }) => outcome !== 'held' || end !== null);
 	const earlierCount = timelines.length - maxTimelines;

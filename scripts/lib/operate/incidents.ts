@@ -34,7 +34,7 @@ import {
 } from '#core/report/checks/pipeline-check.ts';
 import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
-import { incidentKey, readStored, updateAnnotation, updateClosedIncident } from '#core/store.ts';
+import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/store.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
@@ -289,10 +289,12 @@ async function runAcknowledge(
 	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
 	const acknowledged = createOverride(operator, call.env, why);
-	const [stored, now] = [await readStored(operator), acknowledged.at];
+	const world = await observe(operator, { reads: {}, masakari: null });
+	const [{ stored }, now] = [world, acknowledged.at];
 	const host = resolveOneHost(name, hostsInKv(stored));
-	const downVms = await readDownVms(host, { stored, masakari: null }, operator);
-	if (hasText(downVms)) call.printToStderr(downVms);
+	const downVms = await readDownVms(host, world, operator);
+	const hint = `Acknowledged VMs are no longer listed, and restart-vms then leaves them down. To bring them back instead, run: ${fixes.restartVms({ name: host })}`;
+	if (hasText(downVms)) call.printToStderr([downVms, '', hint]);
 	const question = 'This starts no VM. End the alert all the same? [y/N] ';
 	if (hasText(downVms) && !values.yes && (await call.screen?.confirm?.(question)) === false)
 		throw new InputError('Nothing was changed.');
@@ -362,6 +364,7 @@ export const acknowledge = defineCommand({
 			'no longer critical. No VM is moved or started, and the incident stays open until the',
 			'host is back. A fenced host that boots during its evacuation is then no longer powered',
 			'off again. It first lists the VMs that are still down, and on a terminal then asks.',
+			'Those VMs leave the list of `vms`, so run `restart-vms` first if they should run.',
 		],
 	],
 	run: runAcknowledge,

@@ -48,7 +48,7 @@ import { diskLossLines } from './capacity.ts';
  * Returns the networks on which the host is `unknown` to this controller, but up in the snapshot of
  * a network that another controller can read.
  */
-function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[] {
+export function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[] {
 	const otherNetworkErrors = otherViews(world).map(([, { networkErrors }]) => networkErrors);
 	return Object.keys(vector).filter((network) => {
 		const isReadByOthers = otherNetworkErrors.some((errors) => errors[network] === null);

@@ -25,7 +25,8 @@ import { eventCausesOf } from './idle-cycles.ts';
 import type { Process } from './process.ts';
 import type { Controller, Executable } from './scheduler.ts';
 
-type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'>;
+type ProgramConfig = Pick<Config, 'kvPrefix' | 'vmDisks' | 'autoReturnToService'> &
+	Partial<Pick<Config, 'capacity'>>;
 
 /** The check for events still runs this often while it is idle, and while an event waits in a quiet cloud. */
 const [idleEventsSeconds, throttledEventsSeconds] = [200, 35];

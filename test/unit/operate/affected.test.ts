@@ -25,7 +25,7 @@ async function afterFailedEvacuation() {
 }
 
 const downVms =
-	/still down:\n {2}db +id-db .* No valid host\n {2}mail +id-mail .* not moved(\n\n|$)/;
+	/still down:\n {2}db +id-db .* No valid host\n {2}mail +id-mail .* left on the failed host: .*(\n\n|$)/;
 
 test("explain begins with the finding, and names each VM that is down with Nova's reason", async () => {
 	const output = await runOperatorCommand(await afterFailedEvacuation(), 'explain', 'n1');
@@ -71,6 +71,7 @@ for (const [title, answer, options, isAcknowledged] of [
 		);
 		await (isAcknowledged ? result : assert.rejects(result, /Nothing was changed/));
 		assert.match(printed.join('\n'), downVms);
+		assert.match(printed.join('\n'), /run: hostmonitor restart-vms n1$/);
 		assert.equal(incidentIn(sandbox)?.acknowledged !== undefined, isAcknowledged);
 	});
 }

@@ -9,7 +9,7 @@ import * as shape from '../../shape.ts';
 import { parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
 import { anyObject, extraSpecsOf, flavorShape, resourcesOf, uncountedOf } from './flavor.ts';
-import { anything, rowTestOf } from './lenient.ts';
+import { anything, isTrueInMetadata, rowTestOf } from './lenient.ts';
 
 /** A list whose rows are tested one by one. The last id leads to the next page. */
 const rows = shape.listOf(shape.object({ id: uuid }));
@@ -59,7 +59,7 @@ export function placedVmOf(vm: unknown, haMetadataKey: string): PlacedVm | null 
 		...(zone !== undefined && { zone }),
 		hasOwnDisk: vm.image !== '' || (vm.flavor.ephemeral ?? 0) > 0,
 		hasVolumes: (vm['os-extended-volumes:volumes_attached'] ?? []).length > 0,
-		isMarked: /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(vm.metadata[haMetadataKey])),
+		isMarked: isTrueInMetadata(vm.metadata[haMetadataKey]),
 		...(vm.flavor.extra_specs?.['hw:tpm_version'] !== undefined && { hasTpm: true }),
 		...(uncounted.length > 0 && { uncounted }),
 	};

@@ -40,3 +40,7 @@ export function rowTestOf<T>(name: string, shape: Shape<T>) {
 	const validate = compile<T>(name, shape);
 	return <Row>(row: Row): row is Row & T => validate(row).ok;
 }
+
+/** Whether Masakari takes a value of a VM's metadata for true. */
+export const isTrueInMetadata = (value: unknown): boolean =>
+	typeof value !== 'object' && /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(value));

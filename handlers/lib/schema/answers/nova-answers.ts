@@ -15,7 +15,7 @@ import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
 import { valueAt } from '../validate.ts';
-import { anything, rowTestOf, textOrNull } from './lenient.ts';
+import { anything, isTrueInMetadata, rowTestOf, textOrNull } from './lenient.ts';
 
 /** A uuid, or a number before Nova 16 (Pike). */
 const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };
@@ -38,6 +38,7 @@ const vm = shape.object({
 	/** An empty string if it boots from a volume. */
 	image: shape.optional(anything),
 	updated: shape.optional(anything),
+	metadata: shape.optional(anything),
 	'OS-EXT-STS:power_state': shape.optional(anything),
 	'OS-EXT-STS:task_state': shape.optional(anything),
 	'OS-EXT-SRV-ATTR:host': shape.optional(anything),
@@ -99,6 +100,9 @@ function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 	const [host, task] = [textOf(raw['OS-EXT-SRV-ATTR:host']), textOf(raw['OS-EXT-STS:task_state'])];
 	const isShutDown = raw['OS-EXT-STS:power_state'] === shutdownPowerState;
 	const updatedAt = timeOf(raw.updated);
+	const trueMetadataKeys = Object.entries(raw.metadata ?? {}).flatMap(([key, value]) =>
+		isTrueInMetadata(value) ? key : [],
+	);
 	return {
 		id,
 		name: textOf(name) ?? id,
@@ -107,6 +111,7 @@ function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 		...(typeof project === 'string' && project !== '' && { project }),
 		...(resizeStatuses.includes(status ?? '') && isShutDown && { isStoppedInResize: true }),
 		...(image === '' && { bootsFromVolume: true }),
+		...(trueMetadataKeys.length > 0 && { trueMetadataKeys }),
 		...(host && { host }),
 		...(task && { task }),
 		...(updatedAt && { updatedAt }),

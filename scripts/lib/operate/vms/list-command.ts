@@ -1,0 +1,185 @@
+/** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
+
+import { withPatientNova } from '#core/context.ts';
+import { liveViews } from '#core/decide/host/state.ts';
+import { currentSweep } from '#core/decide/vms/sweep.ts';
+import { InputError } from '#core/errors.ts';
+import { countText, nameListText, timeText } from '#core/messages/text.ts';
+import { downVmsOf, isUnread } from '#core/model/vm-list.ts';
+import type { World } from '#core/model/world.ts';
+import { observe, readServices } from '#core/observe.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
+import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import type { Arguments, Options } from '../../cli/options.ts';
+import { type Output, spaced, table } from '../../cli/output.ts';
+import { compactDurationText, jsonText } from '../../cli/tables.ts';
+import {
+	type DownVm,
+	downVmsIn,
+	type HostVms,
+	storedHostVms,
+	withFreshReadings,
+} from './down-vms.ts';
+import { printable, vmName, whyDownText } from './vm-texts.ts';
+
+const readingLimitSeconds = 120;
+
+/** One VM in `vms --json`. Other tools rely on its keys. */
+function describe(down: DownVm, world: World) {
+	const { vm, of } = down;
+	const since = vm.since ?? of.list.at;
+	return {
+		id: vm.id,
+		name: vm.name,
+		project: vm.project ?? null,
+		host: vm.on ?? of.list.name,
+		failed_host: of.facts.host,
+		down_since: timeText(since),
+		down_seconds: Math.max(0, Math.round((world.now - since) / 1000)),
+		state: vm.state,
+		status: vm.status,
+		why: whyDownText(down, world),
+		source: of.reading ? 'nova' : 'stored',
+	};
+}
+
+const namesOf = (hosts: readonly HostVms[]) => nameListText(hosts.map(({ list }) => list.name));
+
+/** Returns each reason why VMs may be down that these lists do not show. */
+export function gapsOf(hosts: readonly HostVms[], world: World): string[] {
+	const open = hosts.filter(({ isAcknowledged }) => !isAcknowledged);
+	const unlisted = open.filter(({ list }) => isUnread(list));
+	const stale = open.filter(({ list, error }) => error && list.vms);
+	const errorOf = ([first]: readonly HostVms[]) =>
+		first?.error ? ` (${printable(first.error)})` : '';
+	return [
+		unlisted.length > 0 &&
+			`Nova has not listed the VMs of ${namesOf(unlisted)} yet${errorOf(unlisted)}, so they may be down.`,
+		stale.length > 0 &&
+			`The VMs of ${namesOf(stale)} cannot be read${errorOf(stale)}. This is their stored list, which may be out of date.`,
+		liveViews(world).length === 0
+			? 'No controller is running its checks, so outages are not recorded.'
+			: currentSweep(world) &&
+				'The controllers could not observe the hosts for a while, and still search for VMs that were stopped meanwhile.',
+	].filter((text) => typeof text === 'string');
+}
+
+export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
+	const hidden = hosts.filter(
+		({ list, isAcknowledged }) => isAcknowledged && (isUnread(list) || downVmsOf(list).length > 0),
+	);
+	return hidden.length > 0
+		? [`The VMs of ${namesOf(hidden)} are acknowledged, and no longer listed.`]
+		: [];
+}
+
+/** Nova is asked once first, so that a Nova that is away costs one timeout, and not one for each host. */
+async function readHosts(stored: readonly HostVms[], world: World, operator: OperatorContext) {
+	const context = withPatientNova(operator);
+	const services = context.nova && (await readServices(context.nova, world));
+	if (services?.ok) {
+		const hosts = await withFreshReadings(stored, world, context, readingLimitSeconds);
+		return { hosts, gaps: gapsOf(hosts, world) };
+	}
+	const gap = services
+		? `Nova cannot be read (${printable(services.error)}). These are the stored lists, which may be out of date.`
+		: 'hostmonitor does not read Nova, because it reaches Masakari without Keystone.';
+	return { hosts: stored, gaps: [gap, ...gapsOf(stored, world)] };
+}
+
+function headline(count: number, isComplete: boolean, hasAcknowledged: boolean): string {
+	const verb = count === 1 ? 'is' : 'are';
+	if (count > 0) return `${isComplete ? '' : 'Listed: '}${countText(count, 'VM')} ${verb} down.`;
+	if (!isComplete) return 'Cannot tell whether VMs are down.';
+	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
+}
+
+function vmTable(vms: readonly ReturnType<typeof describe>[]): Output {
+	const rows = vms.map((vm) => [
+		vmName(vm),
+		printable(vm.project ?? '-'),
+		printable(vm.host),
+		compactDurationText(vm.down_seconds),
+		vm.state,
+		vm.why,
+	]);
+	return rows.length > 0
+		? table([['VM', 'project', 'host', 'for', 'state', 'why'], ...rows], '')
+		: [];
+}
+
+const options = {
+	json: {
+		help: [
+			'print {vms, is_complete, gaps, unlisted_hosts, acknowledged_hosts}. Each VM has its id.',
+			'`is_complete` is false if VMs may be missing or out of date, and `gaps` says why',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
+	const operator = await call.open(call, values);
+	const world = await observe(operator);
+	const names = operands.length > 0 ? resolveHosts(operands, knownHosts(world)) : undefined;
+	// A VM that was evacuated to one of these hosts is on the list of another.
+	const stored = storedHostVms(world).filter(
+		({ facts, list }) =>
+			!names ||
+			names.includes(facts.host) ||
+			downVmsOf(list).some(({ on }) => on && names.includes(on.toLowerCase())),
+	);
+	const { hosts, gaps } = await readHosts(stored, world, operator);
+	const vms = downVmsIn(hosts)
+		.map((down) => describe(down, world))
+		.filter(
+			(vm) => !names || names.includes(vm.failed_host) || names.includes(vm.host.toLowerCase()),
+		);
+	const unreadable = world.stored.unreadable
+		.filter(({ key }) => /^(must-run|vm-watch|before|hosts)\//i.test(key))
+		.map(({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`);
+	const isComplete = gaps.length + unreadable.length === 0;
+	const acknowledged = acknowledgedLines(hosts);
+	const hostsWhere = (matches: (one: HostVms) => boolean) =>
+		hosts.filter(matches).map(({ facts }) => facts.host);
+	const needsOperator = vms.some(({ state }) => state === 'stopped' || state === 'left');
+	const output = values.json
+		? // JSON.stringify leaves DEL and the C1 controls as they are, which terminals obey.
+			jsonText({
+				vms,
+				is_complete: isComplete,
+				gaps,
+				unlisted_hosts: hostsWhere((one) => !one.isAcknowledged && isUnread(one.list)),
+				acknowledged_hosts: hostsWhere((one) => one.isAcknowledged),
+			}).replace(/[\x7f-\x9f]/g, (char) => `\\u00${char.charCodeAt(0).toString(16)}`)
+		: spaced([
+				[headline(vms.length, isComplete, acknowledged.length > 0), gaps, acknowledged],
+				vmTable(vms),
+				needsOperator
+					? `To see which can be brought back, run: hostmonitor restart-vms ${names?.join(' ') ?? '--all'} --dry-run`
+					: [],
+			]);
+	if (unreadable.length === 0) return { output };
+	const message = `these KV values cannot be parsed, and were left out:${unreadable.join('')}`;
+	return { output, error: new InputError(message) };
+}
+
+export const vms = defineCommand({
+	summary: 'list the VMs that are down after a failure, and why',
+	options,
+	operands: { usage: '[HOST...]', offers: 'hosts' },
+	deadlineSeconds: slowDeadlineSeconds,
+	printsData: ({ json }) => json,
+	help: [
+		[
+			'A VM that ran on a host when that failed is listed until Nova shows it running, or until',
+			'it is deleted, stopped by its owner or acknowledged. The command reads Nova, and changes',
+			'nothing. Where Nova does not answer, it shows the stored list and says so.',
+		],
+		[
+			'As with `status`, the exit code is 0 also if VMs are down. If a list in KV cannot be',
+			'parsed, it is named on stderr, and the exit code is 65.',
+		],
+	],
+	run,
+});

@@ -1,0 +1,40 @@
+/** Tests the built `restart-vms` with an operator's OS_* variables, against the stand-in for OpenStack. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runBundle } from '#test/support/bundle.ts';
+import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
+import { openSharedCloud } from './shared-cloud.ts';
+
+test("restart-vms starts a stopped VM only with an administrator's own credentials", async (t) => {
+	const shared = await openSharedCloud();
+	const member = { name: 'bob', password: 'autumn', role: 'member' } as const;
+	const standIn = await startStandIn({
+		hosts: ['compute-1', 'compute-2'],
+		users: [monitorUser, member],
+	});
+	t.after(() => standIn.close());
+	const server = standIn.nova.servers[0] ?? assert.fail();
+	const vms = [{ id: server.id, name: server.name, state: 'stopped', status: 'SHUTOFF' }];
+	const [at, back_at] = [Date.now() - 120_000, Date.now() - 60_000];
+	const config = shared.writeConfig({ masakari: { endpoint: standIn.masakari.url, auth: 'none' } });
+	await shared.run('checks/pipeline', [], config);
+	const list = { version: 1, name: 'compute-1', at, back_at, vms };
+	await shared.kv.put('must-run/compute-1/', JSON.stringify(list));
+	standIn.nova.bootHost('compute-1');
+	const run = async (exitCode: number, env: Readonly<Record<string, string>>) => {
+		const argv = ['restart-vms', 'compute-1', '--config', config];
+		const result = await runBundle('scripts/hostmonitor', argv, '', env);
+		assert.equal(result.exitCode, exitCode, result.all);
+		return result.all;
+	};
+
+	assert.match(await run(64, {}), /Set OS_CLOUD, or source an openrc file/);
+	assert.match(await run(69, { ...standIn.env, OS_PASSWORD: 'wrong' }), /Keystone/);
+	const asMember = { ...standIn.env, OS_USER_ID: member.name, OS_PASSWORD: member.password };
+	assert.match(await run(69, asMember), /your OpenStack credentials lack the right/);
+	assert.equal(server.status, 'SHUTOFF');
+	assert.match(await run(0, standIn.env), /\[1\/1\] vm-1 runs on compute-1\n1 of 1 VM runs again/);
+	assert.equal(server.status, 'ACTIVE');
+	assert.match(await run(0, standIn.env), /No VM is listed as down/);
+});

@@ -1,0 +1,256 @@
+/** On the simulator: `vms` lists the VMs that are down, and `restart-vms` brings them back. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Call, Command } from '#cli/cli/command.ts';
+import { history } from '#cli/operate/history.ts';
+import { acknowledge } from '#cli/operate/incidents.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
+import { restartVms } from '#cli/operate/vms/restart-command.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import { DeadlineError } from '#core/errors.ts';
+import { hostNames } from '#test/simulated/scenarios/scenario.ts';
+import type { Feature, Setup } from '#test/simulated/search/story.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+
+interface Variant {
+	readonly fencing?: Setup['fencing'];
+	readonly features?: readonly Feature[];
+	/** On n01. */
+	readonly vmCount?: number;
+	readonly evacuatesAll?: boolean;
+}
+
+async function startCloud(variant: Variant = {}) {
+	const { fencing = 'power-off', features = [], vmCount = 2, evacuatesAll = true } = variant;
+	const { settings, capacity } = await loadConfigFor({ fencing, features });
+	const cloud = new Cloud(1, hostNames(4), { ...settings, masakariWaitMs: 60_000 });
+	const { time, nova, engine } = cloud;
+	cloud.skipsIdleCycles = true;
+	[nova.resumesVms, engine.waitSeconds] = [false, 60];
+	while (nova.vmsOn('n01').length < vmCount) nova.addVm('n01');
+	const programs = new Programs(cloud, {
+		capacity: { ...capacity, evacuate_all_instances: evacuatesAll },
+	});
+	programs.startChecks(() => {});
+	const until = async (isReached: () => unknown) => {
+		for (const end = time.seconds + 1500; !isReached(); await time.runUntil(time.seconds + 1))
+			assert.ok(time.seconds < end, `not reached: ${isReached}`);
+	};
+	/** `changes` are to the call, such as a terminal. */
+	const run = async (command: Command, args = '', changes: Partial<Call> = {}) => {
+		let [hasEnded, isAnyDown] = [false, false];
+		const recorded = async (call: Call) => {
+			const outcome = await command.run({ ...call, ...changes });
+			isAnyDown = outcome.exit === 1;
+			return outcome;
+		};
+		const argv = args.split(' ').filter(Boolean);
+		const result = programs.runCommand('c1', { run: recorded }, argv).finally(() => {
+			hasEnded = true;
+		});
+		await until(() => hasEnded);
+		assert.deepEqual(cloud.bugs, []);
+		const { ok, text } = await result;
+		return { ok: ok && !isAnyDown, text };
+	};
+	const own = nova.vmsOn('n01');
+	const copies = () => own.map((vm) => vm.copies.size);
+	const wait = (seconds: number) => time.runUntil(time.seconds + seconds);
+	return { cloud, run, until, wait, own, copies };
+}
+
+/** n01 crashes, and is back before it is reported. */
+async function afterReboot(variant?: Variant) {
+	const story = await startCloud({ features: ['long-grace'], fencing: 'none', ...variant });
+	story.cloud.machine('n01').fail('hung', 20, 80);
+	await story.until(() => story.own.every(({ status }) => status === 'SHUTOFF'));
+	return story;
+}
+
+/** n01 crashes, and masakari-engine is restarted during its wait. */
+async function afterEngineRestart(variant?: Variant, prepare?: (cloud: Cloud) => void) {
+	const story = await startCloud(variant);
+	const { cloud } = story;
+	prepare?.(cloud);
+	cloud.machine('n01').fail('hung', 20);
+	await story.until(() => cloud.masakari.rows[0]?.status === 'running');
+	cloud.engine.restart();
+	await story.wait(250);
+	return story;
+}
+
+const onTerminal = (confirm: () => Promise<boolean>): Partial<Call> => ({
+	screen: { terminal: null, showProgress: () => {}, confirm },
+});
+
+test('the VMs of a host that has crashed and booted are listed, and started', async () => {
+	const { run, copies } = await afterReboot();
+	const listed = await run(vms);
+	assert.match(listed.text, /^2 VMs are down\.\n/);
+	assert.match(listed.text, /^vm1 +- +n01 +\d+ (s|min) +stopped +stopped by the failure$/m);
+	assert.equal((await run(vms, 'n02')).text, 'No VM is down.');
+	assert.match((await run(restartVms, 'n01 --dry-run')).text, /start +vm1/);
+	assert.deepEqual(copies(), [0, 0]);
+	const restarted = await run(restartVms, '--all');
+	assert.ok(restarted.ok, restarted.text);
+	assert.deepEqual(copies(), [1, 1]);
+	assert.equal((await run(vms)).text, 'No VM is down.');
+	assert.deepEqual(await run(restartVms, 'n01'), { ok: true, text: 'No VM is listed as down.' });
+});
+
+test('nothing is started if the operator declines, or by a pattern without --yes', async () => {
+	const { run, copies } = await afterReboot();
+	const declines = onTerminal(async () => false);
+	assert.match((await run(restartVms, 'n01', declines)).text, /Nothing was changed\.$/);
+	assert.match((await run(restartVms, 'n0*')).text, /you mean all of these hosts, add --yes$/);
+	assert.deepEqual(copies(), [0, 0]);
+});
+
+test('a VM that its owner stops while the operator reads the plan stays stopped', async () => {
+	const { cloud, run, own, copies } = await afterReboot();
+	const confirm = async () => {
+		cloud.nova.stopVm(own[0] ?? assert.fail());
+		return true;
+	};
+	assert.ok((await run(restartVms, 'n01', onTerminal(confirm))).ok);
+	assert.deepEqual(copies(), [0, 1]);
+});
+
+test('of two runs at once only one works on a host', async () => {
+	const { run, copies } = await afterReboot();
+	const twice: Command = {
+		...restartVms,
+		run: async (call) => (await Promise.all([restartVms.run(call), restartVms.run(call)]))[0],
+	};
+	const { text } = await run(twice, 'n01');
+	assert.match(text, /another restart-vms is working on n01/);
+	assert.equal(text.match(/^Starting vm1/gm)?.length, 1);
+	assert.deepEqual(copies(), [1, 1]);
+});
+
+test('an interrupted run begins no further VM, and the next one goes on', async () => {
+	const { run, wait, copies } = await afterReboot({ vmCount: 7 });
+	const aborter = new AbortController();
+	const printProgress = () => aborter.abort(new DeadlineError('interrupted by SIGINT'));
+	const { ok, text } = await run(restartVms, 'n01', { signal: aborter.signal, printProgress });
+	assert.ok(!ok);
+	assert.match(text, /run the command again/);
+	await wait(10);
+	assert.deepEqual(copies(), [1, 1, 1, 1, 1, 0, 0]);
+	assert.ok((await run(restartVms, 'n01')).ok);
+});
+
+test('credentials that may not start a VM are named as the cause', async () => {
+	const { cloud, run } = await afterReboot();
+	cloud.nova.allowsVmActions = false;
+	const { ok, text } = await run(restartVms, 'n01');
+	assert.ok(!ok);
+	assert.match(text, /credentials lack the right/);
+});
+
+test('acknowledged VMs leave the list', async () => {
+	const { run, wait } = await afterReboot();
+	await wait(60);
+	assert.match((await run(acknowledge, 'n01')).text, /hostmonitor restart-vms n01/);
+	assert.match((await run(vms)).text, /^Only acknowledged VMs may be down\.\n.* n01 /);
+});
+
+test('without Nova, vms shows the stored list, and never says that no VM is down', async () => {
+	const { cloud, run, wait } = await afterReboot();
+	await wait(60);
+	cloud.nova.isAway = true;
+	assert.match((await run(vms)).text, /stored lists.*\n\nVM .*\nvm1 /);
+	assert.match((await run(vms, 'n02')).text, /^Cannot tell whether VMs are down\./);
+	cloud.machine('n02').enter('off');
+	await wait(60);
+	const json = JSON.parse((await run(vms, '--json')).text);
+	assert.deepEqual([json.is_complete, json.unlisted_hosts], [false, ['n02']]);
+	assert.deepEqual([json.vms[0].id, json.vms[0].source], ['vm1', 'stored']);
+});
+
+test('the VMs that a restarted engine has lost are evacuated, and started if they arrive stopped', async () => {
+	const { run, own, copies } = await afterEngineRestart({ vmCount: 7 });
+	Object.assign(own[1] ?? assert.fail(), { status: 'SHUTOFF', stopper: 'nova' });
+	assert.match((await run(vms)).text, /left on the failed host: Masakari's recovery has stalled/);
+	const { ok, text } = await run(restartVms, 'n01');
+	assert.ok(ok, text);
+	assert.match(text, /^n01: 7 VMs are down\. Its BMC reports power off\./);
+	assert.deepEqual(copies(), [1, 1, 1, 1, 1, 1, 1]);
+});
+
+test('no further batch is evacuated once the host has power again', async () => {
+	const { cloud, run, copies } = await afterEngineRestart({ vmCount: 7 });
+	const printProgress = () => cloud.machine('n01').enter('hung');
+	assert.ok(!(await run(restartVms, 'n01', { printProgress })).ok);
+	assert.deepEqual(copies(), [1, 1, 1, 1, 1, 0, 0]);
+});
+
+test('a host whose BMC no longer answers needs --is-off', async () => {
+	const { cloud, run, copies } = await afterEngineRestart();
+	cloud.power.bmcReading = (host) => (host === 'n01' ? 'nothing' : 'on');
+	assert.match((await run(restartVms, 'n01')).text, /not proven off: its BMC cannot be read/);
+	assert.deepEqual(copies(), [0, 0]);
+	assert.ok((await run(restartVms, 'n01 --is-off')).ok);
+	assert.deepEqual(copies(), [1, 1]);
+});
+
+test('a block is a proof only while Ceph has it', async () => {
+	const { cloud, run, copies } = await afterEngineRestart({ features: ['block'] }, ({ power }) => {
+		power.bmcReading = (host) => (host === 'n01' ? 'nothing' : 'on');
+	});
+	assert.match((await run(restartVms, 'n01 --dry-run')).text, /blocked in Ceph\.\n +evacuate/);
+	cloud.ceph.blocked.clear();
+	assert.match((await run(restartVms, 'n01')).text, /not proven off/);
+	assert.deepEqual(copies(), [0, 0]);
+});
+
+test('--is-off is refused for a host that is up', async () => {
+	const { run } = await afterReboot();
+	assert.match((await run(restartVms, 'n01 --is-off')).text, /^n01 is not off: it is up on /);
+});
+
+test('a host that Masakari is not notified of, or still works on, is left alone', async () => {
+	const { cloud, run, until, wait } = await startCloud({ features: ['long-grace'] });
+	cloud.machine('n01').fail('hung', 20);
+	await wait(60);
+	assert.match((await run(restartVms, 'n01')).text, /not been notified.*hostmonitor recover/);
+	await until(() => cloud.masakari.rows[0]?.status === 'running');
+	assert.match((await run(restartVms, 'n01')).text, /Masakari may still move it/);
+	assert.deepEqual(cloud.nova.evacuations, []);
+});
+
+test('a host that is back and forced down has to be returned first', async () => {
+	const { cloud, run, wait, copies } = await afterEngineRestart();
+	cloud.machine('n01').enter('running');
+	cloud.power.ignoringBmcs.add('n01');
+	await wait(200);
+	assert.match((await run(restartVms, 'n01')).text, /First run: hostmonitor return n01/);
+	assert.deepEqual(copies(), [0, 0]);
+});
+
+test('VMs that Masakari would skip are not evacuated, although it has lost the recovery', async () => {
+	const { run, copies } = await afterEngineRestart({ evacuatesAll: false });
+	assert.match((await run(restartVms, 'n01')).text, /skips it on purpose/);
+	assert.deepEqual(copies(), [0, 0]);
+});
+
+test('with vm_disks: ask, a local disk is erased only with --yes', async () => {
+	const { run, own, copies } = await afterEngineRestart({ features: ['local-disks'] });
+	for (const vm of own) vm.hasLocalDisk = true;
+	assert.match((await run(restartVms, 'n01')).text, /losing the data on those disks, add --yes$/);
+	assert.deepEqual(copies(), [0, 0]);
+	assert.ok((await run(restartVms, 'n01 --yes')).ok);
+});
+
+test('VMs are started while Masakari waits, and history does not call that a failed evacuation', async () => {
+	const { cloud, run, until, wait, own } = await startCloud({ fencing: 'none' });
+	cloud.engine.waitSeconds = 900;
+	cloud.machine('n01').fail('hung', 20, 200);
+	await until(() => own.every(({ status }) => status === 'SHUTOFF'));
+	await wait(120);
+	assert.ok((await run(restartVms, 'n01')).ok);
+	await wait(120);
+	assert.match((await run(history)).text, /2 of 2 +back before all its VMs were moved$/m);
+});
