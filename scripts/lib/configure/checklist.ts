@@ -120,7 +120,10 @@ function waitPoint({ config: { declared, settings }, findings }: ChecklistFacts)
 	const { fencing, mode } = settings;
 	const wait = waitMs === 0 ? '0s' : durationText(waitMs);
 	const isShort = waitMs <= serviceDownMs.byDefault;
-	const isRefused = firstOf(findings, 'nova-refuses', 'nova-unreadable');
+	const isRefused = findings.some(
+		({ code, why }) =>
+			code === 'nova-unreadable' || (code === 'nova-refuses' && !why.request.includes('/servers/')),
+	);
 	if (fencing.mode !== 'none' && fencing.forceDown && !isRefused) {
 		if (!isShort) return ok(`${wait}: safe. In mode act, ${option} may be 0`);
 		if (mode === 'act') return ok(`${wait}: safe, because hosts are forced down in Nova`);

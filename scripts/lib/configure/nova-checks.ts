@@ -47,6 +47,34 @@ export async function checkForceDownPermission(
 	return resultWithFindings(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
 }
 
+/**
+ * Checks whether the access rules allow the calls of `start_vms: auto`, on a VM that does not exist.
+ * Nova's policy is not tested, because Nova looks for the VM first. Mode `observe` sends no POST.
+ */
+export async function checkStartPermission(
+	nova: Pick<Nova, 'readStopper' | 'startVm'>,
+	mode: Config['settings']['mode'],
+): Promise<CheckResult> {
+	const { id } = nonexistentService;
+	const results = {
+		'GET /servers/ID/os-instance-actions': await nova.readStopper(id),
+		...(mode === 'act' && {
+			'POST /servers/ID/action': await nova.startVm({ id, status: 'SHUTOFF' }),
+		}),
+	};
+	const findings = Object.entries(results).flatMap(([request, result]) =>
+		result.ok || result.status === 404
+			? []
+			: [finding('nova-refuses', 1, { request, error: result.error })],
+	);
+	if (findings.length > 0) return resultWithFindings(...findings);
+	return passedResult(
+		mode === 'act'
+			? "Nova: the credential's access rules allow hostmonitor to start VMs"
+			: 'Nova: the right to start VMs is not tested in mode observe',
+	);
+}
+
 const maxHostsToQuery = 5;
 
 /**
@@ -79,7 +107,7 @@ export async function checkNova(
 	services: readonly ComputeService[],
 	{ env, signal }: Run,
 ): Promise<CheckResult> {
-	const { fencing, holdsForDisks } = config.settings;
+	const { fencing, holdsForDisks, startsVms, mode } = config.settings;
 	const forcesDown = fencing.mode !== 'none' && fencing.forceDown;
 	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
 	if (!authorize) return emptyResult;
@@ -87,6 +115,7 @@ export async function checkNova(
 	const nova = openNova(authorize, { signal, ...novaLimits });
 	return mergeResults([
 		...(forcesDown ? [await checkForceDownPermission(nova)] : []),
+		...(startsVms ? [await checkStartPermission(nova, mode)] : []),
 		...(holdsForDisks ? [await checkVmList(nova, services)] : []),
 	]);
 }

@@ -4,7 +4,11 @@ import assert from 'node:assert/strict';
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { checkForceDownPermission, checkVmList } from '#cli/configure/nova-checks.ts';
+import {
+	checkForceDownPermission,
+	checkStartPermission,
+	checkVmList,
+} from '#cli/configure/nova-checks.ts';
 import { dispatch } from '#cli/main.ts';
 import { ConfigError } from '#core/errors.ts';
 import {
@@ -242,6 +246,26 @@ for (const [what, read, update, expected] of [
 			expected,
 		);
 		assert.equal(passed.length, expected.length === 0 ? 1 : 0);
+	});
+}
+
+const [actionLog, vmAction] = ['GET /servers/ID/os-instance-actions', 'POST /servers/ID/action'];
+for (const [what, mode, readStatus, startStatus, expected] of [
+	['may start VMs', 'act', 404, 404, []],
+	['was made without start_vms: auto', 'act', 404, 401, [vmAction]],
+	['is from 0.5.0', 'act', 401, 401, [actionLog, vmAction]],
+	['is from 0.5.0, but sends no POST in mode observe', 'observe', 401, null, [actionLog]],
+] as const) {
+	test(`validate --online names what start_vms lacks if the credential ${what}`, async () => {
+		const nova = {
+			readStopper: async () => novaError(readStatus, 'No'),
+			startVm: async () => novaError(startStatus ?? assert.fail('a POST was sent'), 'No'),
+		};
+		const { findings } = await checkStartPermission(nova, mode);
+		assert.deepEqual(
+			findings.map(({ code, why }) => code === 'nova-refuses' && why.request),
+			expected,
+		);
 	});
 }
 
