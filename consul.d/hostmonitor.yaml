@@ -55,6 +55,11 @@ mode: observe
 # docs/capacity.md.
 # room: { evacuate_all_instances: true, ignore_instances_in_error_state: false }
 
+# Who starts the VMs of a host that has crashed, and is back without an evacuation. manual: you run
+# `hostmonitor restart-vms`. auto: hostmonitor starts them. Its credential must then be allowed every
+# action on every VM: see "OpenStack credentials" in docs/requirements.md.
+# start_vms: manual
+
 # How an evacuated host gets VMs again. manual: you run `hostmonitor return`. auto: hostmonitor does
 # that once the host has been back for ten minutes.
 # return_to_service: manual

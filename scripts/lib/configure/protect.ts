@@ -26,32 +26,10 @@ import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arg
 import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
 import { loadOwnCloud } from '../cli/own-credentials.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
+import { accessRules, type CredentialKind, type ServiceUrls } from './access-rules.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
 const changeLine = (text: string) => `${text} [changed]`;
-
-/** Every API call that hostmonitor makes, by service. A `*` stands for one path segment. */
-const apiCalls = {
-	'instance-ha': [
-		'GET /segments',
-		'GET /segments/*/hosts',
-		'PUT /segments/*/hosts/*',
-		'GET /notifications',
-		'GET /notifications/*',
-		'POST /notifications',
-	],
-	compute: [
-		'GET /os-services',
-		'PUT /os-services/*',
-		'GET /os-migrations',
-		'GET /servers/detail',
-		'GET /os-hypervisors/detail',
-		'GET /os-aggregates',
-		'GET /os-server-groups',
-	],
-	placement: ['GET /allocation_candidates'],
-	identity: ['GET /users/*/application_credentials/*'],
-} as const;
 
 /** A dedicated role, which only the policies of Masakari and Nova mention. */
 const dedicatedRole = 'hostmonitor';
@@ -61,7 +39,7 @@ interface AdminClient {
 	/** Whether its users must only read, and report what they would change. */
 	readonly isDryRun: boolean;
 	readonly cloud: CloudConfig;
-	readonly urls: { readonly [service in keyof typeof apiCalls]: string | null };
+	readonly urls: ServiceUrls;
 	readonly read: ReturnType<typeof openGet>;
 	send(method: string, url: string, body?: object): Promise<unknown>;
 }
@@ -102,21 +80,6 @@ async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<Admi
 	};
 }
 
-/**
- * Returns the access rules of the application credential. A service matches the whole request path,
- * so each rule starts with the path of that service's endpoint.
- */
-function accessRules(urls: AdminClient['urls']) {
-	return Object.entries(urls).flatMap(([service, url]) => {
-		if (url === null) return [];
-		const base = new URL(url).pathname.replace(/\/$/, '');
-		return apiCalls[service as keyof typeof apiCalls].map((call) => {
-			const [method, path] = call.split(' ');
-			return { service, method, path: `${base}${path}` };
-		});
-	});
-}
-
 function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: string): string {
 	const { authUrl, region, interface: endpointInterface, endpoint, tls } = cloud;
 	const keys = {
@@ -144,15 +107,26 @@ function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: st
 	].join('\n');
 }
 
+/** Returns the id of the credential in a clouds.yaml, if this command has written that. */
+const credentialIdIn = (text: string) =>
+	/^# Made by `hostmonitor protect`.*?_credential_id: "([\w-]+)"/s.exec(text)?.[1];
+
+/** The kinds of credential that are good enough, the best first. */
+type AcceptedKinds = readonly [CredentialKind, ...CredentialKind[]];
+
 /**
- * Finds or creates the application credential. The id is null if a dry run would have created it.
+ * Finds an application credential of one of these kinds, or creates one of the first. The id is null
+ * if a dry run would have created it.
  *
  * Its name contains a hash of the secret, the role and the access rules. So an existing credential
  * of that name can be reused, and another secret or release never replaces the credential of a
  * running cloud.
  */
-async function ensureCredential({ send, urls, isDryRun }: AdminClient, secret: string) {
-	const access_rules = accessRules(urls);
+async function ensureCredential(
+	{ send, urls, isDryRun }: AdminClient,
+	secret: string,
+	kinds: AcceptedKinds,
+) {
 	const tokenDetails = await send('GET', `${urls.identity}/auth/tokens`);
 	const user = valueAt(tokenDetails, '/token/user/id');
 	const roles = valueAt(tokenDetails, '/token/roles');
@@ -161,36 +135,67 @@ async function ensureCredential({ send, urls, isDryRun }: AdminClient, secret: s
 	const hasDedicatedRole =
 		Array.isArray(roles) && roles.some((granted) => valueAt(granted, '/name') === dedicatedRole);
 	const role = hasDedicatedRole ? dedicatedRole : 'admin';
-	const hash = createHash('sha256').update(JSON.stringify([access_rules, role, secret]));
-	const name = `hostmonitor-${hash.digest('hex').slice(0, 8)}`;
+	const nameOf = (kind: CredentialKind) => {
+		const hash = createHash('sha256').update(
+			JSON.stringify([accessRules(urls, kind), role, secret]),
+		);
+		return `hostmonitor-${hash.digest('hex').slice(0, 8)}`;
+	};
 	const url = `${urls.identity}/users/${user}/application_credentials`;
-	const found = valueAt(await send('GET', `${url}?name=${name}`), '/application_credentials/0/id');
-	if (found !== undefined) return { role, id: String(found), isNew: false };
-	if (isDryRun) return { role, id: null, isNew: true };
-	const credential = { name, secret, roles: [{ name: role }], access_rules };
+	for (const kind of kinds) {
+		const found = valueAt(
+			await send('GET', `${url}?name=${nameOf(kind)}`),
+			'/application_credentials/0/id',
+		);
+		if (found !== undefined) return { role, kind, id: String(found), isNew: false };
+	}
+	const [kind] = kinds;
+	if (isDryRun) return { role, kind, id: null, isNew: true };
+	const access_rules = accessRules(urls, kind);
+	const credential = { name: nameOf(kind), secret, roles: [{ name: role }], access_rules };
 	const created = await send('POST', url, { application_credential: credential });
-	return { role, id: String(valueAt(created, '/application_credential/id')), isNew: true };
+	return { role, kind, id: String(valueAt(created, '/application_credential/id')), isNew: true };
 }
 
 /**
  * Ensures that the credential exists, and writes its clouds.yaml into the keys directory. Returns a
- * line for each change.
+ * line for each change, and for what is left to the operator.
  */
-async function ensureCloudsFile(admin: AdminClient, name: string, keysDirectory: string) {
+async function ensureCloudsFile(
+	admin: AdminClient,
+	name: string,
+	keysDirectory: string,
+	kinds: AcceptedKinds,
+) {
 	const { isDryRun } = admin;
 	const secrets = await loadOrCreateSecrets(keysDirectory, { isDryRun });
-	const secret = secrets.token(tokenPurposes.keystone);
-	const credential = await ensureCredential(admin, secret);
+	const startsVms = kinds[0] === 'starts-vms';
+	// With the same secret, a copy of an earlier clouds.yaml could log in with the further right.
+	const secret = secrets.token(
+		startsVms ? tokenPurposes.keystoneStartingVms : tokenPurposes.keystone,
+	);
+	const credential = await ensureCredential(admin, secret, kinds);
 	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsYamlText(name, admin.cloud, credential.id, secret);
 	if (after && after !== before && !isDryRun) await writeFile(path, after, { mode: 0o600 });
 	const createdLine = changeLine(
-		`made in Keystone: an application credential with the role ${credential.role}`,
+		`made in Keystone: an application credential with the role ${credential.role}${startsVms ? ', which may act on VMs' : ''}`,
 	);
+	const previousId = credentialIdIn(before ?? '');
 	return [
 		...(credential.isNew ? [createdLine] : []),
 		...(credential.isNew || after !== before ? [`written: ${path}`] : []),
+		...(previousId && previousId !== credential.id
+			? [
+					`This does not revoke the previous credential. Once all controllers have the new file, run: openstack application credential delete ${previousId}`,
+				]
+			: []),
+		...(credential.kind === '0.5.0'
+			? [
+					'Kept the credential of an earlier release. It cannot read who has stopped a VM. To replace it, add --renew, or set hostmonitor_renew_credential.',
+				]
+			: []),
 	];
 }
 
@@ -198,7 +203,7 @@ async function ensureCloudsFile(admin: AdminClient, name: string, keysDirectory:
 async function revokeCredential(call: Call, keysDirectory: string, isDryRun: boolean) {
 	const path = join(keysDirectory, 'clouds.yaml');
 	const text = existsSync(path) ? await readFile(path, 'utf8') : '';
-	const id = /^# Made by `hostmonitor protect`.*?_credential_id: "([\w-]+)"/s.exec(text)?.[1];
+	const id = credentialIdIn(text);
 	if (id === undefined) return `Nothing to do: ${path} has no credential that this command made.`;
 	const { send, urls } = await openAdmin(call, isDryRun);
 	const user = valueAt(await send('GET', `${urls.identity}/auth/tokens`), '/token/user/id');
@@ -289,7 +294,13 @@ const options = {
 		help: [
 			'also create a Keystone application credential, with access rules for only the API calls',
 			'that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor installer` copies',
-			'that file to the controllers',
+			'that file to the controllers. Only with start_vms: auto may the credential act on VMs',
+		],
+	},
+	renew: {
+		help: [
+			'with --keys: create a new credential if the existing one is from 0.5.0, and so cannot',
+			'read who has stopped a VM',
 		],
 	},
 	revoke: {
@@ -308,8 +319,9 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 		if (keysDirectory === undefined) throw new UsageError('--keys DIR is missing');
 		return { output: await revokeCredential(call, keysDirectory, isDryRun) };
 	}
+	if (values.renew && keysDirectory === undefined) throw new UsageError('--keys DIR is missing');
 	const hosts = requireHosts(operands);
-	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
+	const { masakari, settings, file } = await loadConfig(configPath(values.config, call.env));
 	if (masakari.auth === 'none') {
 		throw new ConfigError(
 			`${file}: masakari.auth is none, but protect needs Keystone. Set masakari.cloud, or add the hosts to a failover segment yourself`,
@@ -317,8 +329,15 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	}
 	const admin = await openAdmin(call, isDryRun);
 	const changes = await addHostsToSegment(admin, hosts, segment);
+	const kinds: AcceptedKinds = settings.startsVms
+		? ['starts-vms']
+		: values.renew
+			? ['default']
+			: ['default', '0.5.0'];
 	if (keysDirectory !== undefined)
-		changes.push(...(await ensureCloudsFile(admin, masakari.cloud ?? 'monitor', keysDirectory)));
+		changes.push(
+			...(await ensureCloudsFile(admin, masakari.cloud ?? 'monitor', keysDirectory, kinds)),
+		);
 	return {
 		output:
 			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',
@@ -330,8 +349,8 @@ export const protect = defineCommand({
 	summary: 'add hosts to a failover segment, and create a credential',
 	options,
 	operands: { usage: 'HOST...', offers: 'hosts' },
-	usage: ({ segment, keys, 'dry-run': dryRun, revoke }, operands) => [
-		[`[${segment}]`, `[${keys}]`, `[${dryRun}]`, operands],
+	usage: ({ segment, keys, renew, 'dry-run': dryRun, revoke }, operands) => [
+		[`[${segment}]`, `[${keys}]`, `[${renew}]`, `[${dryRun}]`, operands],
 		[revoke, keys, `[${dryRun}]`],
 	],
 	deadlineSeconds: slowDeadlineSeconds,

@@ -31,6 +31,7 @@ export const tokenPurposes = {
 	agentDefault: 'agents default',
 	service: 'service hostmonitor',
 	keystone: 'application credential in Keystone',
+	keystoneStartingVms: 'application credential in Keystone that starts VMs',
 	/** Not a token, but a public fingerprint of the secret. */
 	fingerprint: 'mark of this secret',
 	agent: (host: string) => `agent of ${host}`,

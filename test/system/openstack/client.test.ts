@@ -4,9 +4,11 @@
  */
 
 import assert from 'node:assert/strict';
-import { readdirSync, rmSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
+import { parse } from 'yaml';
 import { loadConfig } from '#core/io/load-config.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openConfiguredAuthorize } from '#core/io/openstack/keystone-client.ts';
@@ -97,8 +99,14 @@ describe('the client of the real Masakari', () => {
 		await openstack.sql('masakari', `delete from hosts where name = '${fresh}'`);
 		const [first] = cloud.controllers;
 		const keys = join(cloud.dir, 'keys');
+		const config = join(first?.dir ?? '', 'protect.yaml');
+		const writeConfig = (settings: object) => {
+			const installed = parse(readFileSync(join(first?.dir ?? '', 'hostmonitor.yaml'), 'utf8'));
+			writeFileSync(config, JSON.stringify({ ...installed, ...settings }));
+		};
+		writeConfig({});
 		const protect = async (...args: readonly string[]) => {
-			const files = ['--config', join(first?.dir ?? '', 'hostmonitor.yaml'), '--keys', keys];
+			const files = ['--config', config, '--keys', keys];
 			const env = { OS_CLIENT_CONFIG_FILE: openstack.cloudsFile, OS_CLOUD: 'admin' };
 			return await runBundle('scripts/hostmonitor', ['protect', ...files, ...args], 'null', env);
 		};
@@ -121,6 +129,39 @@ describe('the client of the real Masakari', () => {
 		const { novaUrl } = openstack;
 		assert.equal(await statusOf(`${novaUrl}/os-services`), 200);
 		assert.equal(await statusOf(`${novaUrl}/flavors`), 401);
+
+		// A call that the rules allow is a 404, because the VM does not exist.
+		const vmUrl = `${novaUrl}/servers/${randomUUID()}`;
+		const statusesOnVm = async (value: string) => {
+			const headers = { 'x-auth-token': value };
+			const replies = {
+				log: await send(`${vmUrl}/os-instance-actions`, { headers }),
+				start: await send(`${vmUrl}/action`, {
+					method: 'POST',
+					headers,
+					body: { 'os-start': null },
+				}),
+				show: await send(vmUrl, { headers }),
+				delete: await send(vmUrl, { method: 'DELETE', headers }),
+			};
+			return Object.fromEntries(
+				Object.entries(replies).map(([call, { status }]) => [call, status]),
+			);
+		};
+		const validate = async () => {
+			const args = ['validate', '--online', '--config', config];
+			return (await runBundle('scripts/hostmonitor', args, 'null', { OS_CLIENT_CONFIG_FILE: file }))
+				.all;
+		};
+		const byDefault = { log: 404, start: 401, show: 401, delete: 401 };
+		assert.deepEqual(await statusesOnVm(token), byDefault);
+		writeConfig({ start_vms: 'auto' });
+		assert.match(await validate(), /Nova refused POST \/servers\/ID\/action/);
+		assert.match((await protect(known)).all, /^made in Keystone: .*, which may act on VMs/);
+		const [startingToken = ''] = await renewTokens(file);
+		assert.deepEqual(await statusesOnVm(startingToken), { ...byDefault, start: 404 });
+		assert.deepEqual(await statusesOnVm(token), byDefault);
+		assert.match(await validate(), /allow hostmonitor to start VMs/);
 
 		assert.match((await protect('--revoke')).all, /^deleted in Keystone: .* \[changed\]$/);
 		assert.match((await protect('--revoke')).all, /^Nothing to do: this user has no /);

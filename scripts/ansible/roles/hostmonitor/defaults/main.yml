@@ -59,6 +59,9 @@ hostmonitor_clouds: ""
 # credential for the controllers, and to add compute hosts to failover segments. The administrator's
 # password is not kept on any host.
 hostmonitor_admin: ""
+# Replaces a credential of 0.5.0, which cannot read who has stopped a VM. With `start_vms: auto` in
+# `hostmonitor_config`, it is replaced anyway.
+hostmonitor_renew_credential: false
 # The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
 hostmonitor_segment: hostmonitor
 # How the controllers reach Masakari: `{ cloud: NAME }`, or `{ endpoint: URL, auth: none }`.

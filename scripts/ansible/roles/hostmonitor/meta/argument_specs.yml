@@ -83,6 +83,11 @@ argument_specs:
           for the controllers, and to add compute hosts to failover segments. The administrator's password is not kept
           on any host.
         type: str
+      hostmonitor_renew_credential:
+        description: "Replaces a credential of 0.5.0, which cannot read who has stopped a VM. With C(start_vms: auto) in
+          C(hostmonitor_config), it is replaced anyway."
+        type: bool
+        default: false
       hostmonitor_segment:
         description: The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
         type: str

@@ -191,6 +191,7 @@ _hostmonitor_protect: |
   [ ! -e clouds.yaml ] || export OS_CLIENT_CONFIG_FILE=clouds.yaml
   {% for segment, hosts in _hostmonitor_compute_facts | groupby('_hostmonitor_own_segment') %}
   hostmonitor protect --config hostmonitor.yaml {{ '--keys keys' if hostmonitor_admin }} --segment {{ segment | quote }} $dry_run \
+    {{ '--renew' if hostmonitor_admin and hostmonitor_renew_credential | bool else '' }} \
     {{ hosts | map(attribute='_hostmonitor_host') | join(' ') }} >&2
   {% endfor %}
 _hostmonitor_compute_facts: "{{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars) }}"

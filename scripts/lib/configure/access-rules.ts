@@ -1,0 +1,59 @@
+/** The access rules of the application credential that `hostmonitor protect` creates. */
+
+const readActionLog = 'GET /servers/*/os-instance-actions';
+/** No rule can tell a start from a rebuild, or from any other action. */
+const actOnVm = 'POST /servers/*/action';
+
+/**
+ * Every API call that hostmonitor makes, by service. A `*` stands for one path segment. A change,
+ * even of the order, changes the credential's name, so that `protect` creates another one.
+ */
+const apiCalls = {
+	'instance-ha': [
+		'GET /segments',
+		'GET /segments/*/hosts',
+		'PUT /segments/*/hosts/*',
+		'GET /notifications',
+		'GET /notifications/*',
+		'POST /notifications',
+	],
+	compute: [
+		'GET /os-services',
+		'PUT /os-services/*',
+		'GET /os-migrations',
+		'GET /servers/detail',
+		'GET /os-hypervisors/detail',
+		'GET /os-aggregates',
+		'GET /os-server-groups',
+		readActionLog,
+		actOnVm,
+	],
+	placement: ['GET /allocation_candidates'],
+	identity: ['GET /users/*/application_credentials/*'],
+} as const;
+
+/** The calls that each kind of credential may not make. */
+const deniedCalls = {
+	'starts-vms': [],
+	default: [actOnVm],
+	/** Compat 0.5.0: such a credential is kept, but never created. */
+	'0.5.0': [readActionLog, actOnVm],
+} satisfies Record<string, string[]>;
+
+export type CredentialKind = keyof typeof deniedCalls;
+export type ServiceUrls = { readonly [service in keyof typeof apiCalls]: string | null };
+
+/** A service matches the whole request path, so each rule starts with the path of its endpoint. */
+export function accessRules(urls: ServiceUrls, kind: CredentialKind) {
+	const denied: readonly string[] = deniedCalls[kind];
+	return Object.entries(urls).flatMap(([service, url]) => {
+		if (url === null) return [];
+		const base = new URL(url).pathname.replace(/\/$/, '');
+		return apiCalls[service as keyof typeof apiCalls]
+			.filter((call) => !denied.includes(call))
+			.map((call) => {
+				const [method, path] = call.split(' ');
+				return { service, method, path: `${base}${path}` };
+			});
+	});
+}
