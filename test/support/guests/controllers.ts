@@ -61,6 +61,7 @@ export interface Controllers {
 	hostmonitor(
 		args: readonly string[],
 		timeoutMs?: number,
+		env?: Readonly<Record<string, string>>,
 	): Promise<{
 		readonly exitCode?: number;
 		readonly stdout: string;
@@ -105,10 +106,10 @@ export async function createControllers(
 	const agents = machines.flatMap((machine) => createAgents(site, machine, 'controller'));
 	let journals: Server[] = [];
 
-	const hostmonitor: Controllers['hostmonitor'] = (args, timeoutMs = 700_000) => {
+	const hostmonitor: Controllers['hostmonitor'] = (args, timeoutMs = 700_000, env = {}) => {
 		const command = ['timeout', `${timeoutMs / 1000}`, node, join(dist, 'scripts/hostmonitor.js')];
 		return execa('env', [...first.enter(), ...command, ...args], {
-			env: { ...machineEnv, CONSUL_BIN: consulPathOf(site) },
+			env: { ...machineEnv, CONSUL_BIN: consulPathOf(site), ...env },
 			...({ extendEnv: false, stdin: 'ignore', all: true, reject: false } as const),
 		});
 	};

@@ -24,13 +24,21 @@ import { type Controllers, createControllers, type Installation } from './contro
 import { buildGuestImage, followGuest, type Guest, isStored } from './guest.ts';
 import { checkout, createMachine, type LabDirs } from './machine.ts';
 
-/** What watches the hosts: hostmonitor with one of four kinds of fencing, or only Consul. */
+/** What watches the hosts: hostmonitor with one of four kinds of fencing, or only Consul. `restarts` is `power-off` with `restartSettings`. */
 export type Monitoring =
 	| 'no-fencing'
 	| 'power-off'
 	| 'power-off-or-block'
 	| 'block-after'
+	| 'restarts'
 	| 'consul-only';
+
+/** A host that hangs has time to boot before it is fenced, and a lost evacuation is noticed soon. */
+export const restartSettings = {
+	start_vms: 'auto',
+	grace_period: '3m',
+	masakari: { cloud: 'monitor', wait: '30s' },
+};
 
 /** A running cloud. */
 export interface Lab {
@@ -85,7 +93,7 @@ function installationFor(
 		name,
 		{ agent: 'fence_ipmilan', options: { ...bmc.options, ipmitool_path: '/usr/bin/ipmitool' } },
 	]);
-	const canBlock = monitoring !== 'power-off';
+	const canBlock = monitoring.includes('block');
 	const fencing = { mode: 'power-off', ...(canBlock && { block: 'storage' }) };
 	// With the controllers, two hosts are a third of those that are monitored.
 	const darkRacks = monitoring === 'block-after' && {
@@ -94,7 +102,7 @@ function installationFor(
 		fencing: { ...fencing, block_after: '5m' },
 	};
 	return {
-		settings: { storm, fencing, ...darkRacks },
+		settings: { storm, fencing, ...darkRacks, ...(monitoring === 'restarts' && restartSettings) },
 		fencingFile: {
 			hosts: Object.fromEntries(entries),
 			...(canBlock && { block: { ...ceph.access, command: '/usr/bin/ceph' } }),

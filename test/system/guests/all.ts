@@ -1,6 +1,7 @@
 /** Runs all stories in one process, so that they share one lab. */
 
 import './power-off.test.ts';
+import './restart.test.ts';
 import './no-fencing.test.ts';
 import './block.test.ts';
 import './dark-rack.test.ts';

@@ -39,7 +39,11 @@ export interface LabGuest extends Pick<Guest, 'untilWrite'> {
 	readDisk(): Promise<DiskReport>;
 	/** Where Nova has it. */
 	readHost(): Promise<string | null>;
+	/** Its status in Nova. */
+	readStatus(): Promise<string>;
 	hardReboot(): Promise<void>;
+	/** Asks Nova to stop it, as its owner would. */
+	stop(): Promise<void>;
 	removeExclusiveLock(): Promise<void>;
 	/** Its disk outlives it, as a multiattach volume does. */
 	delete(): Promise<void>;
@@ -68,6 +72,10 @@ export interface Lab {
 	untilService(status: 'enabled' | 'disabled', state: 'up' | 'down'): Promise<void>;
 	/** Stops Masakari's engine until `during` is over, so that its wait lasts on any machine. */
 	whileMasakariWaits(during: () => Promise<void>): Promise<void>;
+	/** Restarts Masakari's engine once it has disabled the host. */
+	restartMasakariInItsWait(): Promise<void>;
+	/** Ends the notifications that it has lost, as it does by itself after a day. */
+	expireNotifications(): Promise<void>;
 	/** The STOPPED notifications of this story. */
 	countNotifications(): Promise<number>;
 
@@ -79,6 +87,8 @@ export interface Lab {
 	renewForecast(): Promise<void>;
 	/** Runs `hostmonitor return` for long enough to see several heartbeats. Returns whether it succeeded. */
 	tryToReturn(): Promise<boolean>;
-	/** Runs it until it succeeds, and waits until Nova has the host in service. */
+	/** Runs `hostmonitor restart-vms` for the host, as an administrator. It must succeed. */
+	restartVms(): Promise<void>;
+	/** Runs `hostmonitor return` until it succeeds, and waits until Nova has the host in service. */
 	returnToService(host?: LabHost): Promise<void>;
 }

@@ -49,15 +49,16 @@ function openHost({ nets, ceph }: RealCloud, host: ComputeHost): LabHost {
 async function bootGuest(cloud: RealCloud, host: ComputeHost): Promise<LabGuest> {
 	const { nova, ceph, openstack } = cloud;
 	const { id, disk, untilWrite, readDisk } = await cloud.bootGuest(host);
+	const act = async (action: object) =>
+		void (await openstack.rest('POST', `${openstack.novaUrl}/servers/${id}/action`, action));
 	const rbd = async (...args: string[]) => void (await ceph.run('rbd', ...args));
 	return {
 		untilWrite,
 		readDisk,
 		readHost: async () => (await nova.readVm(id)).host,
-		hardReboot: async () => {
-			const url = `${openstack.novaUrl}/servers/${id}/action`;
-			await openstack.rest('POST', url, { reboot: { type: 'HARD' } });
-		},
+		readStatus: async () => (await nova.readVm(id)).status,
+		hardReboot: () => act({ reboot: { type: 'HARD' } }),
+		stop: () => act({ 'os-stop': null }),
 		removeExclusiveLock: () =>
 			rbd('feature', 'disable', disk, 'fast-diff', 'object-map', 'exclusive-lock'),
 		delete: async () => {
@@ -75,12 +76,15 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 	const host = cloud.hosts[storiesBegun++ % cloud.hosts.length] ?? assert.fail();
 	const neighbour = cloud.hosts[storiesBegun % cloud.hosts.length] ?? assert.fail();
 	const named = (one?: LabHost) => (one?.name === neighbour.name ? neighbour : host);
+	const expire = "update notifications set status = 'failed' where status = 'running'";
+	const expireNotifications = async () => void (await openstack.sql('masakari', expire));
 	let isReturned = false;
 	t.after(async () => {
 		await cloud.deleteGuests();
 		for (const { bmc } of cloud.hosts) bmc.resume();
 		// After a story that has failed halfway, so that the next ones have all hosts.
 		if (isReturned) return;
+		await expireNotifications();
 		await host.boot();
 		await cloud.returnToService(host);
 	});
@@ -91,6 +95,10 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 	const countAllNotifications = async () =>
 		(await readStoredNotifications(openstack)).filter(({ event }) => event === 'STOPPED').length;
 	const earlierNotifications = await countAllNotifications();
+	const engine = openstack.service('masakari-engine');
+	const isDisabled = `select 1 from services where host = '${host.name}' and disabled`;
+	const untilDisabled = () =>
+		eventually(async () => (await openstack.sql('nova', isDisabled))[0], { everyMs: 500 });
 	const earlierEvents = controllers.readEvents().length;
 	return {
 		host: openHost(cloud, host),
@@ -107,9 +115,21 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 		slowDownNova: async (delayMs) => t.after(await slowDownNova(openstack.site, delayMs)),
 		untilService: async (status, state) => void (await nova.untilService(host.name, status, state)),
 		whileMasakariWaits: async (during) => {
-			const isDisabled = `select 1 from services where host = '${host.name}' and disabled`;
-			await eventually(async () => (await openstack.sql('nova', isDisabled))[0], { everyMs: 500 });
-			await whilePaused(openstack.service('masakari-engine'), during);
+			await untilDisabled();
+			await whilePaused(engine, during);
+		},
+		restartMasakariInItsWait: async () => {
+			await untilDisabled();
+			await engine.kill();
+			await engine.start();
+		},
+		expireNotifications,
+		restartVms: async () => {
+			const args = ['restart-vms', host.name, '--yes'];
+			const env = { OS_CLIENT_CONFIG_FILE: '/etc/hostmonitor/clouds.yaml', OS_CLOUD: 'admin' };
+			const { exitCode, all } = await controllers.hostmonitor(args, undefined, env);
+			t.diagnostic(all);
+			assert.equal(exitCode, 0, all);
 		},
 		countNotifications: async () => (await countAllNotifications()) - earlierNotifications,
 		untilStored: controllers.until,

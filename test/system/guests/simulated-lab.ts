@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { returnHost } from '#cli/operate/return.ts';
 import { status } from '#cli/operate/status.ts';
+import { restartVms } from '#cli/operate/vms/restart-command.ts';
 import { addressOn } from '#cli/simulator/agent.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
@@ -12,6 +13,7 @@ import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { type DiskRecord, judgeDisk } from '#test/support/guests/disk.ts';
 import { isStored, type Write } from '#test/support/guests/guest.ts';
+import { restartSettings } from '#test/support/guests/lab.ts';
 import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
 
 const [name, neighbour, controller] = ['compute-1', 'compute-2', 'c1'];
@@ -81,10 +83,14 @@ function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost 
 	};
 }
 
+const guestVms = new WeakSet<object>();
+
 /** Each copy of the VM writes once a second, as `guest.s` describes. */
 async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 	const { nova, ceph, time } = cloud;
-	const vm = nova.vmsOn(name)[0] ?? assert.fail();
+	if (nova.vmsOn(name).every((vm) => guestVms.has(vm))) nova.addVm(name);
+	const vm = nova.vmsOn(name).find((other) => !guestVms.has(other)) ?? assert.fail();
+	guestVms.add(vm);
 	const [writes, records]: [Write[], DiskRecord[]] = [[], []];
 	const ids = new Map<object, number>();
 	const write = () => {
@@ -107,7 +113,9 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 		untilWrite,
 		readDisk: async () => judgeDisk(records, writes),
 		readHost: async () => vm.host,
+		readStatus: async () => vm.status,
 		hardReboot: async () => nova.startVm(vm),
+		stop: async () => nova.stopVm(vm),
 		// The simulator's disks have no lock.
 		removeExclusiveLock: async () => {},
 		delete: async () => nova.deleteVm(vm),
@@ -118,13 +126,16 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 export async function openLab(_: TestContext, settings: LabSettings): Promise<Lab> {
 	const { monitoring, masakariWaitSeconds = 0 } = settings;
 	const usesBlockAfter = monitoring === 'block-after';
-	const config = await loadConfigFor({
-		fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
-		features: [
-			...(monitoring.includes('block') ? ['block' as const] : []),
-			...(usesBlockAfter ? ['block-after' as const] : []),
-		],
-	});
+	const config = await loadConfigFor(
+		{
+			fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
+			features: [
+				...(monitoring.includes('block') ? ['block' as const] : []),
+				...(usesBlockAfter ? ['block-after' as const] : []),
+			],
+		},
+		monitoring === 'restarts' ? restartSettings : {},
+	);
 	const seed = Number(process.env['GUEST_SEED'] ?? 1);
 	const hosts = Array.from({ length: usesBlockAfter ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
 	const cloud = new Cloud(seed, hosts, config.settings);
@@ -165,6 +176,20 @@ export async function openLab(_: TestContext, settings: LabSettings): Promise<La
 			engine.isAway = true;
 			await during();
 			engine.isAway = false;
+		},
+		restartMasakariInItsWait: async () => {
+			await until('Masakari disables the host', () => !nova.serviceOf(name).flags.isEnabled);
+			engine.restart();
+		},
+		expireNotifications: async () => {
+			for (const row of masakari.rows) if (row.status === 'running') row.status = 'failed';
+		},
+		restartVms: async () => {
+			const { ok, text } = await finish(
+				cloud,
+				programs.runCommand(controller, restartVms, [name, '--yes']),
+			);
+			assert.ok(ok, text);
 		},
 		countNotifications: async () => masakari.stoppedNotifications.length,
 		untilStored: (what, find) =>

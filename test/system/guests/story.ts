@@ -14,7 +14,7 @@ const { openLab } = await (process.env['LAB'] === 'simulated'
 interface Setting extends LabSettings {
 	/** Runs before the guest is booted. */
 	readonly prepare?: (lab: Lab) => Promise<void>;
-	/** How many hosts fail. Default: 1. */
+	/** How many hosts are reported. Default: 1. */
 	readonly hostCount?: number;
 }
 
@@ -71,7 +71,7 @@ function openStory(t: TestContext, lab: Lab, guest: LabGuest) {
 	};
 }
 
-/** Defines a story. Each host that fails must be reported exactly once (I2), and returned to service. */
+/** Defines a story. A host must be reported at most once (I2), and then be returned to service. */
 export function story(
 	title: string,
 	setting: Setting,
