@@ -207,8 +207,8 @@
 
 - name: stopped-vms-unchecked
   breaks: "A host that is back gets an all-clear although its VMs are stopped."
-  find: "[watchVms(cyclePlan, context), surveyForBlockAfter"
-  replace: "[surveyForBlockAfter"
+  find: "trackVms(cyclePlan, context, 'urgent'),"
+  replace: ""
   test: "stopped VMs are reported if a host reboots within its grace period"
 
 - name: return-enables-first

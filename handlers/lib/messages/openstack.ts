@@ -178,7 +178,9 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'nova-refuses': ({ request }) => ({
 		summary: `Nova refused ${request}`,
-		outlook: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
+		outlook: request.includes('/servers/')
+			? 'start_vms cannot start VMs, so a host that is back with stopped VMs pages.'
+			: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
 		next: `grant the permissions in ${permissions}.`,
 	}),
 };

@@ -64,6 +64,8 @@ export const vmListShape = shape.kvValue({
 	service: shape.optional(serviceReadingShape),
 	/** The first such reading at which nova-compute had a heartbeat. */
 	heard_at: shape.optional(shape.time),
+	/** The evacuations of this outage, also of stopped VMs: their number, and when Nova was seen at work. */
+	moves: shape.optional(shape.object({ count: shape.count, first: shape.time, last: shape.time })),
 	/** When a VM was first seen stopped, and when none was down any more. */
 	stopped_at: shape.optional(shape.time),
 	running_at: shape.optional(shape.time),

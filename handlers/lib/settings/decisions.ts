@@ -182,7 +182,7 @@ export const decisionSettings = section({
 	start_vms: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:
-			'Who starts the VMs of a host that has crashed, and is back without an evacuation. `manual`: you run `hostmonitor restart-vms`. `auto`: hostmonitor starts them, for which its credential needs a further right. It never evacuates a VM.',
+			'Who starts the VMs of a host that has crashed, and is back without an evacuation. `manual`: you run `hostmonitor restart-vms`. `auto`: hostmonitor [starts them](../vms.md#start-vms-automatically), for which its credential needs a further right. It never evacuates a VM.',
 	}),
 	return_to_service: setting(choice('auto', 'manual'), {
 		default: 'manual',

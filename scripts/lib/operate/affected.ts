@@ -2,7 +2,7 @@
 
 import { lastOutageStart } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
-import { masakariWaitMsOf, recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuationOver } from '#core/model/incident.ts';
@@ -18,7 +18,7 @@ import { vmName, whyDownText } from './vms/vm-texts.ts';
 
 function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
-		if (recoveryProblem(incident, plan.world.now, masakariWaitMsOf(host, plan.world)))
+		if (recoveryProblem(incident, plan.world.now, lostAtMs(host, plan.world)))
 			return 'waits for you';
 		const isFinished = isEvacuationOver(incident);
 		return isFinished ? 'waits for its return' : 'Masakari evacuates it';

@@ -12,7 +12,7 @@ import { plan } from '#core/decide/plan.ts';
 import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
-	masakariWaitMsOf,
+	lostAtMs,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
@@ -329,7 +329,7 @@ async function runAcknowledge(
 		if (
 			hasNetworkAlert ||
 			hasReturnedEarly ||
-			recoveryProblem(incident, now, masakariWaitMsOf(host, { ...operator, stored })) ||
+			recoveryProblem(incident, now, lostAtMs(host, { ...operator, stored })) ||
 			// Scripts may acknowledge whatever Masakari calls a failure, although all VMs run.
 			incident.masakari_status === 'failed' ||
 			incident.masakari_status === 'ignored' ||

@@ -111,6 +111,22 @@ test('with masakari.wait, an evacuation that a restarted engine has lost pages w
 	assert.match(events[0]?.text ?? '', /hostmonitor restart-vms n1/);
 });
 
+test('a lost evacuation stays critical after an operator has moved only some of its VMs', async () => {
+	const masakari = { cloud: 'monitor', wait: '180s' };
+	const { cloud, nova, vm, programs, runFor } = await openCloud({ masakari }, 'power-off');
+	nova.addVm('n1');
+	cloud.machine('n1').enter('off');
+	await runFor(60);
+	cloud.engine.restart();
+	await runFor(360);
+	nova.evacuate('n1', [vm]);
+	await runFor(60);
+	const findings = programs.readFindings('c1');
+	await runFor(10);
+	const codes = (await findings)?.flatMap(({ code, level }) => (level === 2 ? code : []));
+	assert.deepEqual([vm.host === 'n1', codes], [false, ['recovery-stalled']]);
+});
+
 test('start_vms starts what a crash has stopped without a page, and not what an owner has', async () => {
 	const { cloud, nova, vm, runFor, reboot, told } = await openCloud(autoStart);
 	nova.addVm('n1');

@@ -26,9 +26,24 @@ const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_00
  */
 const maxFirstMoveMs = 150_000;
 
-/** Returns `masakari.wait` for `recoveryProblem`, unless Nova is moving a VM, which can take long. */
-export function masakariWaitMsOf(host: string, world: Pick<World, 'stored' | 'settings'>) {
-	return hasMovingVm(vmListOf(host, world.stored)) ? undefined : world.settings.masakariWaitMs;
+/** Once it has begun, it moves one VM after the other. Stopping one again can take it 3 min. */
+const maxPauseMs = 300_000;
+
+/** Returns how long after its status `running` Masakari must have begun to move VMs. */
+const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: World['settings']): number =>
+	Math.min(masakariWaitMs + maxFirstMoveMs, maxNoProgressMs);
+
+/**
+ * Returns when a `running` recovery counts as lost by a restart of Masakari's engine, unless Nova
+ * moves a VM before. Moves that began only after it was lost are an operator's, and no progress.
+ */
+export function lostAtMs(host: string, { stored, settings }: Pick<World, 'stored' | 'settings'>) {
+	const { masakari_status, status_at = Infinity, vms } = stored.incidents[host]?.value ?? {};
+	const list = vmListOf(host, stored);
+	if (masakari_status !== 'running' || !vms?.total || !list || hasMovingVm(list)) return Infinity;
+	const beginsBy = status_at + maxTimeToBeginMs(settings);
+	const { first = Infinity, last = 0 } = list.moves ?? {};
+	return last < status_at || first > beginsBy ? beginsBy : last + maxPauseMs;
 }
 
 /**
@@ -49,8 +64,8 @@ export function isFinishedByHand({
 export function isMovedByOperator(incident: Incident, { settings, now }: World): boolean {
 	const { vms, masakari_status, status_at = Infinity } = incident;
 	if (!vms?.last_at || vms.running < vms.total || vms.stayed) return false;
-	const stallMs = Math.min((settings.masakariWaitMs ?? Infinity) + maxFirstMoveMs, maxNoProgressMs);
-	const isLost = masakari_status === 'running' && vms.last_at - status_at >= stallMs;
+	const isLost =
+		masakari_status === 'running' && vms.last_at - status_at >= maxTimeToBeginMs(settings);
 	return (isLost && now - vms.last_at >= maxVmStartMs) || isFinishedByHand(incident);
 }
 
@@ -61,7 +76,7 @@ export function isMovedByOperator(incident: Incident, { settings, now }: World):
 export function recoveryProblem(
 	incident: Incident,
 	now: number,
-	masakariWaitMs = Infinity,
+	lostAt = Infinity,
 ): 'failed' | 'stalled' | null {
 	const {
 		state,
@@ -78,11 +93,9 @@ export function recoveryProblem(
 	}
 	// An engine that was restarted leaves the status at `running` for a day, also if all VMs run.
 	if (vms?.total && vms.running === vms.total) return null;
-	const msSince = (...times: number[]) =>
-		now - Math.max(...times.map((at) => zeroIfFarAhead(at, now)));
-	const hasNotBegun = status === 'running' && !!vms?.total && vms.running + vms.failed === 0;
-	if (hasNotBegun && msSince(status_at) >= masakariWaitMs + maxFirstMoveMs) return 'stalled';
-	const idleMs = msSince(notified_at, vms?.last_at ?? 0);
+	if (now >= lostAt) return 'stalled';
+	const idleMs =
+		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
 	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
 }
 

@@ -18,7 +18,7 @@ import {
 	wasRunning,
 } from '../../model/vm-list.ts';
 import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
-import { isOpenEvacuation } from './evacuations.ts';
+import { isAnyVmMoving, isOpenEvacuation } from './evacuations.ts';
 
 /** What Nova shows of a host and of the VMs on its list. */
 export interface VmReading {
@@ -76,6 +76,17 @@ function heardAt(list: VmList, service: ComputeService, now: number): number | u
 	if (list.back_at === undefined || (!service.isUp && !service.isForcedDown)) return undefined;
 	const hasHeartbeat = list.service !== undefined && isHeartbeat(list.service, readingOf(service));
 	return list.heard_at ?? (hasHeartbeat ? now : undefined);
+}
+
+/** To save writes, a move that goes on is dated anew only after this time. */
+const moveDateStepMs = 30_000;
+
+function movesOf({ moves }: VmList, { evacuations, onHost }: VmReading, now: number) {
+	const count = evacuations.length;
+	const isStillMoving =
+		isAnyVmMoving(evacuations, onHost) && now - (moves?.last ?? 0) >= moveDateStepMs;
+	const hasNews = count > (moves?.count ?? 0) || isStillMoving;
+	return hasNews ? { count, first: moves?.first ?? now, last: now } : moves;
 }
 
 interface Evidence extends Circumstances {
@@ -182,11 +193,13 @@ export function withReading(
 	const evidence = { ...circumstances, list, reading, heardForMs, haveAllStopped };
 	const vms = listed.map((vm) => withEvidence(vm, onHost.get(vm.id), evidence));
 
+	const moves = movesOf(last, reading, now);
 	const hasStopped = stopped_at !== undefined || vms.some(({ state }) => state === 'stopped');
 	return {
 		...list,
 		vms,
 		...(list.back_at && !heard_at && { service: readingOf(reading.service) }),
+		...(moves && { moves }),
 		...(hasStopped && { stopped_at: stopped_at ?? now }),
 		...(!vms.some(isDown) && { running_at: running_at ?? now }),
 	};

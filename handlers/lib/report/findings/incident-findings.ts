@@ -11,7 +11,7 @@ import {
 	unacknowledgedEarlyReturns,
 } from '../../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../../decide/recovery/fencing.ts';
-import { masakariWaitMsOf, recoveryProblem } from '../../decide/recovery/problems.ts';
+import { lostAtMs, recoveryProblem } from '../../decide/recovery/problems.ts';
 import { needsPowerOff } from '../../decide/recovery/still-in-use.ts';
 import { reasonNotToRefence } from '../../decide/refence.ts';
 import { reasons } from '../../messages/reasons.ts';
@@ -34,7 +34,7 @@ interface HostCondition {
 	readonly isBack: boolean;
 	readonly isUp?: boolean;
 	readonly hasReturnedEarly?: boolean;
-	readonly waitMs?: number | undefined;
+	readonly lostAt?: number;
 }
 
 /** Returns the incident's proof, if it still holds. Only a block does for a host that has run since. */
@@ -46,12 +46,12 @@ export function standingProof(incident: Incident, hasRun: boolean): NotifiedHost
 
 export function recoveryFinding(
 	incident: Incident,
-	{ isBack, isUp = isBack, hasReturnedEarly = false, waitMs }: HostCondition,
+	{ isBack, isUp = isBack, hasReturnedEarly = false, lostAt }: HostCondition,
 	now: number,
 ): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
 	const details: NotifiedHostFacts = { name, uuid, status: masakari_status ?? 'accepted', vms };
-	const problem = acknowledged ? null : recoveryProblem(incident, now, waitMs);
+	const problem = acknowledged ? null : recoveryProblem(incident, now, lostAt);
 	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
 	if (isBack) return finding('coming-back', 1, details);
 	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
@@ -128,10 +128,10 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
-		const waitMs = masakariWaitMsOf(host, world);
+		const lostAt = lostAtMs(host, world);
 		return recoveryFinding(
 			incident,
-			{ isBack: mayClose, isUp, hasReturnedEarly, waitMs },
+			{ isBack: mayClose, isUp, hasReturnedEarly, lostAt },
 			world.now,
 		);
 	}

@@ -7,7 +7,7 @@ import { stillSendsHeartbeats } from '../../decide/recovery/compute-service.ts';
 import { unacknowledgedEarlyReturns } from '../../decide/recovery/early-return.ts';
 import {
 	isFinishedByHand,
-	masakariWaitMsOf,
+	lostAtMs,
 	problemsOfReturnedHosts,
 	recoveryProblem,
 } from '../../decide/recovery/problems.ts';
@@ -63,7 +63,7 @@ function stateLabelOf(host: string, incident: Incident, world: World): string {
 	if (hasMovedAllVms(incident) || isFinishedByHand(incident)) return 'finished';
 	return masakari_status === 'ignored'
 		? masakari_status
-		: (recoveryProblem(incident, world.now, masakariWaitMsOf(host, world)) ?? masakari_status);
+		: (recoveryProblem(incident, world.now, lostAtMs(host, world)) ?? masakari_status);
 }
 
 /** Returns a sample for each group and each single host that needs an operator. */

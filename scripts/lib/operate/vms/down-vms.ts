@@ -3,7 +3,7 @@
 import { readVmList } from '#core/act/update-vm-list.ts';
 import type { Context } from '#core/context.ts';
 import { evaluateHost, evaluateHosts } from '#core/decide/host/evaluate.ts';
-import { masakariWaitMsOf, recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { currentVmList } from '#core/decide/vms/lifecycle.ts';
 import type { VmReading } from '#core/decide/vms/states.ts';
 import { isAcknowledged, vmLists } from '#core/model/stored-vm-lists.ts';
@@ -38,7 +38,7 @@ export function masakariProgressOf({ host, incident }: HostFacts, world: World):
 	if (status === 'finished') return status;
 	if (status === 'failed' || status === 'ignored') return 'given-up';
 	// A notification that is `new` or in `error` is taken up as soon as an engine runs.
-	const problem = recoveryProblem(incident, world.now, masakariWaitMsOf(host, world));
+	const problem = recoveryProblem(incident, world.now, lostAtMs(host, world));
 	return status === 'running' && problem === 'stalled' ? 'lost' : 'working';
 }
 
