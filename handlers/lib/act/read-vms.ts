@@ -5,7 +5,7 @@ import { currentEvacuations } from '../decide/vms/evacuations.ts';
 import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/states.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
-import { isUnread, isUnsettled, type ListedVm, type VmList } from '../model/vm-list.ts';
+import { isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe.ts';
 
 /** `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it. */
@@ -59,20 +59,25 @@ async function readElsewhere(
 	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
 }
 
-/** Reads the action logs that could change a VM's state, or that a start depends on. */
+/** More VMs than this are not started at once, so their action logs need not be read again yet. */
+const maxRereadLogs = 16;
+
+/** Reads the action logs that could change a VM's state, and then those that a start depends on. */
 function readStoppers(
 	list: VmList,
-	onHost: readonly Vm[],
-	circumstances: Circumstances,
+	found: readonly Vm[],
+	joining: readonly Vm[],
 	context: ReadContext,
 ): Promise<Map<string, Stopper | null>> {
-	const isOpen = ({ is_stopped_by_nova }: ListedVm) =>
-		!is_stopped_by_nova || context.settings.startsVms;
-	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm) && isOpen(vm));
-	const ids = new Set([...listed, ...newVmsOn(list, onHost, circumstances)].map(({ id }) => id));
-	const stopped = onHost.filter(({ id, status }) => status === 'SHUTOFF' && ids.has(id));
-	const keys = stopped.map(({ id }) => id);
-	return readEach(keys, context.nova.readStopper, context);
+	const stopped = new Set(found.flatMap(({ id, status }) => (status === 'SHUTOFF' ? id : [])));
+	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm) && stopped.has(vm.id));
+	const unknown = [...listed.filter((vm) => !vm.is_stopped_by_nova), ...joining];
+	const toStart = listed
+		.filter((vm) => vm.is_stopped_by_nova && context.settings.startsVms)
+		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
+		.slice(0, maxRereadLogs);
+	const ids = [...unknown, ...toStart].map(({ id }) => id).filter((id) => stopped.has(id));
+	return readEach([...new Set(ids)], context.nova.readStopper, context);
 }
 
 export async function readVms(
@@ -108,10 +113,10 @@ export async function readVms(
 		),
 	]);
 	for (const { id } of onHost.value) wanted.delete(id);
-	const [elsewhere, stoppers] = await Promise.all([
-		readElsewhere([...wanted], evacuations, context),
-		readStoppers(list, onHost.value, circumstances, context),
-	]);
+	const elsewhere = await readElsewhere([...wanted], evacuations, context);
+	const located = [...onHost.value, ...[...elsewhere.values()].filter((vm) => vm !== null)];
+	const joining = newVmsOn(list, onHost.value, circumstances);
+	const stoppers = await readStoppers(list, located, joining, context);
 	// Nova also lists nothing if it has lost the host's cell since its first answer.
 	const isEmpty = isFirstReading && onHost.value.length === 0;
 	if (isEmpty || [...elsewhere.values()].includes(null)) {

@@ -6,6 +6,7 @@
 import type { Context } from '../context.ts';
 import { nameInNova } from '../decide/gates/disks.ts';
 import { storedHeartbeats } from '../decide/host/heartbeats.ts';
+import { mayHaveBeenListed } from '../decide/host/listed-by-nova.ts';
 import { rekeyMasakariHosts } from '../decide/network/host-match.ts';
 import { canStartOn, vmsToStart, withStartsBegun } from '../decide/vms/auto-start.ts';
 import { isReadFrequently, type ListToRead } from '../decide/vms/lifecycle.ts';
@@ -56,7 +57,9 @@ export async function readVmList(
 	if (reading.ok) return { list: withReading(last, reading.value, circumstances), reading };
 	// A Nova that has never answered may be one that the controllers cannot reach at all.
 	const isFinal =
-		['refused', 'unlisted'].includes(reading.reason) || !storedHeartbeats(world.stored);
+		reading.reason === 'refused' ||
+		(reading.reason === 'unlisted' && !mayHaveBeenListed(host, world)) ||
+		!storedHeartbeats(world.stored);
 	return { list: isUnread(last) && isFinal ? { ...last, is_unlistable: true } : last, reading };
 }
 

@@ -4,7 +4,8 @@ import { liftBlock } from '../act/block.ts';
 import { refreshPermissionIfDue } from '../act/permission.ts';
 import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
-import { sweepForStoppedVms, trackVms } from '../act/track-vms.ts';
+import { sweepForStoppedVms } from '../act/sweep-vms.ts';
+import { trackVms } from '../act/track-vms.ts';
 import { type Context, withPatientNova } from '../context.ts';
 import { type Plan, plan } from '../decide/plan.ts';
 import { stepsOf } from '../decide/steps.ts';
@@ -47,16 +48,17 @@ async function readNotificationStatuses(
 
 /** Steps that wait for Nova are given up after this time, which leaves the check time to end. */
 const maxStepsMs = 35_000;
-/** The sweep for stopped VMs begins no further page after this time. */
-const maxSweepSeconds = 15;
+/** No further batch of requests about VMs begins after this time. */
+const maxVmSeconds = 15;
 
 /** Lifts the blocks that the cycles could not because Nova is slow, and reads all lists of VMs. */
 async function takeStepsPatiently(current: Plan, patient: Context): Promise<void> {
 	const { world, steps } = current;
+	const forVms = { ...patient, latestRequestStart: patient.clock.uptime() + maxVmSeconds };
 	const work = [
 		...stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, world.stored, patient)),
-		trackVms(current, patient, 'all'),
-		sweepForStoppedVms(world, { ...patient, latestRequestStart: world.uptime + maxSweepSeconds }),
+		trackVms(current, forVms, 'all'),
+		sweepForStoppedVms(world, forVms),
 	];
 	let stop = () => {};
 	const timeout = new Promise<void>((resolve) => {

@@ -13,6 +13,7 @@ const objectionTexts: Readonly<Record<StartObjection, string>> = {
 	blocked: 'the host is blocked in Ceph',
 	evacuating: 'Masakari may still evacuate them',
 	'forced-down': 'Nova has the host forced down',
+	'old-copies': 'another host may run old copies of evacuated VMs',
 	'crashed-again': 'the host has crashed again within an hour of their last start',
 	'cause-unknown': 'Nova does not show that a failure has stopped them',
 	'tries-used-up': 'three tries have failed',

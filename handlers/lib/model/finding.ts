@@ -71,6 +71,7 @@ export type StartObjection =
 	| 'blocked'
 	| 'evacuating'
 	| 'forced-down'
+	| 'old-copies'
 	| 'crashed-again'
 	| 'cause-unknown'
 	| 'tries-used-up';

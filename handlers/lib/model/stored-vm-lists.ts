@@ -99,7 +99,8 @@ export function vmListOf(host: string, stored: Stored): VmList | undefined {
 	const isWatchLater = ofWatch && ofWatch.at > (ofBaseline?.back_at ?? Infinity);
 	const old = isWatchLater ? ofWatch : (ofBaseline ?? ofWatch);
 	const isOfLaterOutage = own && old && old.at > (own.back_at ?? own.at + timersMs.stormWindow);
-	if (!own || (old && (isOfLaterOutage || !own.vms))) return old;
+	const isOfSameOutage = own && (old?.back_at ?? Infinity) >= own.at;
+	if (!own || (old && (isOfLaterOutage || (isOfSameOutage && !own.vms)))) return old;
 	const acknowledged = watch?.acknowledged;
 	return acknowledged && acknowledged.at > own.at ? { ...own, acknowledged } : own;
 }

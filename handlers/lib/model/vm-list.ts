@@ -53,10 +53,12 @@ export const vmListShape = shape.kvValue({
 	vms: shape.optional(shape.listOf(listedVmShape)),
 	/** `vms` has only those of an earlier outage so far. */
 	is_partial: shape.optional(shape.boolean),
-	/** Nova has refused to list them, or has no such host. */
+	/** Nova has refused to list them, or has never had this host. */
 	is_unlistable: shape.optional(shape.boolean),
 	/** The host has been up before they were listed, so those that have stopped since this time count. */
 	stopped_after: shape.optional(shape.time),
+	/** No controller has seen the outage, and its only sign may be a guest that has shut itself down. */
+	is_doubtful: shape.optional(shape.boolean),
 	/** When the host was seen up again, without an open incident. */
 	back_at: shape.optional(shape.time),
 	/** The last of the frequent readings after that, and the host's compute service then. */
@@ -81,7 +83,7 @@ export const vmSweepShape = shape.kvValue({
 	/** When the observation gap began, and since when a stop may be due to it. */
 	at: shape.time,
 	stopped_after: shape.time,
-	/** When the search ends. Absent until Nova has a host up. */
+	/** When the search ends. Absent while Nova has no host up, or does not answer. */
 	until: shape.optional(shape.time),
 	/** The last VM of the last page that was read. */
 	marker: shape.optional(shape.name),

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { acknowledge } from '#cli/operate/incidents.ts';
 import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
@@ -88,6 +89,39 @@ for (const allowsVmActions of [true, false]) {
 		assert.deepEqual(alarms, [['vms-stopped', ['n1', 'n2', 'n3'], !allowsVmActions]]);
 	});
 }
+
+test('an acknowledged alarm does not return when the failed evacuation outlasts its list', async () => {
+	const { programs, runFor, reboot, told } = await openCloud();
+	await reboot(['n1'], 120);
+	await runFor(150);
+	void programs.runCommand('c1', acknowledge, ['n1', '--yes']);
+	await runFor(1500);
+	assert.deepEqual(told(), ['critical vms-stopped', 'info host-back']);
+});
+
+test('a host that reboots while its cell is down pages once the cell is back', async () => {
+	const { nova, runFor, reboot, told } = await openCloud({ grace_period: '110s' });
+	nova.hostsInDownCell.add('n1');
+	await reboot(['n1'], 40);
+	await runFor(1200);
+	nova.hostsInDownCell.clear();
+	await runFor(90);
+	assert.equal(told().at(-1), 'critical vms-stopped');
+	assert.ok(!told().includes('info host-back'));
+});
+
+test('a second power cut of the site pages, although start_vms has mended the first', async () => {
+	const { cloud, nova, runFor, reboot, told } = await openCloud(autoStart);
+	const statusesAfterPowerCut = async () => {
+		await reboot([...hosts, ...cloud.controllers.map(({ name }) => name)], 300);
+		await runFor(420);
+		return [...new Set(nova.vms.map(({ status }) => status))];
+	};
+	assert.deepEqual(await statusesAfterPowerCut(), ['ACTIVE']);
+	assert.ok(told().every((event) => event.startsWith('info')));
+	assert.deepEqual(await statusesAfterPowerCut(), ['SHUTOFF']);
+	assert.equal(told().at(-1), 'critical vms-stopped');
+});
 
 test('a host that is back without its nova-compute pages after ten minutes', async () => {
 	const { cloud, nova, runFor, reboot, told } = await openCloud({ grace_period: '110s' });
@@ -192,7 +226,7 @@ for (const [obstacle, settings, arrange] of obstacles) {
 		void arrange(opened);
 		await opened.runFor(10);
 		await opened.reboot(['n1'], 40);
-		await opened.runFor(300);
+		await opened.runFor(420);
 		assert.deepEqual([opened.vm.status, opened.told().at(-1)], ['SHUTOFF', 'critical vms-stopped']);
 	});
 }

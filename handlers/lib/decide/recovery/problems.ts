@@ -126,10 +126,10 @@ type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
  */
 function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored']): boolean {
 	const list = vmListOf(host, stored);
-	if (!list || isUnread(list)) return false;
+	if (!list?.vms?.length || isUnread(list) || hasMovingVm(list)) return false;
 	const { closed_at, status_at = 0 } = record;
 	const hadProblem = status_at <= closed_at && recoveryProblem(record, closed_at) !== null;
-	return !hadProblem && downVmsOf(list).some(({ state }) => state !== 'moving');
+	return !hadProblem || downVmsOf(list).length === 0;
 }
 
 /** Returns the recoveries of hosts that are back, if they have a problem that is not acknowledged. */

@@ -3,17 +3,30 @@
  * It starts a VM only where Nova has it, and evacuates none.
  */
 
+import type { EarlyReturn } from '../../model/annotations.ts';
 import type { StartObjection } from '../../model/finding.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
+import type { Entry } from '../../model/kv.ts';
 import type { ComputeService } from '../../model/openstack.ts';
-import { isAcknowledged, recoveryOf } from '../../model/stored-vm-lists.ts';
+import { isAcknowledged, recoveryOf, recoverySince } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isHitByFailure, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { type HostFacts, pausesInForce, type World } from '../../model/world.ts';
+import { type HostFacts, pausesInForce, type Stored, type World } from '../../model/world.ts';
 
 const maxTries = 3;
 /** VMs that all boot at once would overload their host and its storage. */
 const maxStartsAtOnce = 10;
+
+/** Whether an alarm says that an evacuated host has run again. Its VMs may have moved to any host. */
+function mayAnyHostRunOldCopies(stored: Stored): boolean {
+	const { annotations } = stored;
+	const isOpen = ([host, { value }]: readonly [string, Entry<EarlyReturn>]) =>
+		!value.acknowledged && !recoverySince(value.opened_at, host, stored)?.record.served_at;
+	return (
+		Object.keys(annotations['old-copies']).length > 0 ||
+		Object.entries(annotations['early-return']).some(isOpen)
+	);
+}
 
 function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObjection | null {
 	const { host, vector, maintenance, incident } = facts;
@@ -27,6 +40,7 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
 	if (record?.nova && !record.served_at) return 'forced-down';
+	if (mayAnyHostRunOldCopies(stored)) return 'old-copies';
 	// One of those VMs may be what crashes the host.
 	const { at, started_at = -Infinity } = list;
 	return started_at < at && at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;

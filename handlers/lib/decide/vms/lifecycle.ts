@@ -9,6 +9,7 @@ import {
 	downVmsOn,
 	isAcknowledged,
 	mayHaveDownVms,
+	recoveryOf,
 	recoverySince,
 	vmListOf,
 	vmLists,
@@ -159,6 +160,8 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const { back_at, running_at = 0, started_at = 0 } = list;
 	if (back_at === undefined || stored.incidents[host] || stored.annotations.blocked[host])
 		return true;
+	const record = recoveryOf(host, list, stored)?.record;
+	if (record?.state === 'notified' && !isEvacuationOver(record)) return true;
 	// Only a VM that is known to be down is waited for without a limit.
 	const mayChange = isUnread(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (

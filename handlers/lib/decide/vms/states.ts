@@ -121,12 +121,13 @@ function judgeRunning(last: ListedVm, isOnHost: boolean, evidence: Evidence): Ju
 
 function judgeStopped(last: ListedVm, isOnHost: boolean, evidence: Evidence): Judgement {
 	const { list, reading, recovery, heardForMs, haveAllStopped, now } = evidence;
-	if (!isOnHost) return { state: 'stopped' };
 	const stopper = reading.stoppers.get(last.id);
+	if (!isOnHost) return { state: stopper === 'user' ? 'stopped-by-owner' : 'stopped' };
 	// A guest that shuts itself down is also stopped by Nova, so a late stop is taken for that.
 	const isLate = last.state === 'running' && heardForMs >= anyStopCountsMs && !haveAllStopped;
 	if (stopper === 'user' || isLate) return { state: 'stopped-by-owner' };
-	const cause = (stopper === 'nova' || last.is_stopped_by_nova) && { is_stopped_by_nova: true };
+	const isByNova = (stopper === 'nova' && !list.is_doubtful) || last.is_stopped_by_nova;
+	const cause = isByNova && { is_stopped_by_nova: true };
 	if (list.back_at === undefined && recovery !== 'none') return { state: 'left', ...cause };
 	const isJustTried = Math.abs(now - (last.tried_at ?? -Infinity)) < timersMs.vmStart;
 	return { state: isJustTried ? 'starting' : 'stopped', ...cause };

@@ -7,10 +7,11 @@
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
+import { isUnread, type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { liveViews, ownView } from '../host/state.ts';
+import { isReadFrequently } from './lifecycle.ts';
 
 /** The annotation's name in place of a host's. */
 export const sweepKey = 'nova';
@@ -21,7 +22,8 @@ const maxHeadStartMs = 900_000;
 export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefined =>
 	stored.annotations['vm-sweep'][sweepKey]?.value;
 
-export const isSweepOver = ({ until = Infinity }: VmSweep, now: number): boolean => now >= until;
+export const isSweepOver = ({ at, until }: VmSweep, now: number): boolean =>
+	now >= (until ?? at + timersMs.followAfterReturn);
 
 /** Returns this controller's last gap on the hub, unless enough others have observed the hosts then. */
 function sharedGap(world: World) {
@@ -47,35 +49,54 @@ export function currentSweep(world: World): VmSweep | undefined {
 	return { version: 1, at, stopped_after: Math.max(0, at - (gap.began > 0 ? 0 : maxHeadStartMs)) };
 }
 
-/** Returns the sweep after Nova had a host up. It lasts for as long as it finds further hosts. */
-export function withSweepProgress(
-	{ marker: _, ...sweep }: VmSweep,
-	{ marker, hasFoundHost }: { readonly marker?: string; readonly hasFoundHost: boolean },
-	now: number,
-): VmSweep {
-	const until = (!hasFoundHost && sweep.until) || now + timersMs.lastPowerStateSync;
-	return { ...sweep, until, ...(marker && { marker }) };
+/** What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. */
+export type SweepProgress =
+	| { readonly kind: 'unanswered' | 'refused' }
+	| { readonly kind: 'read'; readonly marker?: string | undefined; readonly hasFoundHost: boolean };
+
+/** Returns the sweep after a run. It lasts for as long as it finds further hosts, or cannot tell. */
+export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: number): VmSweep {
+	// Nova refuses the marker of a VM that no longer exists, so a failed run starts over.
+	const { marker: _, until, ...sweep } = last;
+	const later = now + timersMs.lastPowerStateSync;
+	if (progress.kind !== 'read')
+		return progress.kind === 'refused' ? { ...sweep, until: until ?? later } : sweep;
+	const { marker, hasFoundHost } = progress;
+	return { ...sweep, until: (!hasFoundHost && until) || later, ...(marker && { marker }) };
 }
 
-/** Whether a host with newly stopped VMs is healthy, and has no list that covers the gap. */
-export function mayHaveBootedUnseen(
-	host: string,
-	{ stopped_after }: VmSweep,
-	world: World,
-): boolean {
+/**
+ * Returns since when a stop on the host is not accounted for. Null if the host is not healthy, or if
+ * its list still follows its VMs.
+ */
+export function unaccountedSince(host: string, sweep: VmSweep, world: World): number | null {
 	const list = vmListOf(host, world.stored);
-	const lastActiveAt = list && Math.max(list.back_at ?? Infinity, list.running_at ?? Infinity);
+	if (list && (list.back_at === undefined || isUnread(list) || isReadFrequently(list))) return null;
 	const { verdict, incident, maintenance } = evaluateHost(host, world);
-	return (lastActiveAt ?? 0) < stopped_after && verdict === 'none' && !incident && !maintenance;
+	if (verdict !== 'none' || incident || maintenance) return null;
+	const { back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
+	return Math.max(sweep.stopped_after, back_at, checked_at, running_at);
 }
 
 /** Returns the list of such a host, or null if one of its VMs has been running all along. */
 export function listOfUnseenOutage(
-	name: string,
+	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: number },
 	onHost: readonly Vm[],
-	{ at, stopped_after }: VmSweep,
-	now: number,
+	sweep: VmSweep,
+	{ stored, now }: World,
 ): VmList | null {
-	const hasSurvivor = onHost.some((vm) => wasRunning(vm) && (vm.updatedAt ?? 0) < stopped_after);
-	return hasSurvivor ? null : { version: 1, name, at, stopped_after, back_at: now };
+	const isChanged = ({ updatedAt = 0 }: Vm) => updatedAt >= since;
+	if (onHost.some((vm) => wasRunning(vm) && !isChanged(vm))) return null;
+	const haveControllersBooted = sweep.stopped_after < sweep.at;
+	const isDoubtful = !haveControllersBooted && onHost.filter(isChanged).length < 2;
+	const { started_at } = vmListOf(host, stored) ?? {};
+	return {
+		version: 1,
+		name,
+		at: Math.max(sweep.at, Math.min(since + 1, now)),
+		stopped_after: since,
+		back_at: now,
+		...(isDoubtful && { is_doubtful: true }),
+		...(started_at && { started_at }),
+	};
 }

@@ -66,7 +66,7 @@ export interface Nova {
 	 * time. `marker` is the id of the last VM of the previous page.
 	 */
 	readStoppedVms(sinceMs: number, marker?: string): Promise<NovaResult<readonly Vm[]>>;
-	/** Reads who has stopped a VM; null if it was started since. The credentials of 0.5.0 get a 401. */
+	/** Reads who has stopped a VM; null if it was started since, or an evacuation has. The credentials of 0.5.0 get a 401. */
 	readStopper(id: string): Promise<NovaResult<Stopper | null>>;
 	/** Starts a VM on its host. One that is not `SHUTOFF` needs a hard reboot for that. */
 	startVm(vm: Pick<Vm, 'id' | 'status'>): Promise<NovaResult<null>>;

@@ -56,10 +56,15 @@ function isPlanned(vms: readonly ListedVm[], outage: Outage): boolean {
 function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 	const { facts, list, record, world } = outage;
 	const objection = world.settings.startsVms && startObjection(facts, list, world);
-	const isStarting =
-		objection === null && msSince(world, list.stopped_at, list.started_at) < maxStartPauseMs;
 	const mayBeOwners = ({ status, on, is_stopped_by_nova }: ListedVm) =>
 		status === 'SHUTOFF' && !on && !is_stopped_by_nova;
+	// The next reading may get the action logs that this one lacked.
+	const awaitsLogs =
+		objection === 'cause-unknown' &&
+		stopped.every((vm) => vm.status === 'SHUTOFF' && !vm.on && isHitByFailure(vm, list));
+	const isStarting =
+		(objection === null || awaitsLogs) &&
+		msSince(world, list.stopped_at, list.started_at) < maxStartPauseMs;
 	return finding('vms-stopped', isStarting || isPlanned(stopped, outage) ? 1 : 2, {
 		name: list.name,
 		forced_down: isStillForcedDown(record),
@@ -67,7 +72,7 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 		since: downSinceMs(stopped, list),
 		...(stopped.some(mayBeOwners) && { maybe: true }),
 		...(isStarting && { starting: true }),
-		...(objection && { not_started: objection }),
+		...(objection && !isStarting && { not_started: objection }),
 	});
 }
 

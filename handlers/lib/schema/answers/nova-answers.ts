@@ -123,7 +123,7 @@ export const parseVms: Parse<Vm[]> = (value, key) => parseVmList(value, key).ser
 
 /**
  * `GET /servers/ID/os-instance-actions`, which has the newest first. Null unless the last change of
- * the VM's power was a stop. nova-compute stops a VM without a user.
+ * the VM's power was a stop, other than that of an evacuation. nova-compute stops a VM without a user.
  */
 export const parseStopper: Parse<Stopper | null> = (value, key) => {
 	// A start that has failed leaves the VM stopped by whoever had stopped it.
@@ -134,6 +134,10 @@ export const parseStopper: Parse<Stopper | null> = (value, key) => {
 		({ action }) => action === 'stop' || startingActions.includes(action ?? ''),
 	);
 	if (log[index]?.action !== 'stop') return null;
+	// Masakari stops a VM that it has moved under the same user, which is not the VM's owner.
+	const [{ user_id: stoppedBy }, ...earlier] = [log[index], ...log.slice(index + 1)];
+	const move = earlier.find(({ action }) => !['lock', 'unlock'].includes(action ?? ''));
+	if (stoppedBy !== null && move?.action === 'evacuate' && move.user_id === stoppedBy) return null;
 	// nova-compute also stops a VM again that it finds running after its owner's stop.
 	for (const { action, user_id } of log.slice(index)) {
 		if (action !== 'stop') break;

@@ -193,6 +193,7 @@ test('stopped VMs are read in pages, from a time in UTC', async (t) => {
 });
 
 const byOwner = (action: string) => ({ action, user_id: 'ann', message: null });
+const byMasakari = (action: string) => ({ ...byOwner(action), user_id: 'masakari' });
 const failed = (action: string) => ({ ...byOwner(action), message: 'Error' });
 const novasStop = { action: 'stop', user_id: null, message: null };
 for (const [what, newestFirst, expected] of [
@@ -209,6 +210,8 @@ for (const [what, newestFirst, expected] of [
 		[novasStop, byOwner('start'), byOwner('stop')],
 		'nova',
 	],
+	["Masakari's evacuation and stop", [byMasakari('stop'), byMasakari('evacuate')], null],
+	["an evacuation and an owner's stop", [byOwner('stop'), byMasakari('evacuate')], 'user'],
 	['no action', [], null],
 ] as const) {
 	test(`after ${what}, the stopper is ${expected}`, async (t) => {

@@ -1,0 +1,93 @@
+/** Searches Nova for hosts that have booted while no controller observed them. */
+
+import type { Context } from '../context.ts';
+import { evaluateHost } from '../decide/host/evaluate.ts';
+import { hostsOfConsul, rekeyByHost } from '../decide/network/host-match.ts';
+import {
+	currentSweep,
+	listOfUnseenOutage,
+	type SweepProgress,
+	storedSweep,
+	sweepKey,
+	unaccountedSince,
+	withSweepProgress,
+} from '../decide/vms/sweep.ts';
+import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../io/openstack/nova-client.ts';
+import { hostIdOf } from '../model/names.ts';
+import type { Vm } from '../model/openstack.ts';
+import type { VmSweep } from '../model/vm-list.ts';
+import { isSameJson, type World } from '../model/world.ts';
+import { failureReasonOf } from '../observe.ts';
+import { putAnnotation } from '../store.ts';
+import { updateVmList } from './update-vm-list.ts';
+
+type SweepContext = Context & { readonly nova: Nova };
+
+const maxHostsAtOnce = 8;
+
+/** Returns the monitored hosts with a stopped VM that none of our lists accounts for. */
+function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
+	const lastStops = new Map<string, { name: string; at: number }>();
+	for (const { host: name, status, updatedAt: at = 0 } of vms)
+		if (name && status === 'SHUTOFF' && at > (lastStops.get(hostIdOf(name))?.at ?? 0))
+			lastStops.set(hostIdOf(name), { name, at });
+	const monitored = hostsOfConsul(world);
+	return [...rekeyByHost(lastStops, monitored)].flatMap(([host, { name, at }]) => {
+		const since = monitored.has(host) ? unaccountedSince(host, sweep, world) : null;
+		return since !== null && at >= since ? [{ host, name, since }] : [];
+	});
+}
+
+/** Gives a list to each host of these VMs that has booted. Returns whether any has, or may have. */
+async function listBootedHosts(
+	vms: readonly Vm[],
+	sweep: VmSweep,
+	world: World,
+	context: SweepContext,
+): Promise<boolean> {
+	const suspects = suspectsAmong(vms, sweep, world);
+	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
+		const onHost = await context.nova.readVms(suspect.name);
+		const list = onHost.ok && listOfUnseenOutage(suspect, onHost.value, sweep, world);
+		if (list)
+			await updateVmList({ facts: evaluateHost(suspect.host, world), list }, world, context);
+		return list !== null;
+	};
+	let hasFound = false;
+	while (suspects.length > 0) {
+		if (context.clock.uptime() > context.latestRequestStart) return true;
+		const found = await Promise.all(suspects.splice(0, maxHostsAtOnce).map(listIfBooted));
+		hasFound ||= found.includes(true);
+	}
+	return hasFound;
+}
+
+const progressAfter = (failure: NovaFailure): SweepProgress => ({
+	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
+});
+
+async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
+	const { nova, clock } = context;
+	const services = await nova.readServices();
+	if (!services.ok) return progressAfter(services);
+	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
+	let [marker, hasFoundHost] = [sweep.marker, false];
+	do {
+		const page = await nova.readStoppedVms(sweep.stopped_after, marker);
+		if (!page.ok) return progressAfter(page);
+		if (await listBootedHosts(page.value, sweep, world, context)) hasFoundHost = true;
+		marker = page.value.length === stoppedVmsPerPage ? page.value.at(-1)?.id : undefined;
+	} while (marker && clock.uptime() <= context.latestRequestStart);
+	return { kind: 'read', marker, hasFoundHost } as const;
+}
+
+/** Goes on with the search after an observation gap, for as many pages as the time allows. */
+export async function sweepForStoppedVms(world: World, context: Context): Promise<void> {
+	const { nova } = context;
+	const sweep = nova && currentSweep(world);
+	if (!nova || !sweep) return;
+	const progress = await readPages(sweep, world, { ...context, nova });
+	const next = withSweepProgress(sweep, progress, world.now);
+	if (!isSameJson(next, storedSweep(world)))
+		await putAnnotation(context, world.stored, 'vm-sweep', sweepKey, next);
+}
