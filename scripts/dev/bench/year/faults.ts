@@ -199,12 +199,19 @@ export const assumptions = [
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	'Assumed: in half of the faults of a switch that carries the management network, the BMCs are behind it.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
-	'Assumed: a host that reboots starts its VMs again.',
+	'Each host has one VM, with its disk in Ceph. A host that reboots does not resume it, as the manual advises.',
+	"Masakari waits its default 180 s under every rule. A guest's boot and Ceph's lock are left out.",
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
 ];
 
-/** A dead host that is not reported within this time has waited for an operator. */
+/**
+ * An operator has all VMs running this long after a page. A dead host that is not reported within
+ * this time has waited for an operator.
+ */
 export const operatorSeconds = 900;
+
+/** Without a page, the owners' complaints get their VMs repaired after this time. */
+export const unpagedSeconds = 3600;
 
 /** One fault in an otherwise healthy cloud. Times are seconds since the start of its simulation. */
 export interface Sample {
@@ -212,6 +219,7 @@ export interface Sample {
 	/** How many faults of a year it stands for. */
 	readonly weight: number;
 	readonly startsAt: number;
+	/** By then the monitor has decided. The simulation goes on while the VMs' fate is open. */
 	readonly endsAt: number;
 	readonly outages: readonly Outage[];
 	readonly cutNetworks: readonly string[];
@@ -219,7 +227,7 @@ export interface Sample {
 	readonly pollPhase: number;
 }
 
-/** Returns how long to simulate a fault, so that its outcome is decided. */
+/** Returns how long to simulate a fault, so that the monitor has decided. */
 function secondsToSimulate(outages: readonly Outage[]): number {
 	const isSingleHost = outages.length === 1 && outages.every(({ node }) => hosts.includes(node));
 	const secondsFor = ({ cause, seconds }: Outage) => {

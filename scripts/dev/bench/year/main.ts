@@ -17,6 +17,7 @@ import {
 	networks,
 	operatorSeconds,
 	type Sample,
+	unpagedSeconds,
 	type Wiring,
 } from './faults.ts';
 import { type Polling, simulateHostmonitor, simulateUpstream } from './simulate.ts';
@@ -25,6 +26,7 @@ import {
 	type Outcome,
 	type Result,
 	shortOutageSeconds,
+	type Tally,
 	tally,
 } from './tally.ts';
 
@@ -34,7 +36,11 @@ type Row = { readonly name: string } & (
 	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
 );
 
-const [fencing, confirm] = ['fencing: { mode: power-off }', 'confirm: 15s'];
+const [fencing, confirm, startVms] = [
+	'fencing: { mode: power-off }',
+	'confirm: 15s',
+	'start_vms: auto',
+];
 
 const rows: readonly Row[] = [
 	{ name: 'upstream-60x1', kind: 'upstream', polling: { intervalSeconds: 60, sampleCount: 1 } },
@@ -56,6 +62,8 @@ const rows: readonly Row[] = [
 	},
 	{ name: 'confirm-15s', kind: 'hostmonitor', config: [confirm] },
 	{ name: 'power-off-confirm-15s', kind: 'hostmonitor', config: [fencing, confirm] },
+	{ name: 'start-vms', kind: 'hostmonitor', config: [startVms] },
+	{ name: 'power-off-start-vms', kind: 'hostmonitor', config: [fencing, startVms] },
 ];
 
 /** Loads a real configuration file, so that the rows follow the product's defaults. */
@@ -73,8 +81,8 @@ async function loadSettings(config: readonly string[]): Promise<Settings> {
 }
 
 async function simulatorOf(row: Row): Promise<(sample: Sample) => Promise<Outcome>> {
-	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, row.polling);
-	const settings = await loadSettings(row.config);
+	const settings = await loadSettings(row.kind === 'upstream' ? [] : row.config);
+	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, settings, row.polling);
 	return (sample) => simulateHostmonitor(sample, settings);
 }
 
@@ -85,6 +93,11 @@ const printCells = (cells: readonly string[]) => console.log(`| ${cells.join(' |
 function printHeader(titles: readonly string[]): void {
 	printCells(titles);
 	console.log(`|${'---|'.repeat(titles.length)}`);
+}
+
+function describeLeftVms({ leftToOperator, leftWithoutPage }: Tally): string {
+	const unpaged = leftWithoutPage > 0 ? ` (${leftWithoutPage.toFixed(1)} unpaged)` : '';
+	return `${leftToOperator.toFixed(1)}${unpaged}`;
 }
 
 function printFigures(name: string, results: ResultsByWiring): void {
@@ -105,6 +118,9 @@ function printFigures(name: string, results: ResultsByWiring): void {
 		seconds ? `${seconds.median.toFixed(0)} / ${seconds.worst.toFixed(0)}` : '-',
 		`${bond.pages.toFixed(0)} / ${cables.pages.toFixed(0)}`,
 		bond.waitedWithoutPage.toFixed(1),
+		`${bond.downMinutes.toFixed(0)} / ${cables.downMinutes.toFixed(0)}`,
+		[bond, cables].map(describeLeftVms).join(' / '),
+		`${bond.twiceMinutes.toFixed(0)} / ${cables.twiceMinutes.toFixed(0)}`,
 	]);
 }
 
@@ -134,6 +150,9 @@ function printDefinitionsAndSources(): void {
 		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min. Alone: no other host had an outage.`,
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
+		'Down: no copy of the VM ran with both its disk and the tenant network. Run twice: it served, and a second copy had one of the two. That is not counted as down.',
+		`The operator repairs all VMs ${operatorSeconds / 60} min after a page. Beside masakari-monitors, other monitoring is assumed to page as soon as a VM is down or runs twice.`,
+		`Unpaged: hostmonitor sent no page in time, and the VM was repaired after ${unpagedSeconds / 60} min.`,
 		"upstream-60x1: a model of masakari-monitors' rule that polls every 60 s, and needs 1 sample.",
 	];
 	console.log(`\n${definitions.map((text) => `- ${text}`).join('\n')}\n`);
@@ -165,6 +184,9 @@ async function main(args: readonly string[]): Promise<number> {
 		'Seconds to the notification: median / worst',
 		'Pages: bond / cables',
 		'Waited without a page',
+		'VM-minutes down: bond / cables',
+		'VMs left to the operator: bond / cables',
+		'VM-minutes run twice: bond / cables',
 	]);
 	for (const row of rows.filter(({ name }) => names.length === 0 || names.includes(name)))
 		await runRow(row, seed, args.includes('--kinds'));

@@ -4,9 +4,17 @@ import { Cloud } from '#cli/simulator/cloud.ts';
 import { Networks } from '#cli/simulator/networks.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { Timeline } from '#cli/simulator/timeline.ts';
+import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
 import { alive } from '#core/decide/network/reading.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
+import {
+	type Downtime,
+	idealPageTimes,
+	isFaulty,
+	measureDowntime,
+	type VmCounts,
+} from './downtime.ts';
 import { controllers, hosts, networks, type Outage, type Sample } from './faults.ts';
 import type { Outcome } from './tally.ts';
 import { openUpstreamMonitor } from './upstream.ts';
@@ -14,33 +22,6 @@ import { openUpstreamMonitor } from './upstream.ts';
 function cutLink(links: Networks, { node, after, seconds }: Outage, sample: Sample): void {
 	const at = sample.startsAt + after;
 	links.cut(node, at, at + seconds, sample.cutNetworks);
-}
-
-/** masakari-monitors' options `monitoring_interval` and `monitoring_samples`. */
-export interface Polling {
-	readonly intervalSeconds: number;
-	readonly sampleCount: number;
-}
-
-/** The model polls the gossip of the first controller, so it needs only the simulated networks. */
-export async function simulateUpstream(
-	sample: Sample,
-	{ intervalSeconds, sampleCount }: Polling,
-): Promise<Outcome> {
-	const time = new Timeline(sample.seed);
-	const links = new Networks(time, networks, controllers, hosts);
-	for (const outage of sample.outages) cutLink(links, outage, sample);
-	const agents = networks.map((network) => links.agentOf(controllers[0], network));
-	const monitors = hosts.map((host) => ({ host, shouldNotify: openUpstreamMonitor(sampleCount) }));
-	const notifications: Outcome['notifications'][number][] = [];
-	for (let at = sample.pollPhase * intervalSeconds; at <= sample.endsAt; at += intervalSeconds) {
-		await time.runUntil(at);
-		for (const { host, shouldNotify } of monitors) {
-			const health = agents.map(({ members }) => members.get(host)?.Status === alive);
-			if (shouldNotify(health)) notifications.push({ host, at });
-		}
-	}
-	return { notifications, poweredOff: new Set(), pages: 0, pagedHosts: new Set() };
 }
 
 /** A host that dies and reboots by itself has had a panic. Its dump takes half of that time. */
@@ -57,15 +38,136 @@ function kill(cloud: Cloud, outage: Outage, { startsAt }: Sample, { fencing }: S
 	});
 }
 
-/** Runs the product's own checks and handlers on three controllers. */
-export async function simulateHostmonitor(sample: Sample, settings: Settings): Promise<Outcome> {
-	clearCaches();
+/** Masakari's default `wait_period_after_service_update`. */
+const masakariWaitSeconds = 180;
+
+/** Returns the cloud that all rules share, with the sample's faults scheduled. */
+function openCloud(sample: Sample, settings: Settings): Cloud {
 	const cloud = new Cloud(sample.seed, hosts, settings, controllers);
 	cloud.skipsIdleCycles = true;
+	cloud.engine.waitSeconds = masakariWaitSeconds;
+	cloud.nova.resumesVms = false;
 	for (const outage of sample.outages) {
 		if (outage.cause === 'death') kill(cloud, outage, sample, settings);
 		else cutLink(cloud.networks, outage, sample);
 	}
+	return cloud;
+}
+
+/**
+ * Counts by the copies that really run, whatever Nova shows. A copy serves if it has its disk and
+ * the tenant network. With either of them it can collide with another copy.
+ */
+function countVms({ nova, networks: links, time }: Cloud): VmCounts {
+	const hasTenants = (host: string) => links.on('tenant').isOnline(host);
+	let [down, twice] = [0, 0];
+	for (const { copies } of nova.vms) {
+		const reaching = [...copies].filter(([host]) => hasTenants(host) || nova.canWrite(host));
+		if (
+			!reaching.some(([host, { isBroken }]) => !isBroken && hasTenants(host) && nova.canWrite(host))
+		)
+			down++;
+		else if (reaching.length > 1) twice++;
+	}
+	return { at: time.seconds, down, twice };
+}
+
+/** Time for the pages that follow the return of a host, or the end of a recovery. */
+const settleSeconds = 70;
+
+/** Runs the cloud until an operator has repaired it, or until its VMs run and nothing is left to happen. */
+async function runToEnd(
+	cloud: Cloud,
+	{ startsAt, endsAt, outages }: Sample,
+	pageTimesOf: (history: readonly VmCounts[]) => readonly number[],
+): Promise<Downtime> {
+	const { time, journal, masakari } = cloud;
+	let latest = countVms(cloud);
+	const history = [latest];
+	journal.on('change', () => {
+		const counts = countVms(cloud);
+		if (counts.down === latest.down && counts.twice === latest.twice) return;
+		// One event makes several changes, and only their result is a state of the cloud.
+		if (counts.at === latest.at) history.pop();
+		history.push(counts);
+		latest = counts;
+	});
+	let happenedAt = 0;
+	journal.on('happening', () => {
+		happenedAt = time.seconds;
+	});
+	// A host that was powered off does not return with its link.
+	const returnTimes = () =>
+		outages
+			.filter(({ node, seconds }) => seconds < Infinity && cloud.machine(node).state !== 'off')
+			.map(({ after, seconds }) => startsAt + after + seconds);
+	for (let until = endsAt; ; until += 10) {
+		await time.runUntil(until);
+		if (cloud.bugs.length > 0) throw cloud.bugs[0];
+		const downtime = measureDowntime(history, pageTimesOf(history), until);
+		const returns = returnTimes();
+		const lastChangeAt = Math.max(happenedAt, latest.at, ...returns.filter((at) => at <= until));
+		const isQuiet = until >= lastChangeAt + settleSeconds;
+		const isOpen =
+			isFaulty(latest) || masakari.rows.some(isUnfinished) || returns.some((at) => at > until);
+		if (downtime.repair || (isQuiet && !isOpen)) return downtime;
+		// Saves run time, and can delay a late page by half a minute.
+		cloud.isThrottled = isQuiet;
+	}
+}
+
+/** masakari-monitors' options `monitoring_interval` and `monitoring_samples`. */
+export interface Polling {
+	readonly intervalSeconds: number;
+	readonly sampleCount: number;
+}
+
+/** The model polls the gossip of the first controller, so it needs only the simulated networks. */
+async function pollUpstream(
+	sample: Sample,
+	{ intervalSeconds, sampleCount }: Polling,
+): Promise<Outcome['notifications']> {
+	const time = new Timeline(sample.seed);
+	const links = new Networks(time, networks, controllers, hosts);
+	for (const outage of sample.outages) cutLink(links, outage, sample);
+	const agents = networks.map((network) => links.agentOf(controllers[0], network));
+	const monitors = hosts.map((host) => ({ host, shouldNotify: openUpstreamMonitor(sampleCount) }));
+	const notifications: Outcome['notifications'][number][] = [];
+	for (let at = sample.pollPhase * intervalSeconds; at <= sample.endsAt; at += intervalSeconds) {
+		await time.runUntil(at);
+		for (const { host, shouldNotify } of monitors) {
+			const health = agents.map(({ members }) => members.get(host)?.Status === alive);
+			if (shouldNotify(health)) notifications.push({ host, at });
+		}
+	}
+	return notifications;
+}
+
+/** Hands the model's notifications to Masakari, in a cloud in which hostmonitor does not run. */
+export async function simulateUpstream(
+	sample: Sample,
+	settings: Settings,
+	polling: Polling,
+): Promise<Outcome> {
+	const notifications = await pollUpstream(sample, polling);
+	const cloud = openCloud(sample, settings);
+	for (const name of controllers) cloud.networks.stoppedControllers.add(name);
+	for (const { host, at } of notifications) {
+		const generated_time = new Date(cloud.time.epochMs + at * 1000).toISOString();
+		const payload = { event: 'STOPPED', cluster_status: 'OFFLINE', host_status: 'NORMAL' } as const;
+		const notification = { type: 'COMPUTE_HOST', hostname: host, generated_time, payload } as const;
+		cloud.time.at(at, () => cloud.masakari.post({ notification }, controllers[0]));
+	}
+	const downtime = await runToEnd(cloud, sample, idealPageTimes);
+	if (cloud.controllers.some(({ lastPlan }) => lastPlan !== null))
+		throw new Error('hostmonitor has run beside the model of masakari-monitors');
+	return { notifications, poweredOff: new Set(), pages: 0, pagedHosts: new Set(), downtime };
+}
+
+/** Runs the product's own checks and handlers on three controllers. */
+export async function simulateHostmonitor(sample: Sample, settings: Settings): Promise<Outcome> {
+	clearCaches();
+	const cloud = openCloud(sample, settings);
 	cloud.power.bmcReading = (host) => {
 		const outage = sample.outages.find(({ node, bmc }) => node === host && bmc === 'nothing');
 		const isSilent =
@@ -75,12 +177,11 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 		return isSilent ? 'nothing' : 'on';
 	};
 	for (const controller of cloud.controllers) controller.hasWatches = true;
-	const pages: string[] = [];
+	const pages: { at: number; text: string }[] = [];
 	new Programs(cloud).startChecks(({ level, text }) => {
-		if (level === 'critical') pages.push(text);
+		if (level === 'critical') pages.push({ at: cloud.time.seconds, text });
 	});
-	await cloud.time.runUntil(sample.endsAt);
-	if (cloud.bugs.length > 0) throw cloud.bugs[0];
+	const downtime = await runToEnd(cloud, sample, () => pages.map(({ at }) => at));
 	return {
 		notifications: cloud.masakari.stoppedNotifications.map(({ host, createdAt: at }) => ({
 			host,
@@ -88,6 +189,7 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 		})),
 		poweredOff: cloud.power.poweredOff,
 		pages: pages.length,
-		pagedHosts: new Set(hosts.filter((host) => pages.some((text) => text.includes(host)))),
+		pagedHosts: new Set(hosts.filter((host) => pages.some(({ text }) => text.includes(host)))),
+		downtime,
 	};
 }

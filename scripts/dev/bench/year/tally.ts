@@ -1,5 +1,6 @@
 /** Judges what a monitor did in each sample, and adds that up to the figures of a year. */
 
+import type { Downtime } from './downtime.ts';
 import { hosts, operatorSeconds, type Sample } from './faults.ts';
 
 /** What a monitor did in one sample. */
@@ -11,6 +12,7 @@ export interface Outcome {
 	readonly pages: number;
 	/** The hosts that those events name. */
 	readonly pagedHosts: ReadonlySet<string>;
+	readonly downtime: Downtime;
 }
 
 export interface Result {
@@ -36,6 +38,13 @@ export interface Tally {
 	/** From a death to its notification. Null if no dead host was reported. */
 	readonly seconds: { readonly median: number; readonly worst: number } | null;
 	readonly pages: number;
+	/** Summed over the VMs, of which each host has one. */
+	readonly downMinutes: number;
+	readonly twiceMinutes: number;
+	/** VMs that were down until an operator responded. */
+	readonly leftToOperator: number;
+	/** Those of them for which no page had called the operator. */
+	readonly leftWithoutPage: number;
 }
 
 /** A living host whose link is back within this time gains nothing from a restart of its VMs. */
@@ -70,11 +79,20 @@ export function tally(results: readonly Result[]): Tally {
 		waitedWithoutPage: 0,
 		rebootedUnreported: 0,
 		pages: 0,
+		downMinutes: 0,
+		twiceMinutes: 0,
+		leftToOperator: 0,
+		leftWithoutPage: 0,
 	};
 	const delays: Delay[] = [];
 	for (const { sample, outcome } of results) {
 		const { weight, startsAt, outages } = sample;
 		sums.pages += weight * outcome.pages;
+		const { downSeconds, twiceSeconds, leftToOperator, repair } = outcome.downtime;
+		sums.downMinutes += (weight * downSeconds) / 60;
+		sums.twiceMinutes += (weight * twiceSeconds) / 60;
+		sums.leftToOperator += weight * leftToOperator;
+		if (!repair?.wasPaged) sums.leftWithoutPage += weight * leftToOperator;
 		for (const host of hosts) {
 			const outage = outages.find(({ node }) => node === host);
 			const notifiedAt = outcome.notifications.find((sent) => sent.host === host)?.at ?? Infinity;

@@ -1,0 +1,56 @@
+/** Turns the true states of a sample's VMs into downtime, up to the moment when an operator repairs the rest. */
+
+import { operatorSeconds, unpagedSeconds } from './faults.ts';
+
+/** How many VMs are down, and how many run on two hosts, from this time on. */
+export interface VmCounts {
+	readonly at: number;
+	readonly down: number;
+	readonly twice: number;
+}
+
+export interface Downtime {
+	/** Summed over the VMs. */
+	readonly downSeconds: number;
+	readonly twiceSeconds: number;
+	/** The VMs that were still down when the operator responded. */
+	readonly leftToOperator: number;
+	/** Null if no operator was needed so far. */
+	readonly repair: { readonly at: number; readonly wasPaged: boolean } | null;
+}
+
+export const isFaulty = ({ down, twice }: VmCounts): boolean => down + twice > 0;
+
+/** When a monitoring that sees each VM at once would page: whenever more are down, or more run twice. */
+export function idealPageTimes(history: readonly VmCounts[]): number[] {
+	const isWorse = ({ down, twice }: VmCounts, i: number) =>
+		down > (history[i - 1]?.down ?? 0) || twice > (history[i - 1]?.twice ?? 0);
+	return history.filter(isWorse).map(({ at }) => at);
+}
+
+/**
+ * Adds up a history until `now`. The first operator who finds a VM down or running twice repairs
+ * all of them at once, so what the simulation shows after that does not count.
+ */
+export function measureDowntime(
+	history: readonly VmCounts[],
+	pageTimes: readonly number[],
+	now: number,
+): Downtime {
+	let [downSeconds, twiceSeconds, faultySince] = [0, 0, Infinity];
+	const responses = pageTimes.map((at) => at + operatorSeconds);
+	for (const [i, counts] of history.entries()) {
+		faultySince = isFaulty(counts) ? Math.min(faultySince, counts.at) : Infinity;
+		if (!isFaulty(counts)) continue;
+		const until = history[i + 1]?.at ?? now;
+		const responseAt = responses.find((at) => at >= counts.at) ?? Infinity;
+		const repairAt = Math.min(responseAt, faultySince + unpagedSeconds);
+		const seconds = Math.min(until, repairAt) - counts.at;
+		downSeconds += counts.down * seconds;
+		twiceSeconds += counts.twice * seconds;
+		if (repairAt > until) continue;
+		const repair = { at: repairAt, wasPaged: repairAt === responseAt };
+		return { downSeconds, twiceSeconds, leftToOperator: counts.down, repair };
+	}
+	return { downSeconds, twiceSeconds, leftToOperator: 0, repair: null };
+}
