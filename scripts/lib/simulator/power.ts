@@ -9,6 +9,7 @@ import type { BmcAnswer } from '#core/model/view.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
+import { openNovaApi } from './nova-api.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 import type { VirtualNova } from './virtual-nova.ts';
@@ -105,6 +106,6 @@ export class VirtualPower {
 	}
 
 	openNova(process: Process, controller: string, timeoutMs: number): Nova {
-		return this.#cloud.nova.open(process, controller, timeoutMs / 1000);
+		return openNovaApi(this.#cloud.nova, process, controller, timeoutMs / 1000);
 	}
 }

@@ -4,13 +4,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
-import type { ComputeService, Stopper, Vm } from '#core/model/openstack.ts';
+import type { ComputeService, Stopper } from '#core/model/openstack.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
 import type { Networks } from './networks.ts';
-import type { Process } from './process.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
 import type { VirtualCeph } from './virtual-ceph.ts';
@@ -39,7 +37,7 @@ interface Evacuation {
 	readonly hangsAfter?: VirtualVm['status'];
 }
 
-type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
+export type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
 
 interface Service {
 	/** Whether nova-compute runs. */
@@ -65,7 +63,11 @@ interface Surroundings {
 const vmStartSeconds = 5;
 const earlierOutageSeconds = 30 * 86_400;
 
-const inService: ServiceFlags = { isEnabled: true, disabledReason: null, isForcedDown: false };
+export const inService: ServiceFlags = {
+	isEnabled: true,
+	disabledReason: null,
+	isForcedDown: false,
+};
 
 export class VirtualNova {
 	readonly vms: VirtualVm[] = [];
@@ -96,12 +98,12 @@ export class VirtualNova {
 	readonly hostsInDownCell = new Set<string>();
 	readonly #services = new Map<string, Service>();
 	/** The network of its API and its broker. */
-	readonly #network: string;
-	readonly #cloud: Surroundings;
+	readonly network: string;
+	readonly cloud: Surroundings;
 
 	constructor(network: string, cloud: Surroundings) {
-		this.#network = network;
-		this.#cloud = cloud;
+		this.network = network;
+		this.cloud = cloud;
 		for (const host of cloud.hosts) {
 			const service = {
 				isStarted: true,
@@ -134,12 +136,12 @@ export class VirtualNova {
 	}
 
 	canWrite(host: string): boolean {
-		return this.#cloud.ceph.isReachedBy(host) && !this.#cloud.ceph.isBlocked(host);
+		return this.cloud.ceph.isReachedBy(host) && !this.cloud.ceph.isBlocked(host);
 	}
 
 	#reachesBroker(host: string): boolean {
 		if (this.hostsInDownCell.has(host)) return false;
-		return !this.isBrokerAway && this.#cloud.networks.on(this.#network).isOnline(host);
+		return !this.isBrokerAway && this.cloud.networks.on(this.network).isOnline(host);
 	}
 
 	sendsHeartbeats(host: string): boolean {
@@ -148,7 +150,7 @@ export class VirtualNova {
 
 	isUp(host: string): boolean {
 		const { flags, lastHeartbeatAt } = this.serviceOf(host);
-		return !flags.isForcedDown && this.#cloud.time.seconds - lastHeartbeatAt <= this.downSeconds;
+		return !flags.isForcedDown && this.cloud.time.seconds - lastHeartbeatAt <= this.downSeconds;
 	}
 
 	isSchedulable(host: string): boolean {
@@ -170,7 +172,7 @@ export class VirtualNova {
 	/** Derives what a change of this machine means for its VMs. */
 	refresh(host: string): void {
 		if (!this.#services.has(host)) return;
-		const { ceph } = this.#cloud;
+		const { ceph } = this.cloud;
 		const copies = this.vms.flatMap((vm) => vm.copies.get(host) ?? []);
 		for (const copy of copies) copy.isBroken ||= ceph.isBlocked(host) && ceph.isReachedBy(host);
 		ceph.setConnected(host, copies.length > 0 && ceph.isReachedBy(host));
@@ -180,27 +182,27 @@ export class VirtualNova {
 		const copies = new Map([[host, { isBroken: false }]]);
 		const id = `vm${this.vms.length + 1}`;
 		// The first VMs are older than any outage.
-		const updatedAt = this.#cloud.time.seconds || -86_400;
+		const updatedAt = this.cloud.time.seconds || -86_400;
 		const state = { host, status: 'ACTIVE', updatedAt, stopper: null } as const;
 		this.vms.push({ id, hasLocalDisk: false, ...state, copies });
 	}
 
 	#setStatus(vm: VirtualVm, status: VirtualVm['status'], stopper = vm.stopper): void {
 		Object.assign(vm, { status, stopper });
-		vm.updatedAt = this.#cloud.time.seconds + this.clockErrorSeconds;
+		vm.updatedAt = this.cloud.time.seconds + this.clockErrorSeconds;
 	}
 
 	/** Stops a VM at its owner's request. */
 	stopVm(vm: VirtualVm): void {
 		vm.copies.delete(vm.host);
 		this.#setStatus(vm, 'SHUTOFF', 'user');
-		this.#cloud.journal.emit('change', vm.host);
+		this.cloud.journal.emit('change', vm.host);
 	}
 
 	startVm(vm: VirtualVm, { isBroken = false } = {}): void {
 		vm.copies.set(vm.host, { isBroken });
 		this.#setStatus(vm, 'ACTIVE', null);
-		this.#cloud.journal.emit('change', vm.host);
+		this.cloud.journal.emit('change', vm.host);
 	}
 
 	/** Nova deletes the copy that it knows of, and the records of the VM's evacuations. */
@@ -208,7 +210,7 @@ export class VirtualNova {
 		vm.copies.delete(vm.host);
 		vm.status = 'DELETED';
 		this.evacuations = this.evacuations.filter((evacuation) => evacuation.vm !== vm);
-		this.#cloud.journal.emit('change', vm.host);
+		this.cloud.journal.emit('change', vm.host);
 	}
 
 	/** Returns false if Nova refuses. */
@@ -218,8 +220,8 @@ export class VirtualNova {
 		const flags = { ...service.flags, ...change };
 		if (isDeepStrictEqual(flags, service.flags)) return true;
 		service.flags = flags;
-		service.updatedAt = this.#cloud.time.seconds + this.clockErrorSeconds;
-		this.#cloud.journal.emit('change', host);
+		service.updatedAt = this.cloud.time.seconds + this.clockErrorSeconds;
+		this.cloud.journal.emit('change', host);
 		return true;
 	}
 
@@ -228,7 +230,7 @@ export class VirtualNova {
 	 * longer has, and before it perhaps an attempt that was abandoned.
 	 */
 	addEarlierEvacuations(from: string, { hasAbandonedAttempt = false } = {}): void {
-		const createdAt = this.#cloud.time.seconds - earlierOutageSeconds;
+		const createdAt = this.cloud.time.seconds - earlierOutageSeconds;
 		for (const vm of this.vmsOn(from)) {
 			this.evacuations.unshift({ vm, from, to: 'retired', createdAt, status: 'completed' });
 			if (!hasAbandonedAttempt) continue;
@@ -247,8 +249,8 @@ export class VirtualNova {
 
 	/** Begins to move VMs of a host, by default all, and returns their evacuations. */
 	evacuate(from: string, vms?: readonly VirtualVm[]): readonly Evacuation[] {
-		const { time, hosts, ceph, journal } = this.#cloud;
-		const random = this.#cloud.randomOf(`scheduler ${from}`);
+		const { time, hosts, ceph, journal } = this.cloud;
+		const random = this.cloud.randomOf(`scheduler ${from}`);
 		const targets = hosts
 			.filter((host) => host !== from && this.isSchedulable(host))
 			.filter((host) => !this.picksOnlyWorkingHosts || this.canStartVms(host));
@@ -275,7 +277,7 @@ export class VirtualNova {
 	}
 
 	#reportEvery(host: string, firstSeconds: number): void {
-		const { time } = this.#cloud;
+		const { time } = this.cloud;
 		const service = this.serviceOf(host);
 		const { starts } = service;
 		time.after(firstSeconds, () => {
@@ -296,14 +298,14 @@ export class VirtualNova {
 
 	onBoot(host: string): void {
 		if (!this.#services.has(host)) return;
-		const seconds = this.#cloud.randomOf(`nova ${host}`).between(20, 35);
-		this.#cloud.machine(host).later(seconds, () => this.startCompute(host));
+		const seconds = this.cloud.randomOf(`nova ${host}`).between(20, 35);
+		this.cloud.machine(host).later(seconds, () => this.startCompute(host));
 	}
 
 	/** nova-compute removes the old copies, and resumes its VMs or soon marks them as stopped. */
 	startCompute(host: string): void {
-		const { journal } = this.#cloud;
-		const machine = this.#cloud.machine(host);
+		const { journal } = this.cloud;
+		const machine = this.cloud.machine(host);
 		if (!this.#reachesBroker(host)) {
 			machine.later(10, () => this.startCompute(host));
 			return;
@@ -327,7 +329,7 @@ export class VirtualNova {
 			if (this.canWrite(host)) this.startVm(vm);
 			else this.#setStatus(vm, 'ERROR');
 		}
-		machine.later(this.#cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
+		machine.later(this.cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
 		journal.emit('change', host);
 		journal.emit('happening', 'nova-compute', host);
 	}
@@ -345,112 +347,5 @@ export class VirtualNova {
 			evacuation.status = 'completed';
 			if (vm.host !== host) vm.copies.delete(host);
 		}
-	}
-
-	// The API
-
-	#describeService(host: string): ComputeService {
-		const { flags, updatedAt } = this.serviceOf(host);
-		const updatedAtMs = this.#cloud.time.epochMs + Math.floor(updatedAt) * 1000;
-		return { id: host, host, isUp: this.isUp(host), ...flags, updatedAt: updatedAtMs };
-	}
-
-	/** Returns the client of one process, which waits for each answer for `timeoutSeconds`. */
-	open(process: Process, controller: string, timeoutSeconds: number): Nova {
-		const { time, networks, journal } = this.#cloud;
-		const isReached = () =>
-			!this.isAway &&
-			!this.lostByControllers.has(controller) &&
-			networks.on(this.#network).isOnline(controller);
-		const request = async <T>(answer: () => NovaResult<T>): Promise<NovaResult<T>> => {
-			const { answerSeconds } = this;
-			const result = await process
-				.effect(
-					(): NovaResult<T> =>
-						isReached() ? answer() : { ok: false, error: 'Nova: 503', status: 503 },
-				)
-				.catch(() => ({ ok: false, error: 'no answer' }) as const);
-			if (answerSeconds > 0) await process.sleep(Math.min(answerSeconds, timeoutSeconds));
-			return answerSeconds > timeoutSeconds
-				? { ok: false, error: 'no answer', isSlow: true }
-				: result;
-		};
-		const isListed = (host: string) => this.#services.has(host) && !this.hostsInDownCell.has(host);
-		const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
-		const read = <T>(query: () => T) => request(() => ({ ok: true, value: query() }));
-		const update = (action: 'force-down' | 'enable', host: string, change: Partial<ServiceFlags>) =>
-			request((): NovaResult<null> => {
-				if (!isListed(host)) return refusal(500);
-				if (action === 'enable' && this.awaitsCleanUp(host))
-					return { ok: false, error: `Unable to force up host ${host}`, status: 400 };
-				journal.emit('action', action, host, time.seconds);
-				this.editService(host, change);
-				return { ok: true, value: null };
-			});
-		const describeVm = ({ id, status, host, updatedAt, hasLocalDisk }: VirtualVm): Vm => ({
-			id,
-			name: id,
-			status,
-			fault: null,
-			host,
-			updatedAt: time.epochMs + updatedAt * 1000,
-			...(!hasLocalDisk && { bootsFromVolume: true }),
-		});
-		const find = (id: string) => this.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
-		const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
-			request(() => {
-				const vm = find(id);
-				if (vm && !isListed(vm.host)) return refusal(500);
-				return !this.allowsVmActions ? refusal(401) : vm ? answer(vm) : refusal(404);
-			});
-		return {
-			readServices: () =>
-				read(() => this.#cloud.hosts.filter(isListed).map((host) => this.#describeService(host))),
-			readService: (host) => read(() => (isListed(host) ? this.#describeService(host) : null)),
-			readVms: (host) => read(() => (isListed(host) ? this.vmsOn(host).map(describeVm) : [])),
-			readEvacuations: (host) =>
-				read(() => {
-					const own = this.evacuations.filter(({ from }) => from === host && isListed(host));
-					return own.toReversed().map(({ vm, status, to, createdAt }) => {
-						return { vm: vm.id, status, to, createdAt: time.epochMs + createdAt * 1000 };
-					});
-				}),
-			readVm: (id) =>
-				request((): NovaResult<Vm | null> => {
-					const vm = find(id);
-					if (vm && !isListed(vm.host)) return refusal(500);
-					return { ok: true, value: vm ? describeVm(vm) : null };
-				}),
-			readStoppedVms: (sinceMs, marker) =>
-				read(() =>
-					this.vms
-						.slice(this.vms.findIndex(({ id }) => id === marker) + 1)
-						.filter(({ host }) => isListed(host))
-						.map(describeVm)
-						.filter(({ status, updatedAt = 0 }) => status === 'SHUTOFF' && updatedAt >= sinceMs)
-						.slice(0, stoppedVmsPerPage),
-				),
-			readStopper: (id) => requestAbout(id, ({ stopper }) => ({ ok: true, value: stopper })),
-			startVm: ({ id, status }) =>
-				requestAbout(id, (vm) => {
-					if (vm.status !== status) return refusal(409);
-					const { host } = vm;
-					const start = () => {
-						if (vm.status === status && vm.host === host && this.canStartVms(host))
-							this.startVm(vm);
-					};
-					time.after(vmStartSeconds, start);
-					return { ok: true, value: null };
-				}),
-			evacuateVm: (id) =>
-				requestAbout(id, (vm) => {
-					if (vm.status === 'REBUILD') return refusal(409);
-					if (this.isUp(vm.host)) return refusal(400);
-					this.evacuate(vm.host, [vm]);
-					return { ok: true, value: null };
-				}),
-			forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
-			returnToService: ({ host }) => update('enable', host, inService),
-		};
 	}
 }

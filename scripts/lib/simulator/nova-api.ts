@@ -1,0 +1,115 @@
+/** Simulates Nova's API, as one process of a controller reaches it. */
+
+import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
+import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import type { Process } from './process.ts';
+import { inService, type ServiceFlags, type VirtualNova, type VirtualVm } from './virtual-nova.ts';
+
+const vmStartSeconds = 5;
+
+/** Returns a client that waits for each answer for `timeoutSeconds`. */
+export function openNovaApi(
+	nova: VirtualNova,
+	process: Process,
+	controller: string,
+	timeoutSeconds: number,
+): Nova {
+	const { time, hosts, networks, journal } = nova.cloud;
+	const describeService = (host: string): ComputeService => {
+		const { flags, updatedAt } = nova.serviceOf(host);
+		const updatedAtMs = time.epochMs + Math.floor(updatedAt) * 1000;
+		return { id: host, host, isUp: nova.isUp(host), ...flags, updatedAt: updatedAtMs };
+	};
+	const isReached = () =>
+		!nova.isAway &&
+		!nova.lostByControllers.has(controller) &&
+		networks.on(nova.network).isOnline(controller);
+	const request = async <T>(answer: () => NovaResult<T>): Promise<NovaResult<T>> => {
+		const { answerSeconds } = nova;
+		const result = await process
+			.effect(
+				(): NovaResult<T> =>
+					isReached() ? answer() : { ok: false, error: 'Nova: 503', status: 503 },
+			)
+			.catch(() => ({ ok: false, error: 'no answer' }) as const);
+		if (answerSeconds > 0) await process.sleep(Math.min(answerSeconds, timeoutSeconds));
+		return answerSeconds > timeoutSeconds
+			? { ok: false, error: 'no answer', isSlow: true }
+			: result;
+	};
+	const isListed = (host: string) => hosts.includes(host) && !nova.hostsInDownCell.has(host);
+	const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
+	const read = <T>(query: () => T) => request(() => ({ ok: true, value: query() }));
+	const update = (action: 'force-down' | 'enable', host: string, change: Partial<ServiceFlags>) =>
+		request((): NovaResult<null> => {
+			if (!isListed(host)) return refusal(500);
+			if (action === 'enable' && nova.awaitsCleanUp(host))
+				return { ok: false, error: `Unable to force up host ${host}`, status: 400 };
+			journal.emit('action', action, host, time.seconds);
+			nova.editService(host, change);
+			return { ok: true, value: null };
+		});
+	const describeVm = ({ id, status, host, updatedAt, hasLocalDisk }: VirtualVm): Vm => ({
+		id,
+		name: id,
+		status,
+		fault: null,
+		host,
+		updatedAt: time.epochMs + updatedAt * 1000,
+		...(!hasLocalDisk && { bootsFromVolume: true }),
+	});
+	const find = (id: string) => nova.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
+	const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
+		request(() => {
+			const vm = find(id);
+			if (vm && !isListed(vm.host)) return refusal(500);
+			return !nova.allowsVmActions ? refusal(401) : vm ? answer(vm) : refusal(404);
+		});
+	return {
+		readServices: () => read(() => hosts.filter(isListed).map((host) => describeService(host))),
+		readService: (host) => read(() => (isListed(host) ? describeService(host) : null)),
+		readVms: (host) => read(() => (isListed(host) ? nova.vmsOn(host).map(describeVm) : [])),
+		readEvacuations: (host) =>
+			read(() => {
+				const own = nova.evacuations.filter(({ from }) => from === host && isListed(host));
+				return own.toReversed().map(({ vm, status, to, createdAt }) => {
+					return { vm: vm.id, status, to, createdAt: time.epochMs + createdAt * 1000 };
+				});
+			}),
+		readVm: (id) =>
+			request((): NovaResult<Vm | null> => {
+				const vm = find(id);
+				if (vm && !isListed(vm.host)) return refusal(500);
+				return { ok: true, value: vm ? describeVm(vm) : null };
+			}),
+		readStoppedVms: (sinceMs, marker) =>
+			read(() =>
+				nova.vms
+					.slice(nova.vms.findIndex(({ id }) => id === marker) + 1)
+					.filter(({ host }) => isListed(host))
+					.map(describeVm)
+					.filter(({ status, updatedAt = 0 }) => status === 'SHUTOFF' && updatedAt >= sinceMs)
+					.slice(0, stoppedVmsPerPage),
+			),
+		readStopper: (id) => requestAbout(id, ({ stopper }) => ({ ok: true, value: stopper })),
+		startVm: ({ id, status }) =>
+			requestAbout(id, (vm) => {
+				if (vm.status !== status) return refusal(409);
+				const { host } = vm;
+				const start = () => {
+					if (vm.status === status && vm.host === host && nova.canStartVms(host)) nova.startVm(vm);
+				};
+				time.after(vmStartSeconds, start);
+				return { ok: true, value: null };
+			}),
+		evacuateVm: (id) =>
+			requestAbout(id, (vm) => {
+				if (vm.status === 'REBUILD') return refusal(409);
+				if (nova.isUp(vm.host)) return refusal(400);
+				nova.evacuate(vm.host, [vm]);
+				return { ok: true, value: null };
+			}),
+		forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
+		returnToService: ({ host }) => update('enable', host, inService),
+	};
+}
