@@ -14,7 +14,7 @@ import {
 } from '../decide/vms/sweep.ts';
 import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../io/openstack/nova-client.ts';
 import { hostIdOf } from '../model/names.ts';
-import type { Vm } from '../model/openstack.ts';
+import { stoppedStatuses, type Vm } from '../model/openstack.ts';
 import type { VmSweep } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { failureReasonOf } from '../observe.ts';
@@ -29,7 +29,7 @@ const maxHostsAtOnce = 8;
 function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
 	const lastStops = new Map<string, { name: string; at: number }>();
 	for (const { host: name, status, updatedAt: at = 0 } of vms)
-		if (name && status === 'SHUTOFF' && at > (lastStops.get(hostIdOf(name))?.at ?? 0))
+		if (name && stoppedStatuses.includes(status) && at > (lastStops.get(hostIdOf(name))?.at ?? 0))
 			lastStops.set(hostIdOf(name), { name, at });
 	const monitored = hostsOfConsul(world);
 	return [...rekeyByHost(lastStops, monitored)].flatMap(([host, { name, at }]) => {

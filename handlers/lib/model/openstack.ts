@@ -58,6 +58,9 @@ export type VmsOnHost =
 /** The statuses of a resize or a cold migration, which last until it is confirmed or reverted. */
 export const resizeStatuses: readonly string[] = ['RESIZE', 'VERIFY_RESIZE', 'REVERT_RESIZE'];
 
+/** What a boot of its host makes of a VM: `ERROR` if Nova tries to resume it, and fails. */
+export const stoppedStatuses: readonly string[] = ['SHUTOFF', 'ERROR'];
+
 /** A VM as Nova lists it. */
 export interface Vm {
 	readonly id: string;

@@ -1,7 +1,7 @@
 /** Simulates Nova's API, as one process of a controller reaches it. */
 
 import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
-import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import { type ComputeService, stoppedStatuses, type Vm } from '#core/model/openstack.ts';
 import type { Process } from './process.ts';
 import { inService, type ServiceFlags, type VirtualNova, type VirtualVm } from './virtual-nova.ts';
 
@@ -88,7 +88,9 @@ export function openNovaApi(
 					.slice(nova.vms.findIndex(({ id }) => id === marker) + 1)
 					.filter(({ host }) => isListed(host))
 					.map(describeVm)
-					.filter(({ status, updatedAt = 0 }) => status === 'SHUTOFF' && updatedAt >= sinceMs)
+					.filter(
+						({ status, updatedAt = 0 }) => stoppedStatuses.includes(status) && updatedAt >= sinceMs,
+					)
 					.slice(0, stoppedVmsPerPage),
 			),
 		readStopper: (id) => requestAbout(id, ({ stopper }) => ({ ok: true, value: stopper })),

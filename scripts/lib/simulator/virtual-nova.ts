@@ -60,7 +60,6 @@ interface Surroundings {
 	randomOf(part: string): Random;
 }
 
-const vmStartSeconds = 5;
 const earlierOutageSeconds = 30 * 86_400;
 
 export const inService: ServiceFlags = {

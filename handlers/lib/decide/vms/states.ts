@@ -7,7 +7,13 @@
  */
 
 import { shorten } from '../../messages/text.ts';
-import type { ComputeService, Evacuation, Stopper, Vm } from '../../model/openstack.ts';
+import {
+	type ComputeService,
+	type Evacuation,
+	type Stopper,
+	stoppedStatuses,
+	type Vm,
+} from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	isDown,
@@ -45,7 +51,7 @@ const stopAfterMoveMs = 120_000;
 
 /** Other statuses, such as PAUSED or SHELVED, result from an owner's request. */
 const isStopped = ({ status, isStoppedInResize }: Vm): boolean =>
-	status === 'SHUTOFF' || status === 'ERROR' || isStoppedInResize === true;
+	stoppedStatuses.includes(status) || isStoppedInResize === true;
 
 /** Returns the VMs on the host that join its list. Once Masakari has changed them, it is too late. */
 export function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {

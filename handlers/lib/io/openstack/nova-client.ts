@@ -4,7 +4,13 @@
  */
 
 import { messageOf } from '../../errors.ts';
-import type { ComputeService, Evacuation, Stopper, Vm } from '../../model/openstack.ts';
+import {
+	type ComputeService,
+	type Evacuation,
+	type Stopper,
+	stoppedStatuses,
+	type Vm,
+} from '../../model/openstack.ts';
 import {
 	parseEvacuations,
 	parseServices,
@@ -62,7 +68,7 @@ export interface Nova {
 	/** Reads a VM on any host; null if it is deleted, or its cell is unreachable. */
 	readVm(id: string): Promise<NovaResult<Vm | null>>;
 	/**
-	 * Lists up to `stoppedVmsPerPage` VMs of all hosts that are stopped and have changed since this
+	 * Lists up to `stoppedVmsPerPage` VMs of all hosts that are stopped or in `ERROR`, and have changed since this
 	 * time. `marker` is the id of the last VM of the previous page.
 	 */
 	readStoppedVms(sinceMs: number, marker?: string): Promise<NovaResult<readonly Vm[]>>;
@@ -188,13 +194,16 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const found = await readServers({ uuid: id });
 			return found.ok ? { ok: true, value: found.value.find((vm) => vm.id === id) ?? null } : found;
 		},
-		readStoppedVms: (sinceMs, marker) =>
-			readServers({
-				status: 'SHUTOFF',
+		readStoppedVms: (sinceMs, marker) => {
+			const query = new URLSearchParams({
 				'changes-since': new Date(sinceMs).toISOString(),
 				limit: `${stoppedVmsPerPage}`,
 				...(marker && { marker }),
-			}),
+				all_tenants: '1',
+			});
+			for (const status of stoppedStatuses) query.append('status', status);
+			return call('GET', `/servers/detail?${query}`, parseVms);
+		},
 		readStopper: (id) => call('GET', `/servers/${id}/os-instance-actions`, parseStopper),
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),

@@ -139,7 +139,7 @@ function listServers(request: NovaRequest): ApiResponse {
 	const matches = (server: Server) =>
 		matchesFilter(query.get('host'), hostOf(server)) &&
 		matchesFilter(query.get('uuid'), server.id) &&
-		matchesFilter(query.get('status'), server.status) &&
+		(!query.has('status') || query.getAll('status').includes(server.status)) &&
 		(since ? server.updatedAt >= Date.parse(since) : server.status !== 'DELETED');
 	return page(request, 'servers', [...nova.servers].reverse(), serverFields, matches);
 }

@@ -187,9 +187,9 @@ test('stopped VMs are read in pages, from a time in UTC', async (t) => {
 	const { nova, requests } = await open(t, 93, {});
 	await nova.readStoppedVms(0);
 	await nova.readStoppedVms(0, vm.id);
-	const call =
-		'53 GET servers/detail?status=SHUTOFF&changes-since=1970-01-01T00%3A00%3A00.000Z&limit=200';
-	assert.deepEqual(requests, [`${call}&all_tenants=1`, `${call}&marker=${vm.id}&all_tenants=1`]);
+	const call = '53 GET servers/detail?changes-since=1970-01-01T00%3A00%3A00.000Z&limit=200';
+	const rest = 'all_tenants=1&status=SHUTOFF&status=ERROR';
+	assert.deepEqual(requests, [`${call}&${rest}`, `${call}&marker=${vm.id}&${rest}`]);
 });
 
 const byOwner = (action: string) => ({ action, user_id: 'ann', message: null });
