@@ -3,6 +3,7 @@
 import { isPlannedOutage } from '../../decide/host/probes.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { disabledByOperator } from '../../decide/recovery/baseline.ts';
+import { unreturnedIncident } from '../../decide/recovery/return-to-service.ts';
 import { messageFor } from '../../messages/findings.ts';
 import type { Finding, Situation } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
@@ -60,6 +61,9 @@ export function cloudSituation(plan: Plan): Situation {
 export function inSituation(found: Finding, plan: Plan, cloud = cloudSituation(plan)): Finding {
 	const { code, why: facts, host } = found;
 	if (host === null) return found;
-	const ofHost = { vms: affectedVms(host, plan), isPartlyReachable: isPartlyReachable(host, plan) };
+	// The old copies are those of the VMs that were evacuated, although the host has been back since.
+	const evacuated = code === 'vms-run-twice' ? unreturnedIncident(host, plan.world.stored) : null;
+	const vms = evacuated?.vms?.total ?? affectedVms(host, plan);
+	const ofHost = { vms, isPartlyReachable: isPartlyReachable(host, plan) };
 	return { ...found, ...messageFor(code, facts, { ...cloud, ...ofHost }) };
 }
