@@ -1036,7 +1036,7 @@
   breaks: "A maintenance may have a key that 0.2.0 refuses."
   find: "shape.kvValue(overrideShape.properties);"
   replace: "shape.kvValue({ ...overrideShape.properties, ticket: shape.optional(shape.text) });"
-  test: "nothing is stored that 0.2.0 would refuse"
+  test: "nothing else is stored that 0.2.0 would refuse"
 
 # Votes and storms
 
