@@ -990,9 +990,9 @@
 
 - name: unreachable-cell-counts
   breaks: "The VMs of an unreachable cell count as deleted."
-  find: "return service.value ?"
-  replace: "return service.ok ?"
-  test: "a recovery that Masakari has finished is followed until each VM runs or has failed"
+  find: "if (again.value === null) return unlisted;"
+  replace: ""
+  test: "a cell that becomes unreachable between two requests does not change the count"
 
 - name: started-twice
   breaks: "STARTED is sent though another controller has sent it."
