@@ -11,6 +11,7 @@ import { trackVms } from './act/track-vms.ts';
 import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import { withFailedRead } from './decide/host/observation-gaps.ts';
+import { isHeldBy } from './decide/host/state.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { contextOf, mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
@@ -73,16 +74,19 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 }
 
 /**
- * Whether a host is held for a notification that none of our incidents accounts for, and its
- * incident has changed since KV was read. Another run of ours may then have sent that notification,
- * so the cycle starts again instead of reporting the hold.
+ * Whether a host is held for a notification that none of our incidents accounts for, or newly for
+ * the maintenance that one sets, and its incident has changed since KV was read. Another run of ours
+ * may then have sent that notification, so the cycle starts again instead of reporting the hold.
  */
 async function hasConcurrentIncidentWrite(
-	{ holds, world }: Plan,
+	{ hosts, holds, world }: Plan,
 	{ kv }: Context,
 ): Promise<boolean> {
 	for (const [host, closedGates] of holds) {
-		const looksForeign = closedGates.some(({ kind }) => kind === 'told-by-others');
+		const isNew = !isHeldBy(hosts.get(host)?.last, 'masakari');
+		const looksForeign = closedGates.some(
+			({ kind }) => kind === 'told-by-others' || (kind === 'out-of-service' && isNew),
+		);
 		if (looksForeign && (await hasIncidentChanged(kv, world.stored, host))) return true;
 	}
 	return false;

@@ -265,3 +265,18 @@ test('a notification that another run sends after KV was read is not taken for a
 	const { plan } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
 	assert.deepEqual([sandbox.posts.length, plan.holds.get('n1')], [1, undefined]);
 });
+
+test('the maintenance that our own notification sets during a read of Masakari holds no host', async () => {
+	const sandbox = await sandboxWithFailedHost();
+	const { masakari } = sandbox.open();
+	let otherRun: Promise<unknown> | undefined;
+	const readFacts: typeof masakari.readFacts = async (now) => {
+		otherRun ??= runOneCycle(sandbox).then(() => sandbox.onMaintenance.add('n1'));
+		await otherRun;
+		// The notifications were listed before the POST, and the hosts after it.
+		const facts = await masakari.readFacts(now);
+		return facts.ok ? { ...facts, rows: [] } : facts;
+	};
+	const { plan } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
+	assert.deepEqual([sandbox.posts.length, plan.holds.get('n1')], [1, undefined]);
+});
