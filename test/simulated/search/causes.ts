@@ -1,22 +1,34 @@
 /** Tells violations apart by their likely cause. A shrunk story has only what its harm needs. */
 
+import type { Signature } from './open-faults.ts';
 import type { Harm, Oracle } from './oracles/verdicts.ts';
 import type { Story } from './story.ts';
+import { featuresFor, type VerbName } from './vocabulary.ts';
 
 export interface Case {
 	readonly story: Story;
 	readonly harm: Harm;
 }
 
+export type KnownCase = Case & Signature;
+
 /** These only change when things happen. */
 const timingFeatures = ['fast-boot', 'no-wait', 'slow-evacuations'];
 
-const featuresOf = ({ setup }: Story) =>
-	setup.features.filter((feature) => !timingFeatures.includes(feature)).sort();
+const verbsOf = ({ steps }: Story) => steps.map((step) => step.do);
+
+/** Leaves out the features that follow from the story's verbs. */
+function featuresOf(story: Story): string {
+	const implied = [...timingFeatures, ...featuresFor(verbsOf(story))];
+	return story.setup.features
+		.filter((feature) => !implied.includes(feature))
+		.sort()
+		.join();
+}
 
 /** Shrunk stories of one kind differ only in their times and hosts. */
 export const kindOf = ({ harm, story }: Case): string =>
-	`${harm} ${featuresOf(story)} ${story.steps.map((step) => step.do).sort()}`;
+	`${harm} ${featuresOf(story)} ${verbsOf(story).sort()}`;
 
 /**
  * Two writers despite a proof, a host that is fenced or reported when it must not be, and VMs that are
@@ -31,8 +43,30 @@ export const isSerious = (harm: Harm): boolean =>
 	seriousOracles.some((oracle) => harm.startsWith(`${oracle}/`)) &&
 	!needlessOnFailedHost.includes(harm);
 
+/** One fault must do no harm at all. Several must do no serious harm. */
+export const isIntolerable = ({ harm, story }: Case): boolean =>
+	story.steps.length === 1 || isSerious(harm);
+
+/** Whether each verb can be given a place of its own, and no place stays empty. */
+function fillsPlaces(
+	[verb, ...others]: readonly VerbName[],
+	places: readonly (readonly VerbName[])[],
+): boolean {
+	if (verb === undefined) return places.length === 0;
+	return places.some(
+		(place, i) => place.includes(verb) && fillsPlaces(others, places.toSpliced(i, 1)),
+	);
+}
+
 /** Returns the known case that has the same cause as this shrunk story, if any. */
-export const findSameCause = <Known extends Case>(
-	found: Case,
-	known: readonly Known[],
-): Known | undefined => known.find((other) => kindOf(other) === kindOf(found));
+export const findSameCause = <Known extends KnownCase>(
+	{ harm, story }: Case,
+	cases: readonly Known[],
+): Known | undefined =>
+	cases.find(
+		(known) =>
+			[known.harm, ...(known.furtherHarms ?? [])].includes(harm) &&
+			story.setup.fencing === (known.fencing ?? story.setup.fencing) &&
+			featuresOf(story) === featuresOf(known.story) &&
+			fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb])),
+	);

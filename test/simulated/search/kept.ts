@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Case } from './causes.ts';
+import type { KnownCase } from './causes.ts';
 import { openFaults } from './open-faults.ts';
 import type { Story } from './story.ts';
 
@@ -18,8 +18,8 @@ export const readStory = (file: string): StoryFile => JSON.parse(readFileSync(fi
 
 export const keptFiles = (): string[] => readdirSync(folder).map((name) => join(folder, name));
 
-export const readOpenCases = (): (Case & { readonly name: string; readonly file: string })[] =>
-	Object.entries(openFaults).map(([name, { harm }]) => {
+export const readOpenCases = (): (KnownCase & { readonly name: string; readonly file: string })[] =>
+	Object.entries(openFaults).map(([name, fault]) => {
 		const file = join(folder, `../open-faults/${name}.json`);
-		return { name, file, harm, story: readStory(file) };
+		return { ...fault, name, file, story: readStory(file) };
 	});

@@ -4,9 +4,21 @@
  */
 
 import type { Harm } from './oracles/verdicts.ts';
+import type { Setup } from './story.ts';
+import type { VerbName } from './vocabulary.ts';
 
-export interface OpenFault {
+/** Which stories show a fault: by default those with the harm, verbs and features of its own story. */
+export interface Signature {
 	readonly harm: Harm;
+	/** Other harms that follow from the same cause. */
+	readonly furtherHarms?: readonly Harm[];
+	/** For each step, in any order, the verbs that can take its place. */
+	readonly verbs?: readonly (readonly VerbName[])[];
+	/** Set if the cause needs this mode. */
+	readonly fencing?: Setup['fencing'];
+}
+
+export interface OpenFault extends Signature {
 	/** What an operator would see, and what it takes. */
 	readonly sentence: string;
 }

@@ -1,153 +1,100 @@
 /**
  * Searches for stories in which the product harms somebody, on all cores.
  *
- *     npm run search -- [--seed N] [--stories N]   plays new stories, and shrinks those that fail
+ *     npm run search -- --pairs                    plays every fault alone, and every pair of faults
+ *         --singles, --sample N                    only the single faults, only N fixed pairs, or both
+ *         --verb NAME                              only the stories with this verb
+ *         --part K/N                               only the Kth of N parts
+ *     npm run search -- --variants [FILE…]         plays kept stories with other seeds and times
+ *     npm run search -- --failed [FOLDER…]         replays the failures of the last of those runs
+ *     npm run search -- [--seed N] [--stories N]   plays random stories, and shrinks those that fail
  *         --serious                                counts all harms, but fails only on serious ones
+ *         --rates                                  counts all harms, shrinks nothing, and never fails
  *     npm run search -- FILE…                      replays stories. With one file it prints the log
  *     npm run search -- --kept                     replays those of stories/ and open-faults/
  *         --exact                                  skips no idle cycle, to confirm a finding
  *
  * It ends with `N passed, N failed`. A story fails if it shows a harm that has no excuse, and whose
- * cause is not in `open-faults.ts`.
+ * cause is not in `open-faults.ts`. Pairs and variants fail only on the harms of `isIntolerable`.
  */
 
-import { mkdirSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { findSameCause, isSerious, kindOf } from './causes.ts';
-import { explore } from './explore.ts';
-import { keptFiles, readOpenCases, readStory } from './kept.ts';
-import { type Excuse, excuses } from './oracles/excuses.ts';
-import type { Harm, Violation } from './oracles/verdicts.ts';
-import { play } from './play.ts';
-import { storyLines } from './story.ts';
-import { type Outcome, Workers } from './workers.ts';
+import { isSerious } from './causes.ts';
+import { keptFiles, readStory } from './kept.ts';
+import { playPairs, type Selection } from './pairs/play-pairs.ts';
+import { measureRates, searchRandomly } from './random-search.ts';
+import { replay, replayOpenFaults, replayWithLog } from './replay.ts';
+import type { Story } from './story.ts';
+import { readFailures, replayName, survey } from './survey.ts';
+import { variantsOf } from './variants.ts';
+import { verbNames } from './vocabulary.ts';
+import { inOrder, Workers } from './workers.ts';
 
-const outputFolder = '.cache/search';
+const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
+const options = {
+	...{ pairs: flag, singles: flag, sample: text, verb: text, part: text },
+	...{ variants: flag, failed: flag, kept: flag, exact: flag },
+	...{ seed: text, stories: text, serious: flag, rates: flag },
+};
+const parseCommandLine = () => parseArgs({ options, allowPositionals: true });
+type Values = ReturnType<typeof parseCommandLine>['values'];
 
-const print = (lines: readonly string[]) =>
-	console.log(lines.map((line) => `    ${line}`).join('\n'));
-const violationLine = ({ harm, at, text }: Violation) => `=> ${harm} at ${at} s: ${text}`;
-
-function printCounts<Name extends string>(
-	title: string,
-	names: readonly Name[],
-	noteOf: (name: Name, count: number) => string = () => '',
-): void {
-	const countOf = (name: Name) => names.filter((other) => other === name).length;
-	console.log(names.length > 0 ? title : `${title} none`);
-	if (names.length === 0) return;
-	print(
-		[...new Set(names)]
-			.sort()
-			.map((name) =>
-				`${String(countOf(name)).padStart(5)}  ${name.padEnd(40)}${noteOf(name, countOf(name))}`.trimEnd(),
-			),
-	);
+function parseCount(option: string, value: string): number {
+	if (!/^\d+$/.test(value)) throw new Error(`--${option} ${value}: expected a whole number`);
+	return Number(value);
 }
 
-/** Prints a shrunk story, and stores it for a replay. `name` says where it came from. */
-function printFound(name: string, { story, played }: Outcome, harm: Harm): void {
-	const file = `${outputFolder}/${name}-${harm.replace('/', '-')}.json`;
-	mkdirSync(outputFolder, { recursive: true });
-	writeFileSync(file, `${JSON.stringify(story)}\n`);
-	console.log(`${harm}: npm run search -- ${file}`);
-	print([...storyLines(story), ...played.violations.map(violationLine)]);
+function parseSelection({ singles = false, sample, verb: name, part = '1/1' }: Values): Selection {
+	const verb = verbNames.find((known) => known === name);
+	if (name !== verb) throw new Error(`--verb ${name}: expected one of ${verbNames.join(', ')}`);
+	const [number = 0, count = 0] = /^\d+\/\d+$/.test(part) ? part.split('/').map(Number) : [];
+	if (number < 1 || number > count) throw new Error(`--part ${part}: expected K/N, such as 1/4`);
+	const pairCount = sample !== undefined ? parseCount('sample', sample) : singles ? 0 : Infinity;
+	return { hasSingles: singles || sample === undefined, pairCount, verb, part: [number, count] };
 }
 
-/** Prints the first story of each kind as soon as it is found. Returns whether each has passed. */
-async function search(
-	seed: number,
-	count: number,
-	isFailure: (harm: Harm) => boolean,
-): Promise<boolean[]> {
-	const [workers, startMs] = [new Workers(), performance.now()];
-	const [excused, harms, results]: [Excuse[], Harm[], boolean[]] = [[], [], []];
-	const openCases = readOpenCases();
-	const openFaultsSeen: string[] = [];
-	const kinds = new Set<string>();
-	console.log(`Seed ${seed}, ${count} stories`);
-	for await (const { story, played } of explore(seed, count, (one) => workers.run(one))) {
-		excused.push(...played.excused);
-		let hasFailed = false;
-		for (const { harm } of played.violations) {
-			harms.push(harm);
-			const shrunk = await workers.run(story, harm);
-			const found = { harm, story: shrunk.story };
-			const openCase = findSameCause(found, openCases);
-			if (openCase) {
-				openFaultsSeen.push(openCase.name);
-				continue;
-			}
-			if (!kinds.has(kindOf(found))) printFound(`${seed}-${results.length}`, shrunk, harm);
-			kinds.add(kindOf(found));
-			hasFailed ||= isFailure(harm);
-		}
-		results.push(!hasFailed);
+/** A small run has a folder of its own, so that it does not replace the failures of a whole one. */
+const folderNameOf = ({ singles, sample, verb, part }: Values) =>
+	['pairs', singles && 'singles', sample && 'sample', verb, part?.replace('/', '-of-')]
+		.filter(Boolean)
+		.join('-');
+
+/** Returns whether each story has passed, or null for a measurement. */
+async function run(workers: Workers, values: Values, paths: string[]): Promise<boolean[] | null> {
+	const { exact: isExact = false } = values;
+	const playAll = (stories: Story[]) =>
+		inOrder(stories, (story) => workers.run(story, { isExact }));
+	if (values.failed) return survey(replayName, playAll(readFailures(paths)));
+	if (values.pairs || values.singles || values.sample || values.verb || values.part)
+		return survey(folderNameOf(values), playPairs(workers, parseSelection(values)));
+	if (values.variants) {
+		const files = paths.length > 0 ? paths : keptFiles();
+		const variants = files.map(readStory).flatMap(variantsOf);
+		console.log(`${variants.length} variants of ${files.length} stories`);
+		return survey(paths.length > 0 ? 'variants-of-files' : 'variants', playAll(variants));
 	}
-	const perSecond = (1000 * count) / (performance.now() - startMs);
-	await workers.close();
-	printCounts('Stories by excuse:', excused, (name) => excuses[name]);
-	printCounts(
-		'Stories by harm:',
-		harms,
-		(harm, stories) => `1 in ${Math.round(count / stories)}${isSerious(harm) ? ', serious' : ''}`,
-	);
-	printCounts('Of these, by open fault:', openFaultsSeen);
-	console.log(`${perSecond.toFixed(1)} stories a second`);
-	return results;
-}
-
-async function replay(files: readonly string[], isExact: boolean): Promise<boolean[]> {
-	const results: boolean[] = [];
-	for (const file of files) {
-		const story = readStory(file);
-		const { violations, log } = await play(story, { isExact });
-		const isHarmless = violations.length === 0;
-		console.log(`${isHarmless ? '✔' : '✖'} ${file}`);
-		if (files.length === 1) print([...storyLines(story), '', ...log, '']);
-		print(violations.map(violationLine));
-		results.push(isHarmless);
-	}
-	return results;
-}
-
-/** An open fault must still show its harm, or the manual would warn of what has been mended. */
-async function replayOpenFaults(): Promise<boolean[]> {
-	const results: boolean[] = [];
-	for (const { file, story, harm } of readOpenCases()) {
-		const { violations } = await play(story, { stopAt: harm });
-		const isOpen = violations.some((violation) => violation.harm === harm);
-		console.log(
-			isOpen
-				? `✔ ${file} is still open`
-				: `✖ ${file} shows no ${harm}: if that is mended, move it to stories/`,
-		);
-		results.push(isOpen);
-	}
-	return results;
-}
-
-function parseCount(option: string, text: string): number {
-	if (!/^\d+$/.test(text)) throw new Error(`--${option} ${text}: expected a whole number`);
-	return Number(text);
+	if (values.kept)
+		return [
+			...(await replay(workers, [...keptFiles(), ...paths], isExact)),
+			...(await replayOpenFaults()),
+		];
+	const [file, ...others] = paths;
+	if (others.length > 0) return replay(workers, paths, isExact);
+	if (file) return [await replayWithLog(file, isExact)];
+	const seed = parseCount('seed', values.seed ?? '1');
+	const count = parseCount('stories', values.stories ?? '1000');
+	if (!values.rates)
+		return searchRandomly(workers, seed, count, values.serious ? isSerious : () => true);
+	await measureRates(workers, seed, count);
+	return null;
 }
 
 async function main(): Promise<void> {
-	const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-	const options = { seed: text, stories: text, kept: flag, exact: flag, serious: flag };
-	const { values, positionals } = parseArgs({ options, allowPositionals: true });
-	const { seed = '1', stories = '1000', exact = false } = values;
-	const files = [...(values.kept ? keptFiles() : []), ...positionals];
-	const results =
-		files.length > 0
-			? await replay(files, exact)
-			: await search(
-					parseCount('seed', seed),
-					parseCount('stories', stories),
-					values.serious ? isSerious : () => true,
-				);
-	if (values.kept) results.push(...(await replayOpenFaults()));
+	const { values, positionals } = parseCommandLine();
+	const workers = new Workers();
+	const results = await run(workers, values, positionals).finally(() => workers.close());
+	if (!results) return;
 	const passed = results.filter(Boolean).length;
 	console.log(`${passed} passed, ${results.length - passed} failed`);
 	if (passed < results.length) process.exitCode = 1;

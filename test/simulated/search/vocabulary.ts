@@ -1,6 +1,6 @@
 /** The steps that stories are made of, and how they are drawn. `world/steps.ts` has their effects. */
 
-import { networks, type Setup } from './story.ts';
+import { type Feature, networks, type Setup } from './story.ts';
 
 /** What the generator may know of a host, so that it draws only steps that have an effect. */
 export type HostTrait =
@@ -28,13 +28,11 @@ export interface Verb {
 	readonly seconds?: readonly number[];
 	/** Only for stories that are written by hand. Drawing it would change the stories of all seeds. */
 	readonly isNeverDrawn?: true;
-	readonly isPossibleIn?: (setup: Setup) => boolean;
+	/** What the cloud must have for it. */
+	readonly requires?: readonly ('fencing' | Feature)[];
 }
 
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
-const isFenced = ({ fencing }: Setup) => fencing !== 'none';
-const blocks = ({ features }: Setup) => features.includes('block');
-const blocksDarkRacks = ({ features }: Setup) => features.includes('block-after');
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
@@ -46,7 +44,7 @@ const verbs = {
 		lasts: [60, 900, 0],
 		needs: 'running',
 		opens: true,
-		isPossibleIn: ({ features }) => features.includes('kdump'),
+		requires: ['kdump'],
 	},
 	'power-loss': {
 		on: 'host',
@@ -60,7 +58,7 @@ const verbs = {
 		rack: 0.12,
 		lasts: [5, 600, 0.5],
 		opens: true,
-		isPossibleIn: isFenced,
+		requires: ['fencing'],
 	},
 	'link-down': {
 		on: 'host',
@@ -74,7 +72,7 @@ const verbs = {
 		rack: 1,
 		lasts: [200, 900, 0.5],
 		opens: true,
-		isPossibleIn: blocksDarkRacks,
+		requires: ['block', 'block-after'],
 	},
 	'core-switch-down': {
 		on: 'host',
@@ -97,10 +95,10 @@ const verbs = {
 	},
 	'clean-reboot': { on: 'host', needs: 'running' },
 	'shut-down': { on: 'host', needs: 'running' },
-	'ceph-route-changes': { on: 'host', needs: 'running', isPossibleIn: blocks },
-	'bmc-ignores': { on: 'host', lasts: [60, 900, 0.7], isPossibleIn: isFenced },
-	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], isPossibleIn: isFenced },
-	'bmc-slow': { on: 'host', lasts: [60, 900, 0.7], seconds: [3, 8, 15], isPossibleIn: isFenced },
+	'ceph-route-changes': { on: 'host', needs: 'running', requires: ['block'] },
+	'bmc-ignores': { on: 'host', lasts: [60, 900, 0.7], requires: ['fencing'] },
+	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], requires: ['fencing'] },
+	'bmc-slow': { on: 'host', lasts: [60, 900, 0.7], seconds: [3, 8, 15], requires: ['fencing'] },
 
 	// Services
 	'nova-away': outage,
@@ -118,9 +116,9 @@ const verbs = {
 	// Nova has records of an earlier outage, whose destination it no longer has.
 	'evacuated-long-ago': { on: 'host', isNeverDrawn: true },
 	'evacuated-long-ago-at-second-attempt': { on: 'host', isNeverDrawn: true },
-	'ceph-monitors-away': { ...outage, isPossibleIn: blocks },
+	'ceph-monitors-away': { ...outage, requires: ['block'] },
 	// Its placement groups are inactive. The story leaves out what that does to the VMs.
-	'ceph-cannot-write': { ...outage, isPossibleIn: blocksDarkRacks },
+	'ceph-cannot-write': { ...outage, requires: ['block', 'block-after'] },
 	'consul-stalls': {
 		on: 'cloud',
 		lasts: [8, 300, 0.2],
@@ -162,7 +160,18 @@ const verbs = {
 export type VerbName = keyof typeof verbs;
 export const vocabulary: Readonly<Record<VerbName, Verb>> = verbs;
 
-export const verbsFor = (setup: Setup): VerbName[] =>
-	(Object.keys(verbs) as VerbName[]).filter(
-		(name) => !vocabulary[name].isNeverDrawn && (vocabulary[name].isPossibleIn?.(setup) ?? true),
+export const verbNames = Object.keys(verbs) as VerbName[];
+
+export const isPossibleIn = ({ fencing, features }: Setup, verb: VerbName): boolean =>
+	(vocabulary[verb].requires ?? []).every((need) =>
+		need === 'fencing' ? fencing !== 'none' : features.includes(need),
 	);
+
+/** Returns the features that a cloud must have for these verbs. */
+export const featuresFor = (names: readonly VerbName[]): Feature[] =>
+	[...new Set(names.flatMap((name) => vocabulary[name].requires ?? []))]
+		.filter((need) => need !== 'fencing')
+		.sort();
+
+export const verbsFor = (setup: Setup): VerbName[] =>
+	verbNames.filter((name) => !vocabulary[name].isNeverDrawn && isPossibleIn(setup, name));

@@ -1,4 +1,4 @@
-/** Plays and shrinks stories in one thread for each core. */
+/** Plays and shrinks stories in one thread for each core, or in `WORKERS` threads. */
 
 import { on, once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -13,16 +13,20 @@ export interface Outcome {
 	readonly played: Omit<Played, 'log'>;
 }
 
-/** With a harm, the story is shrunk to the simplest one that has it. */
-interface Job {
+interface Options {
+	/** The story is first shrunk to the simplest one that has this harm. */
+	readonly shrinkTo?: Harm;
+	readonly isExact?: boolean;
+}
+
+interface Job extends Options {
 	readonly story: Story;
-	readonly harm: Harm | undefined;
 	readonly reply: MessagePort;
 }
 
-async function work({ story, harm }: Job): Promise<Outcome> {
-	const simplest = harm ? await shrink(story, harm) : story;
-	const { log: _, ...played } = await play(simplest);
+async function work({ story, shrinkTo, isExact = false }: Job): Promise<Outcome> {
+	const simplest = shrinkTo ? await shrink(story, shrinkTo) : story;
+	const { log: _, ...played } = await play(simplest, { isExact });
 	return { story: simplest, played };
 }
 
@@ -30,19 +34,24 @@ async function work({ story, harm }: Job): Promise<Outcome> {
 const jobsPerWorker = 2;
 
 export class Workers {
-	// The bundle is one file, whose further threads only serve jobs.
-	readonly #all = Array.from(
-		{ length: availableParallelism() },
-		() => new Worker(new URL(import.meta.url)),
-	);
-	readonly #free = Array.from({ length: jobsPerWorker }, () => this.#all).flat();
+	readonly #all: Worker[] = [];
+	readonly #free: Worker[] = [];
 	readonly #waiting: ((worker: Worker) => void)[] = [];
 
-	async run(story: Story, harm?: Harm): Promise<Outcome> {
+	#start(): void {
+		const { WORKERS } = process.env;
+		const length = Number(WORKERS) || availableParallelism();
+		// The bundle is one file, whose further threads only serve jobs.
+		this.#all.push(...Array.from({ length }, () => new Worker(new URL(import.meta.url))));
+		this.#free.push(...Array.from({ length: jobsPerWorker }, () => this.#all).flat());
+	}
+
+	async run(story: Story, options: Options = {}): Promise<Outcome> {
+		if (this.#all.length === 0) this.#start();
 		const worker =
 			this.#free.pop() ?? (await new Promise<Worker>((take) => this.#waiting.push(take)));
 		const { port1: answers, port2: reply } = new MessageChannel();
-		worker.postMessage({ story, harm, reply } satisfies Job, [reply]);
+		worker.postMessage({ ...options, story, reply } satisfies Job, [reply]);
 		const [outcome] = await once(answers, 'message');
 		answers.close();
 		const next = this.#waiting.shift();
@@ -54,6 +63,22 @@ export class Workers {
 	async close(): Promise<void> {
 		await Promise.all(this.#all.map((worker) => worker.terminate()));
 	}
+}
+
+/** Enough to keep all threads busy while one long story holds up the results. */
+const itemsInFlight = 64;
+
+/** Starts the work on many items at once, and yields the results in the order of the items. */
+export async function* inOrder<Item, Result>(
+	items: Iterable<Item>,
+	start: (item: Item) => Promise<Result>,
+): AsyncGenerator<Result> {
+	const started: Promise<Result>[] = [];
+	for (const item of items) {
+		started.push(start(item));
+		if (started.length > itemsInFlight) yield* started.splice(0, 1);
+	}
+	yield* started;
 }
 
 async function serve(jobs: MessagePort): Promise<void> {

@@ -1,0 +1,65 @@
+/** Plays the chosen single faults and pairs on all cores, and says what they cover. */
+
+import type { Story } from '../story.ts';
+import { type VerbName, verbNames } from '../vocabulary.ts';
+import { inOrder, type Outcome, type Workers } from '../workers.ts';
+import { allPairs, lotOf, type Pair, storiesOf } from './pairs.ts';
+import { singleFaults } from './singles.ts';
+
+export interface Selection {
+	readonly hasSingles: boolean;
+	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
+	readonly pairCount: number;
+	readonly verb: VerbName | undefined;
+	/** The parts from 1 to `count` together have each story once. */
+	readonly part: readonly [number: number, count: number];
+}
+
+function select({ hasSingles, verb, part: [number, count] }: Selection) {
+	const isInPart = (_: unknown, i: number) => i % count === number - 1;
+	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
+	return {
+		singles: (hasSingles ? singleFaults() : [])
+			.filter(({ steps }) => hasVerb(...steps.map((step) => step.do)))
+			.filter(isInPart),
+		pairs: allPairs()
+			.filter(({ first, second }) => hasVerb(first, second))
+			.filter(isInPart),
+	};
+}
+
+export async function* playPairs(workers: Workers, selection: Selection): AsyncGenerator<Outcome> {
+	const { singles, pairs } = select(selection);
+	const { pairCount, verb = `${verbNames.length} verbs` } = selection;
+	const playedAlone = new Map<string, Promise<Outcome>>();
+	const playAlone = (story: Story) => {
+		const key = JSON.stringify(story);
+		const outcome = playedAlone.get(key) ?? workers.run(story);
+		playedAlone.set(key, outcome);
+		return outcome;
+	};
+	const playPair = async (pair: Pair) => {
+		const all = await storiesOf(pair, async (story) => (await playAlone(story)).played.moments);
+		const sampled = Math.floor(lotOf(pair, 'sample') * all.length);
+		const stories = pairCount < Infinity ? all.slice(sampled, sampled + 1) : all;
+		return Promise.all(stories.map((story) => workers.run(story)));
+	};
+	const chosen = pairs.slice(0, pairCount);
+	console.log(
+		`${verb}, with the defaults and with fencing: ${singles.length} single faults, and ${chosen.length} of ${pairs.length} pairs`,
+	);
+	yield* inOrder(singles, playAlone);
+	if (chosen.length === 0) return;
+	let [meaningful, stories, unreached] = [0, 0, 0];
+	for await (const outcomes of inOrder(chosen, playPair)) {
+		meaningful += Math.min(outcomes.length, 1);
+		stories += outcomes.length;
+		unreached += outcomes.filter(
+			({ played }) => !played.moments.some(({ name }) => name === 'b'),
+		).length;
+		yield* outcomes;
+	}
+	console.log(
+		`${meaningful} pairs were meaningful, and had ${stories} stories. In ${unreached} the moment for the second step never came.`,
+	);
+}

@@ -1,0 +1,60 @@
+/** Plays the random stories of a seed: to find new faults, or to measure the rate of each harm. */
+
+import { findSameCause, kindOf } from './causes.ts';
+import { explore } from './explore.ts';
+import { readOpenCases } from './kept.ts';
+import type { Harm } from './oracles/verdicts.ts';
+import { outputFolder, printCounts, printFound, storeStory, Totals } from './output.ts';
+import type { Workers } from './workers.ts';
+
+const fileOf = (seed: number, index: number, harm: Harm) =>
+	`${outputFolder}/${seed}-${index}-${harm.replace('/', '-')}.json`;
+
+/** Prints the first story of each kind, shrunk, as soon as it is found. Returns whether each has passed. */
+export async function searchRandomly(
+	workers: Workers,
+	seed: number,
+	count: number,
+	isFailure: (harm: Harm) => boolean,
+): Promise<boolean[]> {
+	const [totals, openCases, kinds] = [new Totals(), readOpenCases(), new Set<string>()];
+	console.log(`Seed ${seed}, ${count} stories`);
+	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
+		let hasFailed = false;
+		for (const { harm } of outcome.played.violations) {
+			const shrunk = await workers.run(outcome.story, { shrinkTo: harm });
+			const found = { harm, story: shrunk.story };
+			const openCase = findSameCause(found, openCases);
+			if (openCase) {
+				totals.openFaults.push(openCase.name);
+				continue;
+			}
+			hasFailed ||= isFailure(harm);
+			if (kinds.has(kindOf(found))) continue;
+			kinds.add(kindOf(found));
+			const file = fileOf(seed, totals.results.length, harm);
+			storeStory(file, shrunk.story);
+			printFound(file, shrunk, harm);
+		}
+		totals.add(outcome, !hasFailed);
+	}
+	totals.print();
+	return totals.results;
+}
+
+/** Stores the harmful stories as they were drawn. Only a shrunk story can be matched to an open fault. */
+export async function measureRates(workers: Workers, seed: number, count: number): Promise<void> {
+	const [totals, clouds]: [Totals, string[]] = [new Totals(), []];
+	console.log(`Seed ${seed}, ${count} stories. The harmful ones go to ${outputFolder}/`);
+	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
+		const { story, played } = outcome;
+		const { fencing, features } = story.setup;
+		for (const { harm } of played.violations)
+			storeStory(fileOf(seed, totals.results.length, harm), story);
+		totals.add(outcome, played.violations.length === 0);
+		clouds.push(`fencing ${fencing}, ${features.length > 0 ? 'with' : 'no'} features`);
+	}
+	printCounts('Stories by cloud:', clouds);
+	totals.print();
+	console.log(`${totals.results.filter(Boolean).length} of ${count} stories did no harm`);
+}
