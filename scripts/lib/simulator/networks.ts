@@ -1,30 +1,17 @@
 /**
- * Simulates links, probes, gossip and Consul's leader elections in virtual time. Together they
- * determine what each controller's agents report about every host.
+ * Simulates the networks of a cloud: their faults, and the probes and reach checks that cross them.
+ * `cluster.ts` has what Consul makes of those faults.
  */
 
 import { reachCheckId } from '#core/decide/host/reach-checks.ts';
-import { alive, failed, left, type Member } from '#core/decide/network/reading.ts';
+import { alive, failed, left } from '#core/decide/network/reading.ts';
 import type { ReachChecks } from '#core/model/health.ts';
 import type { ProbeResult } from '#core/model/world.ts';
-import { Agent, addressOn } from './agent.ts';
-import { type FaultKind, Links } from './links.ts';
+import { type Agent, addressOn } from './agent.ts';
+import { Cluster } from './cluster.ts';
+import type { FaultKind, Links } from './links.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
-
-/** One network and its Consul cluster. Each controller's agent is a server. */
-interface Cluster {
-	readonly agents: readonly Agent[];
-	leader: Agent | null;
-	/** The current address of each host. */
-	readonly addresses: Map<string, string>;
-	readonly links: Links;
-	readonly stoppedAgents: Set<string>;
-	/** By host, the status that gossip converges on. A host that has never changed has no entry. */
-	readonly gossipStatus: Map<string, number>;
-	/** By host, the networks whose reach checks pass in this catalog. No entry means all networks. */
-	readonly reachedNetworks: Map<string, readonly string[]>;
-}
 
 /** The networks of a cloud. All hosts and servers are up until a fault is injected. */
 export class Networks {
@@ -62,18 +49,8 @@ export class Networks {
 		this.names = networkNames;
 		this.servers = servers;
 		this.#hosts = hosts;
-		for (const network of networkNames) {
-			const agents = servers.map((name) => new Agent(name, network, servers));
-			for (const agent of agents) {
-				agent.setMemberStatus([...servers, ...hosts], alive);
-				agent.setCheckStatus([...servers, ...hosts], 'serfHealth', 'passing');
-			}
-			const addresses = new Map(hosts.map((host) => [host, host]));
-			const leader = time.pick(agents) ?? null;
-			const records = { gossipStatus: new Map(), reachedNetworks: new Map() };
-			const faults = { links: new Links(), stoppedAgents: new Set<string>() };
-			this.#clusters.set(network, { agents, leader, addresses, ...faults, ...records });
-		}
+		for (const network of networkNames)
+			this.#clusters.set(network, new Cluster(network, hosts, time, this));
 	}
 
 	// Injecting faults and events
@@ -94,8 +71,8 @@ export class Networks {
 			const at =
 				detectedAt + (on.length > 1 ? this.detectionTimeFactor * random.between(0, 2.5) : 0);
 			if (!this.#hosts.includes(node) || at >= to) continue;
-			time.at(at, () => this.#spreadStatus(network, node, failed, [0, 0.2]));
-			time.at(to, () => this.#spreadStatus(network, node, alive, [1, 25]));
+			time.at(at, () => this.#cluster(network).spreadStatus(node, failed, [0, 0.2]));
+			time.at(to, () => this.#cluster(network).spreadStatus(node, alive, [1, 25]));
 		}
 	}
 
@@ -106,7 +83,7 @@ export class Networks {
 			this.#changeLink(node, network, 'remove', kind);
 			if (kind === 'stop') stoppedAgents.delete(node);
 			if (this.#hosts.includes(node) && !stoppedAgents.has(node))
-				this.#spreadStatus(network, node, alive, [1, 25]);
+				this.#cluster(network).spreadStatus(node, alive, [1, 25]);
 		}
 	}
 
@@ -121,20 +98,9 @@ export class Networks {
 		this.changeCount++;
 	}
 
-	/** A restarted server joins the members that are alive. Gossip tells it nothing of the dead. */
 	restartAgents(name: string): void {
 		this.stoppedControllers.delete(name);
-		for (const [network, { leader, links }] of this.#clusters) {
-			const agent = this.agentOf(name, network);
-			const isDead = ({ Name, Status }: Member) =>
-				Name !== name && (Status !== alive || (links.isCut(Name) && this.#hosts.includes(Name)));
-			agent.setMemberStatus(
-				[...agent.members.values()].filter(isDead).map(({ Name }) => Name),
-				null,
-			);
-			// A single server elects itself.
-			if (leader === agent) this.makeLeader(name, network);
-		}
+		for (const [network, cluster] of this.#clusters) cluster.restart(this.agentOf(name, network));
 	}
 
 	/**
@@ -149,7 +115,7 @@ export class Networks {
 			this.#time.at(backAt, () => {
 				this.#cluster(network).stoppedAgents.delete(host);
 				this.#changeLink(host, network, 'remove', 'stop');
-				this.#spreadStatus(network, host, alive, [0, 1]);
+				this.#cluster(network).spreadStatus(host, alive, [0, 1]);
 			});
 		}
 	}
@@ -158,7 +124,7 @@ export class Networks {
 	leaveNetwork(host: string, at: number, network: string): void {
 		this.#time.at(at, () => {
 			this.#cluster(network).stoppedAgents.add(host);
-			this.#spreadStatus(network, host, left, [0, 0.2]);
+			this.#cluster(network).spreadStatus(host, left, [0, 0.2]);
 		});
 	}
 
@@ -168,7 +134,7 @@ export class Networks {
 			this.#time.at(at, () => {
 				this.#cluster(network).addresses.set(host, address);
 				this.#cluster(network).gossipStatus.set(host, alive);
-				this.#spreadStatus(network, host, alive, [0, 1]);
+				this.#cluster(network).spreadStatus(host, alive, [0, 1]);
 			});
 		}
 	}
@@ -195,23 +161,14 @@ export class Networks {
 	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;
 		for (const agent of [...this.#clusters.values()].flatMap(({ agents }) => agents)) {
-			time.at(at + time.between(0, 0.2), () => this.#deliverStatus(agent, node, status, address));
+			time.at(at + time.between(0, 0.2), () =>
+				this.#cluster(agent.network).deliverStatus(agent, node, status, address),
+			);
 		}
 	}
 
-	/**
-	 * Makes a controller the leader. A new leader writes its gossip state to the catalog, and after
-	 * 41 s removes the hosts that its gossip lacks.
-	 */
 	makeLeader(name: string, network: string): void {
-		const leader = this.agentOf(name, network);
-		this.#cluster(network).leader = leader;
-		this.changeCount++;
-		for (const delaySeconds of [0.3, 41]) {
-			this.#time.after(delaySeconds, () => {
-				for (const host of this.#hosts) this.#syncCatalog(leader, host, delaySeconds > 1);
-			});
-		}
+		this.#cluster(network).makeLeader(this.agentOf(name, network));
 	}
 
 	/** Makes a network's leader hang for a while, without a new election. */
@@ -306,101 +263,13 @@ export class Networks {
 		}
 	}
 
-	// Gossip
-
-	/**
-	 * Spreads a host's status. Each connected controller gets it after a delay in the given range.
-	 */
-	#spreadStatus(
-		network: string,
-		host: string,
-		status: number,
-		delaySeconds: readonly [number, number],
-	): void {
-		const { agents, gossipStatus } = this.#cluster(network);
-		const isStillTrue = () => status === left || this.#isCut(host, network) === (status === failed);
-		if (!isStillTrue() || gossipStatus.get(host) === (status === alive ? undefined : left)) return;
-		gossipStatus.set(host, status);
-		for (const agent of agents) {
-			this.#time.after(this.randomOf(host).between(...delaySeconds), () => {
-				const isCurrent = isStillTrue() && gossipStatus.get(host) === status;
-				if (isCurrent && !this.#isCut(agent.controller, network))
-					this.#deliverStatus(agent, host, status);
-			});
-		}
-	}
-
-	#deliverStatus(agent: Agent, host: string, status: number, address?: string): void {
-		if (status === failed && !agent.members.has(host)) return;
-		const { addresses, leader } = this.#cluster(agent.network);
-		agent.setMemberStatus(
-			[host],
-			status,
-			status === alive ? (address ?? addresses.get(host)) : undefined,
-		);
-		this.changeCount++;
-		if (leader === agent) this.#time.after(0.2, () => this.#syncCatalog(agent, host));
-	}
-
 	#changeLink(node: string, network: string, change: 'add' | 'remove', kind: FaultKind): void {
-		const time = this.#time;
 		const cluster = this.#cluster(network);
-		const { agents, links, gossipStatus } = cluster;
-		links[change](node, kind, time.seconds);
+		cluster.links[change](node, kind, this.#time.seconds);
 		this.changeCount++;
 		this.onLinkChange(node);
-		const agent = agents.find(({ controller }) => controller === node);
 		if (cluster.addresses.has(node)) this.#updateReachChecks(node);
-		if (agent === undefined) return;
-		if (this.#isCut(node, network)) {
-			const losesLeader = cluster.leader === agent || this.#majority(network).length === 0;
-			if (losesLeader && agents.length > 1) cluster.leader = null;
-			time.after(25, () => this.#failMembersWhileIsolated(agent));
-		} else {
-			for (const host of this.#hosts) {
-				time.after(this.randomOf(node).between(1, 25), () => {
-					if (!this.#isCut(node, network))
-						this.#deliverStatus(agent, host, gossipStatus.get(host) ?? alive);
-				});
-			}
-		}
-		if (cluster.leader === null)
-			time.after(this.randomOf(network).between(3, 11), () => this.#elect(network));
-	}
-
-	/** The gossip of an isolated server marks one host after another as failed. */
-	#failMembersWhileIsolated(agent: Agent): void {
-		const { controller, network, members } = agent;
-		if (this.stoppedControllers.has(controller) || !this.#isCut(controller, network)) return;
-		const next = this.#time.pick(this.#hosts.filter((host) => members.get(host)?.Status === alive));
-		if (next === undefined) return;
-		this.#deliverStatus(agent, next, failed);
-		this.#time.after(this.#time.between(4, 32), () => this.#failMembersWhileIsolated(agent));
-	}
-
-	// Consul servers
-
-	/** Returns the servers that reach each other, or none if they are too few to elect a leader. */
-	#majority(network: string): Agent[] {
-		const { agents } = this.#cluster(network);
-		const voters = agents.filter(({ controller }) => !this.#isCut(controller, network));
-		return voters.length * 2 > agents.length ? voters : [];
-	}
-
-	#elect(network: string): void {
-		const next = this.randomOf(network).pick(this.#majority(network));
-		if (next && this.#cluster(network).leader === null) this.makeLeader(next.controller, network);
-	}
-
-	/** The leader updates a host's `serfHealth` in the catalog from its own gossip state. */
-	#syncCatalog(agent: Agent, host: string, removesUnknown = false): void {
-		const { leader, agents } = this.#cluster(agent.network);
-		const status = agent.members.get(host)?.Status;
-		if (leader !== agent || (status === undefined && !removesUnknown)) return;
-		const health = status === alive ? 'passing' : status === failed ? 'critical' : null;
-		if ((agent.checks.get(`${host}/serfHealth`)?.Status ?? null) === health) return;
-		this.changeCount++;
-		for (const server of agents)
-			server.setCheckStatus([host], 'serfHealth', health, this.changeCount);
+		const agent = cluster.agents.find(({ controller }) => controller === node);
+		if (agent) cluster.onServerLinkChange(agent);
 	}
 }
