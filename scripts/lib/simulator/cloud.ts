@@ -39,6 +39,8 @@ const storageNetworkOf = ({ fencing, networks, hub }: Settings): string =>
 export class Cloud implements Environment {
 	readonly time: Timeline;
 	readonly hosts: readonly string[];
+	/** Those of `hosts` that are not installed yet, or retired: Nova, Masakari and `fencing.yaml` lack them. */
+	readonly absentHosts = new Set<string>();
 	readonly controllers: readonly Controller[];
 	readonly networks: Networks;
 	readonly kv: VirtualKv;
@@ -88,6 +90,7 @@ export class Cloud implements Environment {
 		this.networks = networks;
 		this.kv = createExpiringKv(time, hasLeader);
 		this.masakari = new VirtualMasakari(hosts, time);
+		this.masakari.absentHosts = this.absentHosts;
 		this.crashKernels = new VirtualCrashKernels(time);
 		for (const name of [...hosts, ...servers])
 			this.#machines.set(name, new Machine(name, settings.hub, this));
@@ -111,17 +114,25 @@ export class Cloud implements Environment {
 			idle: null,
 		}));
 		for (const network of settings.networks) {
-			const up = Object.fromEntries(hosts.map((host) => [host, addressOn(network, host)]));
-			this.put(`${snapshotsPrefix}${network}`, { ...emptySnapshot, up, servers });
 			for (const controller of this.controllers) {
 				networks.agentOf(controller.name, network).onCatalogChange = () =>
 					this.scheduler.fireWatch(controller, network);
 			}
 		}
+		this.#recordHosts(settings);
+		for (const controller of this.controllers) this.scheduler.startCheck(controller);
+	}
+
+	/** Stores what the controllers of a healthy cloud have learned of its hosts. */
+	#recordHosts({ networks, fencing }: Settings): void {
+		const [hosts, { servers }] = [this.presentHosts, this.networks];
+		for (const network of networks) {
+			const up = Object.fromEntries(hosts.map((host) => [host, addressOn(network, host)]));
+			this.put(`${snapshotsPrefix}${network}`, { ...emptySnapshot, up, servers });
+		}
 		this.put(annotationKey('heartbeats', heartbeatsKey), { version: 1, hosts: {} });
 		this.put(annotationKey('listed', listedKey), listedRecordOf(hosts));
-		if (settings.fencing.block) this.recordCephClients(settings.fencing.block);
-		for (const controller of this.controllers) this.scheduler.startCheck(controller);
+		if (fencing.block) this.recordCephClients(fencing.block);
 	}
 
 	#connectParts(servers: readonly string[]): void {
@@ -140,6 +151,10 @@ export class Cloud implements Environment {
 			if (happening === 'stop') this.#stopAgents(name);
 			if (happening === 'boot') this.#startAgents(name, true);
 		});
+	}
+
+	get presentHosts(): string[] {
+		return this.hosts.filter((host) => !this.absentHosts.has(host));
 	}
 
 	machine(name: string): Machine {
@@ -180,6 +195,24 @@ export class Cloud implements Environment {
 			for (const host of hosts)
 				this.put(`recover/${host}`, { version: 1, ...this.newOverride(900) });
 		});
+	}
+
+	// New hosts
+
+	/** Makes the cloud begin without this host, which is off and empty. Call it before any time passes. */
+	beginWithout(host: string, settings: Settings): void {
+		this.absentHosts.add(host);
+		for (const vm of this.nova.vmsOn(host)) this.nova.deleteVm(vm);
+		this.nova.serviceOf(host).lastHeartbeatAt = -Infinity;
+		this.machine(host).enter('off');
+		this.ceph.endSession(host);
+		this.networks.removeHost(host);
+		this.#recordHosts(settings);
+	}
+
+	/** Registers an absent host, and starts its agents and its nova-compute. */
+	addHost(host: string): void {
+		if (this.absentHosts.delete(host)) this.machine(host).enter('running');
 	}
 
 	// Controller faults

@@ -6,7 +6,12 @@ import { EventEmitter } from 'node:events';
 export type Action = 'power-off' | 'block' | 'unblock' | 'force-down' | 'enable' | 'report';
 
 /** What else happens to a machine. `stop` is the end of its kernel, for any reason. */
-export type Happening = 'stop' | 'boot' | 'nova-compute' | `evacuation-${'finished' | 'failed'}`;
+export type Happening =
+	| 'stop'
+	| 'boot'
+	| 'nova-compute'
+	| 'removed'
+	| `${'evacuation' | 'migration'}-${'finished' | 'failed'}`;
 
 export class Journal extends EventEmitter<{
 	/** Comes before the action takes effect. `sentAt` is when the request left the controller. */

@@ -157,6 +157,15 @@ export class Networks {
 		this.changeCount++;
 	}
 
+	/** Removes a host from the catalogs, too, as if it had never joined. */
+	removeHost(host: string): void {
+		this.forgetMember(host);
+		for (const { agents, gossipStatus } of this.#clusters.values()) {
+			gossipStatus.set(host, failed);
+			for (const agent of agents) agent.setCheckStatus([host], 'serfHealth', null);
+		}
+	}
+
 	/** Injects a false gossip status for a node, which is never refuted. */
 	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;

@@ -37,7 +37,7 @@ export function openNovaApi(
 			? { ok: false, error: 'no answer', isSlow: true }
 			: result;
 	};
-	const isListed = (host: string) => hosts.includes(host) && !nova.hostsInDownCell.has(host);
+	const isListed = (host: string) => nova.isListed(host);
 	const refusal = (status: number) => ({ ok: false, error: `Nova: ${status}`, status }) as const;
 	const read = <T>(query: () => T) => request(() => ({ ok: true, value: query() }));
 	const update = (action: 'force-down' | 'enable', host: string, change: Partial<ServiceFlags>) =>

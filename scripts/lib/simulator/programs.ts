@@ -214,7 +214,7 @@ export class Programs {
 	}
 
 	#checkFencing(context: Context) {
-		const { power, hosts, skipsIdleCycles } = this.#cloud;
+		const { power, presentHosts: hosts, skipsIdleCycles } = this.#cloud;
 		// A quick BMC of a host with power is not queried: its lock in KV would wake every controller.
 		const isPlain = (host: string) =>
 			skipsIdleCycles &&

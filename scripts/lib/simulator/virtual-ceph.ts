@@ -57,6 +57,10 @@ export class VirtualCeph {
 			this.#disconnectedAt.set(host, this.#cloud.time.seconds);
 	}
 
+	endSession(host: string): void {
+		this.#disconnectedAt.set(host, -Infinity);
+	}
+
 	/** Returns the addresses that have a session. */
 	clientsOn(): string[] {
 		const { time, hosts } = this.#cloud;

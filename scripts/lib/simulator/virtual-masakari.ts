@@ -62,6 +62,8 @@ export class VirtualMasakari {
 	onAccepted = (_row: VirtualRow) => {};
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
+	/** Hosts that are in no failover segment. */
+	absentHosts: ReadonlySet<string> = new Set();
 	readonly #hosts: readonly string[];
 	readonly #time: Timeline;
 	readonly #onMaintenance = new Set<string>();
@@ -89,7 +91,8 @@ export class VirtualMasakari {
 	/** Returns Masakari's hosts, and its recent or unprocessed notifications. `now` is the caller's wall clock. */
 	facts(now: () => number): MasakariFacts {
 		const date = Math.floor(this.#time.wallTimeMs / 1000) * 1000;
-		const hosts = this.#hosts.map((name): [string, SegmentHost] => {
+		const names = this.#hosts.filter((name) => !this.absentHosts.has(name));
+		const hosts = names.map((name): [string, SegmentHost] => {
 			const on_maintenance = this.#onMaintenance.has(name);
 			const segment = { segment: 'az1', segment_enabled: true };
 			return [name, { uuid: `uuid-${name}`, name, on_maintenance, ...segment }];
@@ -113,6 +116,8 @@ export class VirtualMasakari {
 	post({ notification }: Notification, sender: string): PostResult {
 		const { hostname, generated_time, payload } = notification;
 		const { event, host_status } = payload;
+		if (this.absentHosts.has(hostname))
+			return errorAnswer(400, `Host with name ${hostname} could not be found.`);
 		if (this.#onMaintenance.has(hostname)) {
 			return errorAnswer(409, `Host ${hostname} is already under maintenance.`);
 		}

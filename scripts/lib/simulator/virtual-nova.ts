@@ -18,7 +18,7 @@ export interface VirtualVm {
 	hasLocalDisk: boolean;
 	/** Where Nova has it, and in which status. */
 	host: string;
-	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'REBUILD' | 'DELETED';
+	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'REBUILD' | 'MIGRATING' | 'DELETED';
 	/** When Nova last changed either, and who has stopped it by the action log. */
 	updatedAt: number;
 	stopper: Stopper | null;
@@ -53,6 +53,7 @@ interface Service {
 interface Surroundings {
 	readonly time: Timeline;
 	readonly hosts: readonly string[];
+	readonly absentHosts: ReadonlySet<string>;
 	readonly networks: Networks;
 	readonly ceph: VirtualCeph;
 	readonly journal: Journal;
@@ -152,8 +153,13 @@ export class VirtualNova {
 		return !flags.isForcedDown && this.cloud.time.seconds - lastHeartbeatAt <= this.downSeconds;
 	}
 
+	isListed(host: string): boolean {
+		const isKnown = this.#services.has(host) && !this.cloud.absentHosts.has(host);
+		return isKnown && !this.hostsInDownCell.has(host);
+	}
+
 	isSchedulable(host: string): boolean {
-		if (this.hostsInDownCell.has(host)) return false;
+		if (!this.isListed(host)) return false;
 		return this.isUp(host) && this.serviceOf(host).flags.isEnabled && !this.isAway;
 	}
 
@@ -186,7 +192,7 @@ export class VirtualNova {
 		this.vms.push({ id, hasLocalDisk: false, ...state, copies });
 	}
 
-	#setStatus(vm: VirtualVm, status: VirtualVm['status'], stopper = vm.stopper): void {
+	setStatus(vm: VirtualVm, status: VirtualVm['status'], stopper = vm.stopper): void {
 		Object.assign(vm, { status, stopper });
 		vm.updatedAt = this.cloud.time.seconds + this.clockErrorSeconds;
 	}
@@ -194,13 +200,13 @@ export class VirtualNova {
 	/** Stops a VM at its owner's request. */
 	stopVm(vm: VirtualVm): void {
 		vm.copies.delete(vm.host);
-		this.#setStatus(vm, 'SHUTOFF', 'user');
+		this.setStatus(vm, 'SHUTOFF', 'user');
 		this.cloud.journal.emit('change', vm.host);
 	}
 
 	startVm(vm: VirtualVm, { isBroken = false } = {}): void {
 		vm.copies.set(vm.host, { isBroken });
-		this.#setStatus(vm, 'ACTIVE', null);
+		this.setStatus(vm, 'ACTIVE', null);
 		this.cloud.journal.emit('change', vm.host);
 	}
 
@@ -242,7 +248,7 @@ export class VirtualNova {
 	resetHangingVms(host: string): void {
 		for (const vm of this.vmsOn(host)) {
 			const { hangsAfter } = this.evacuations.findLast((record) => record.vm === vm) ?? {};
-			if (vm.status === 'REBUILD' && hangsAfter) this.#setStatus(vm, hangsAfter);
+			if (vm.status === 'REBUILD' && hangsAfter) this.setStatus(vm, hangsAfter);
 		}
 	}
 
@@ -255,17 +261,18 @@ export class VirtualNova {
 			.filter((host) => !this.picksOnlyWorkingHosts || this.canStartVms(host));
 		const movable = (vms ?? this.vmsOn(from)).filter(({ status }) => status !== 'REBUILD');
 		return movable.map((vm) => {
-			const [to, { status }] = [random.pick(targets) ?? null, vm];
+			const to = random.pick(targets) ?? null;
+			const status = vm.status === 'MIGRATING' ? 'ACTIVE' : vm.status;
 			const createdAt = time.seconds + this.clockErrorSeconds;
 			const hang = this.hostsWithHangingEvacuations.has(from) && { to: null, hangsAfter: status };
 			const evacuation: Evacuation = { vm, from, to, createdAt, status: 'accepted', ...hang };
 			this.evacuations.push(evacuation);
-			this.#setStatus(vm, 'REBUILD');
+			this.setStatus(vm, 'REBUILD');
 			if (hang) return evacuation;
 			time.after(random.between(0.6, 1) * this.moveSeconds, () => {
 				const hasMoved = to !== null && this.canStartVms(to);
 				[vm.host, evacuation.status] = hasMoved ? [to, 'done'] : [vm.host, 'error'];
-				this.#setStatus(vm, hasMoved ? status : 'ERROR');
+				this.setStatus(vm, hasMoved ? status : 'ERROR');
 				// Nova starts a VM that was in ERROR. Masakari, which passes no `vms`, stops it again.
 				const starts = status === 'ACTIVE' || (status === 'ERROR' && vms !== undefined);
 				if (hasMoved && starts) this.startVm(vm, { isBroken: !ceph.vmsMayBlocklist });
@@ -316,7 +323,7 @@ export class VirtualNova {
 				machine.later(60, syncPowerStates);
 				return;
 			}
-			for (const vm of stoppedVms()) this.#setStatus(vm, 'SHUTOFF', 'nova');
+			for (const vm of stoppedVms()) this.setStatus(vm, 'SHUTOFF', 'nova');
 			journal.emit('change', host);
 		};
 		const service = this.serviceOf(host);
@@ -324,9 +331,10 @@ export class VirtualNova {
 		// Nova's `INITIAL_REPORTING_DELAY`.
 		this.#reportEvery(host, 5);
 		this.#removeOldCopies(host);
+		for (const vm of this.vmsOn(host)) if (vm.status === 'MIGRATING') this.setStatus(vm, 'ACTIVE');
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);
-			else this.#setStatus(vm, 'ERROR');
+			else this.setStatus(vm, 'ERROR');
 		}
 		machine.later(this.cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
 		journal.emit('change', host);

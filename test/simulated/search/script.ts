@@ -82,7 +82,9 @@ export class Script {
 		const { id, until, repeats } = step;
 		const on = this.#machinesOf(step, step.rolls && repeats ? repeats[0] - times : 0);
 		this.#note(`(${id}) ${step.do} ${on.join(' ')}`);
-		const endings = (on.length > 0 ? on : ['']).flatMap(
+		const exists = (name: string) =>
+			step.do === 'add-host' || !this.#world.cloud.absentHosts.has(name);
+		const endings = (on.length > 0 ? on.filter(exists) : ['']).flatMap(
 			(name) => effects[step.do](this.#world, name, step) ?? [],
 		);
 		if (endings.length > 0)

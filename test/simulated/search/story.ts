@@ -4,6 +4,9 @@ import type { VerbName } from './vocabulary.ts';
 
 export const networks: readonly string[] = ['management', 'tenant', 'storage'];
 
+/** The first hosts are one rack, and the next ones another. */
+export const rackSize = 3;
+
 /** What a cloud may have, with the probability that a generated one has it. */
 export const features = {
 	/** `fencing.kdump` */
@@ -60,7 +63,7 @@ export interface Step {
 	/** Without it, a fault lasts until the tail of the story. */
 	readonly until?: When;
 	readonly networks?: readonly string[];
-	/** The error of a clock, or the delay of a BMC. */
+	/** The error of a clock, the delay of a BMC, or the duration of a migration. */
 	readonly seconds?: number;
 	/** The fault comes this many times, at this interval. */
 	readonly repeats?: readonly [times: number, seconds: number];

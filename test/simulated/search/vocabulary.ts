@@ -4,6 +4,8 @@ import { type Feature, networks, type Setup } from './story.ts';
 
 /** What the generator may know of a host, so that it draws only steps that have an effect. */
 export type HostTrait =
+	/** It is not installed yet, or retired. */
+	| 'absent'
 	| 'powered'
 	| 'running'
 	| 'down-with-vms'
@@ -154,6 +156,10 @@ const verbs = {
 	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },
 	'disable-in-nova': { on: 'host' },
 	'enable-in-nova': { on: 'host', needs: 'disabled' },
+	'live-migration': { on: 'host', needs: 'running', seconds: [20, 150], isNeverDrawn: true },
+	// The cloud begins without the step's host.
+	'add-host': { on: 'host', isNeverDrawn: true },
+	'retire-host': { on: 'host', needs: 'running', isNeverDrawn: true },
 	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
 } satisfies Record<string, Verb>;
 

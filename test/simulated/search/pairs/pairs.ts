@@ -75,11 +75,15 @@ export function allPairs(): Pair[] {
 }
 
 function canFollow({ first, second, isElsewhere }: Pair, form: Form, phase: Phase): boolean {
-	const { needs, lasts } = vocabulary[second];
+	const { on, needs, lasts } = vocabulary[second];
 	// A fault cannot begin while it lasts.
 	if (first === second && lasts && !isElsewhere && !phase.isAfterEnd) return false;
 	const [host = ''] = machinesOf(form, isElsewhere);
-	return needs === undefined || phase.traits[host]?.includes(needs) === true;
+	const traits = phase.traits[host] ?? [];
+	// The cloud begins without a host that is added, so the first step cannot have hit it.
+	if (second === 'add-host' && on === vocabulary[first].on) return isElsewhere;
+	if (on === 'host' && traits.includes('absent')) return false;
+	return needs === undefined || traits.includes(needs);
 }
 
 /**

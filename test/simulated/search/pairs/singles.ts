@@ -1,14 +1,14 @@
 /** The single faults: each verb in each of its forms, in a cloud with the defaults and in one with fencing. */
 
 import { randomFor } from '#cli/simulator/random.ts';
-import { controllersOf, hostsOf, type Setup, type Step, type Story } from '../story.ts';
+import { controllersOf, hostsOf, rackSize, type Setup, type Step, type Story } from '../story.ts';
 import { featuresFor, type VerbName, verbNames, vocabulary } from '../vocabulary.ts';
 
 export const clouds = ['defaults', 'fencing'] as const;
 export type CloudName = (typeof clouds)[number];
 
 /** A rack is a third of the hosts, which is the most that `block_after` recovers. */
-const [hostCount, rackSize] = [9, 3];
+const hostCount = 3 * rackSize;
 /** The first fault comes once the checks of all controllers have run. */
 const firstFaultSeconds = 120;
 /** A host's failure ends in the grace period, in Masakari's wait, after the evacuation, or never. */

@@ -5,6 +5,7 @@ import type { MachineState } from '#cli/simulator/machine.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import type { CloudCondition, Condition } from './history.ts';
+import { disableInNova, migrateVms, retireHost } from './planned-work.ts';
 import type { CommandLine, World } from './world.ts';
 
 export type Ending = () => void;
@@ -286,14 +287,13 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		for (const { vm, from, status } of nova.isAway ? [] : nova.evacuations)
 			if (from === name && status === 'done' && nova.canStartVms(vm.host)) nova.deleteVm(vm);
 	}),
-	'disable-in-nova': once(({ nova, history }, name) => {
-		if (history('nova-away').isTrue) return;
-		history('disabled-by-hand', name).mark();
-		nova.editService(name, { isEnabled: false, disabledReason: 'bad memory' });
-	}),
+	'disable-in-nova': once((world, name) => disableInNova(world, name, 'bad memory')),
 	'enable-in-nova': once(({ nova, history }, name) => {
 		if (!history('nova-away').isTrue && nova.editService(name))
 			history('enabled-by-hand', name).mark();
 	}),
+	'live-migration': (world, name, { seconds = 0 }) => void migrateVms(world, name, seconds),
+	'add-host': once(({ cloud }, name) => cloud.addHost(name)),
+	'retire-host': once(retireHost),
 	'clear-in-masakari': once(({ cloud }, name) => cloud.masakari.endMaintenance(name)),
 };

@@ -3,7 +3,7 @@
  * was true in it. It knows no rule of the product.
  */
 
-import { acknowledge } from '#cli/operate/incidents.ts';
+import { acknowledge, forget } from '#cli/operate/incidents.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { returnHost } from '#cli/operate/return.ts';
@@ -31,6 +31,7 @@ import { applySetup } from './setup.ts';
 
 const commands = {
 	acknowledge,
+	forget,
 	maintenance,
 	pause,
 	resume,
@@ -77,7 +78,7 @@ export class World {
 	readonly #listener: Listener;
 
 	/** With `isExact`, no idle cycle is skipped, and all controllers have watches. That is slower. */
-	constructor({ seed, setup }: Story, config: Config, listener: Listener, isExact: boolean) {
+	constructor({ seed, setup, steps }: Story, config: Config, listener: Listener, isExact: boolean) {
 		[this.#listener, this.setup] = [listener, setup];
 		[this.hosts, this.controllers] = [hostsOf(setup), controllersOf(setup)];
 		const cloud = new Cloud(seed, this.hosts, config.settings, this.controllers);
@@ -99,6 +100,8 @@ export class World {
 			cloud.machine(name),
 		);
 		applySetup(cloud, setup);
+		for (const host of steps.flatMap((step) => (step.do === 'add-host' ? step.on : [])))
+			if (!this.controllers.includes(host)) cloud.beginWithout(host, config.settings);
 		this.programs = new Programs(cloud, config);
 		this.programs.startChecks((event) => this.#receive(event));
 		this.#follow();
@@ -256,6 +259,7 @@ export class World {
 		const { isEnabled, isForcedDown } = this.nova.serviceOf(host).flags;
 		const vms = this.nova.vmsOn(host);
 		const traits: Record<HostTrait, boolean> = {
+			absent: this.cloud.absentHosts.has(host),
 			powered: state !== 'off',
 			running: state === 'running',
 			'down-with-vms': state !== 'running' && vms.length > 0,
@@ -296,6 +300,7 @@ export class World {
 	powerOn(name: string): void {
 		const machine = this.machine(name);
 		const isDead = machine.state === 'off' || machine.state === 'hung';
+		if (this.cloud.absentHosts.has(name)) return;
 		if (isDead && !this.history('power-loss', name).isTrue) machine.enter('booting');
 	}
 

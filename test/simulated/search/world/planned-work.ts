@@ -1,0 +1,64 @@
+/** The verbs for an operator's work that takes several steps: moving VMs, and retiring a host. */
+
+import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { rackSize } from '../story.ts';
+import type { World } from './world.ts';
+
+const [retirementMoveSeconds, patienceSeconds, attempts] = [20, 45, 3];
+
+/**
+ * Moves the host's VMs to its twin in the other rack, so that a pair's "other host" is the destination.
+ * If Nova does not take that one for usable, it picks another.
+ */
+export function migrateVms({ nova, hosts }: World, host: string, seconds: number): void {
+	const index = hosts.indexOf(host);
+	const twin = hosts[index < rackSize ? index + rackSize : index - rackSize];
+	const to = [twin, ...hosts].find((one) => one && one !== host && nova.isSchedulable(one));
+	if (to) for (const vm of nova.vmsOn(host)) migrateLive(nova, vm, to, seconds);
+}
+
+export function disableInNova({ nova, history }: World, host: string, reason: string): void {
+	if (history('nova-away').isTrue) return;
+	history('disabled-by-hand', host).mark();
+	nova.editService(host, { isEnabled: false, disabledReason: reason });
+}
+
+/** Does as docs/hosts.md says. The operator tries each stage a few times, and then gives up. */
+export async function retireHost(world: World, host: string): Promise<void> {
+	const { nova, cloud, history } = world;
+	if (world.controllers.includes(host)) return;
+	const wait = () =>
+		new Promise<void>((resolve) =>
+			cloud.time.after(patienceSeconds, () => {
+				cloud.time.requestFlush();
+				resolve();
+			}),
+		);
+	const tryUntil = async (isDone: () => boolean, attempt: () => unknown = () => {}) => {
+		for (let i = 0; i < attempts && !isDone(); i++) await Promise.all([attempt(), wait()]);
+		return isDone();
+	};
+	const isDrained = () =>
+		!nova.isAway && !nova.serviceOf(host).flags.isEnabled && nova.vmsOn(host).length === 0;
+	const drain = () => {
+		disableInNova(world, host, 'retired');
+		migrateVms(world, host, retirementMoveSeconds);
+	};
+	if (!(await tryUntil(isDrained, drain))) return;
+	world.note(`the operator shuts ${host} down`);
+	world.shutDown(host, 'off');
+	await wait();
+	const isOff = () => world.machine(host).state === 'off';
+	let isForgotten = false;
+	const forget = async () => {
+		isForgotten = isOff() && (await world.command(['forget', host]));
+	};
+	if (!(await tryUntil(() => isForgotten, forget))) return;
+	// Masakari changes no host while a notification of its segment is unfinished.
+	const canRemove = () =>
+		isOff() && isDrained() && !history('masakari-away').isTrue && !world.isEvacuating();
+	if (!(await tryUntil(canRemove))) return;
+	cloud.absentHosts.add(host);
+	cloud.journal.emit('change', host);
+	cloud.journal.emit('happening', 'removed', host);
+}
