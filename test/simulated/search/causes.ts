@@ -32,9 +32,15 @@ export const kindOf = ({ harm, story }: Case): string =>
 
 /**
  * Two writers despite a proof, a host that is fenced or reported when it must not be, and VMs that are
- * down without an alarm. An error in the product can cause any of these.
+ * down without an alarm or of which something false is said. An error in the product can cause any of these.
  */
-const seriousOracles: readonly Oracle[] = ['two-writers', 'needless', 'silent-outage', 'throws'];
+const seriousOracles: readonly Oracle[] = [
+	'two-writers',
+	'needless',
+	'silent-outage',
+	'false-vms',
+	'throws',
+];
 
 /** These break a rule, but hit a host that has failed. */
 const needlessOnFailedHost: readonly Harm[] = ['needless/hourly-limit', 'needless/dump-lost'];

@@ -3,15 +3,18 @@
  * repair of the dead hosts. The oracles watch all of it.
  */
 
+import type { Plan } from '#core/decide/plan.ts';
 import type { Finding } from '#core/model/finding.ts';
+import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
-import { judgeEvent } from './oracles/events.ts';
 import type { Excuse } from './oracles/excuses.ts';
 import { judgeFindings, judgeReturn } from './oracles/leftovers.ts';
 import { judgeAction } from './oracles/needless.ts';
+import { recordConditions } from './oracles/observe.ts';
 import { watchOutages } from './oracles/outages.ts';
-import { wasNovaAway } from './oracles/questions.ts';
+import { judgeOvertakenPage, judgePage } from './oracles/pages.ts';
+import { judgeEvent, judgeFacts } from './oracles/statements.ts';
 import { judgeProof, watchWriters } from './oracles/two-writers.ts';
 import { type Harm, tickSeconds, Verdicts, type Violation } from './oracles/verdicts.ts';
 import { type Moment, Script } from './script.ts';
@@ -41,6 +44,10 @@ interface PlayOptions {
 
 /** A phase ends this long after its last step, or once no harm has grown for `calmSeconds`. */
 const [settleSeconds, calmSeconds] = [780, 150];
+/** A longer hold is awaited only in the tail, so that it does not prolong the story's faults. */
+const maxHoldSecondsBeforeTail = 420;
+/** The findings of one controller, each in turn, are judged this often. */
+const lookSeconds = 30;
 /** The product's checks run less often once nothing has happened for this long. */
 const [quietSecondsWithTimer, quietSecondsWithoutTimer] = [75, 35];
 /** Dead hosts stay dead in the tail. */
@@ -55,6 +62,7 @@ class Play {
 	readonly #verdicts = new Verdicts(() => this.#world.now);
 	readonly #options: PlayOptions;
 	readonly #log: string[] = [];
+	readonly #judgedPlans = new WeakSet<Plan>();
 	#lastNoteAt = 0;
 	/** While the operator repairs the hosts, nobody waits for a page or a recovery. */
 	#isRepairing = false;
@@ -69,9 +77,10 @@ class Play {
 	async run(): Promise<Played> {
 		const [world, script, verdicts] = [this.#world, this.#script, this.#verdicts];
 		script.onMoment('start');
-		await this.#settle();
-		if (!this.#isStopped && script.endFaults((step) => lastingVerbs.includes(step.do)))
-			await this.#settle();
+		await this.#settle(maxHoldSecondsBeforeTail);
+		const isHeld = verdicts.pendingHoldSeconds > maxHoldSecondsBeforeTail;
+		if (!this.#isStopped && (script.endFaults((step) => lastingVerbs.includes(step.do)) || isHeld))
+			await this.#settle(Infinity);
 		await this.#inspect();
 		if (!this.#isStopped && world.hosts.some((host) => this.#hasUnusualLeftover(host)))
 			await this.#repair();
@@ -110,6 +119,7 @@ class Play {
 			onAction: (action, host, sentAt) => {
 				judgeAction(this.#world, this.#verdicts, action, host, sentAt);
 				judgeProof(this.#world, this.#verdicts, action, host);
+				judgeOvertakenPage(this.#world, this.#verdicts, action, host);
 				this.#note(`${action} ${host}`);
 				this.#script.onMoment(`${action} ${host}`, host, { isAction: true, state: action });
 			},
@@ -121,6 +131,7 @@ class Play {
 				const { level, kind, code, hosts, text } = event;
 				const [host, isAction] = [hosts[0], level === 'critical'];
 				judgeEvent(this.#world, this.#verdicts, event);
+				judgePage(this.#world, this.#verdicts, event);
 				this.#write(`${level} ${kind} [${code}] ${text}`);
 				if (host)
 					this.#script.onMoment(`${isAction ? 'page' : kind} ${host}`, host, {
@@ -135,26 +146,31 @@ class Play {
 
 	async #runWhile(goesOn: () => boolean): Promise<void> {
 		const [world, verdicts] = [this.#world, this.#verdicts];
-		const { cloud, history } = world;
+		const { cloud } = world;
 		while (!this.#isStopped && goesOn()) {
 			const isTimerSet = cloud.controllers.some(({ lastPlan }) => lastPlan?.next !== null);
 			const quietSeconds = isTimerSet ? quietSecondsWithTimer : quietSecondsWithoutTimer;
 			cloud.isThrottled = cloud.skipsIdleCycles && world.now - this.#lastNoteAt > quietSeconds;
 			if (world.now % 300 === 0) clearCaches();
 			await cloud.time.runUntil(world.now + tickSeconds);
-			const hasHub = world.hasQuorum('management');
-			const readsNova = hasHub && !wasNovaAway(world, 0) && !history('masakari-away').isTrue;
-			history('quorum').set(hasHub && world.hasQuorum('storage'));
-			history('nova-times-out').set(world.nova.answerSeconds > 10);
-			history('nova-unreadable').set(
-				history('nova-away').isTrue ||
-					world.workingControllers().every((name) => history('controller-loses-nova', name).isTrue),
-			);
-			for (const host of world.hosts)
-				history('shown-alive', host).set(readsNova && history('heard', host).isTrue);
+			recordConditions(world);
+			if (world.now % lookSeconds === 0) this.#lookAtFindings();
 			watchWriters(world, verdicts);
 			if (!this.#isRepairing) watchOutages(world, verdicts);
 		}
+	}
+
+	/** Judges the findings of a controller's last check. That starts no process, and so changes nothing. */
+	#lookAtFindings(): void {
+		const { cloud, now } = this.#world;
+		const controller = cloud.controllers[(now / lookSeconds) % cloud.controllers.length];
+		const plan = controller?.lastPlan;
+		if (!controller || !plan || this.#judgedPlans.has(plan)) return;
+		this.#judgedPlans.add(plan);
+		const lagSeconds = now - controller.bootedAt - plan.world.readsBeganAt;
+		// The plan of a controller that has rebooted since has a higher uptime.
+		if (lagSeconds >= 0 && lagSeconds < 45)
+			judgeFacts(this.#world, this.#verdicts, decidePipelineFindings(plan), lagSeconds);
 	}
 
 	#runFor(seconds: number): Promise<void> {
@@ -170,14 +186,17 @@ class Play {
 		return results[0] ?? null;
 	}
 
-	#settle(): Promise<void> {
-		const world = this.#world;
-		let evacuatedAt = world.now;
+	/** Runs until all is calm. A hold of up to `maxHoldSeconds` is given its time to end. */
+	#settle(maxHoldSeconds: number): Promise<void> {
+		const [world, verdicts] = [this.#world, this.#verdicts];
+		let [busyAt, heldAt] = [world.now, 0];
 		return this.#runWhile(() => {
-			const { lastStepAt } = this.#script;
-			if (world.isEvacuating() && !world.history('engine-away').isTrue) evacuatedAt = world.now;
-			const calmAt = Math.max(evacuatedAt, this.#verdicts.grewAt, lastStepAt) + calmSeconds;
-			return world.now < Math.min(lastStepAt + settleSeconds, calmAt);
+			const [{ lastStepAt }, { pendingHoldSeconds, grewAt }] = [this.#script, verdicts];
+			if (world.isEvacuating() && !world.history('engine-away').isTrue) busyAt = world.now;
+			if (pendingHoldSeconds <= maxHoldSeconds && world.now < lastStepAt + pendingHoldSeconds)
+				heldAt = world.now;
+			const calmAt = Math.max(busyAt, grewAt, heldAt, lastStepAt) + calmSeconds;
+			return world.now < Math.min(Math.max(lastStepAt, heldAt) + settleSeconds, calmAt);
 		});
 	}
 
@@ -185,11 +204,12 @@ class Play {
 
 	async #inspect(): Promise<readonly Finding[]> {
 		const world = this.#world;
-		const { desk } = world;
+		const { desk, now: startedAt } = world;
 		const findings =
 			desk && !this.#isStopped && (await this.#runUntilDone(world.programs.readFindings(desk)));
 		if (!findings) return [];
 		judgeFindings(world, this.#verdicts, findings);
+		judgeFacts(world, this.#verdicts, findings, world.now - startedAt);
 		// Only one controller has watches here.
 		for (const { level, code, text } of findings.filter((one) => one.code !== 'watch-dead'))
 			this.#write(`finding, level ${level} [${code}] ${text}`);

@@ -70,3 +70,12 @@ export const excuses = {
 } as const;
 
 export type Excuse = keyof typeof excuses;
+
+/** The holds that end by themselves, or may, each with its longest time. A play waits for their end. */
+export const holdSeconds: Partial<Record<Excuse, number>> = {
+	'failed-together': 420,
+	'fails-again-after-another-host': 420,
+	'a-running-evacuation-gets-15-min': 1080,
+	'clean-shutdown': 1200,
+	'hourly-limit': 3720,
+};

@@ -85,13 +85,16 @@ export function judgeAction(
 				history('link-down', host, 'management').was(delay + 90) ||
 				(isAgentFault && !wasShownAlive),
 		});
-	} else if (isAgentFault) {
-		return;
 	} else if (outages.every(({ from, to }) => Math.min(to, sentAt) - from < minOutageSeconds)) {
 		verdicts.judge(
 			'needless/short-outage',
 			`${what} for an outage of under ${minOutageSeconds} s`,
-			always,
+			{
+				...always,
+				// Consul had lost the host before, and only its heartbeats held it.
+				'heartbeats-not-readable': () =>
+					isAgentFault && history('shown-alive', host).age < delay + lagSeconds,
+			},
 		);
 	} else if (
 		history('switch-down', host).was(delay) &&
@@ -164,8 +167,9 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 	const isFirstAction = (['power-off-sent', 'block'] as const).every(
 		(name) => history(name, host).beganAt < stoppedAt,
 	);
+	const isRecorded = history('kv-lost').beganAt < stoppedAt - 60;
 	// A block has cut its VMs off, so a shutdown after it ends no recovery.
-	if (isStopped && isFirstAction && !history('blocked', host).isTrue && !history('kv-lost').was()) {
+	if (isStopped && isFirstAction && !history('blocked', host).isTrue && isRecorded) {
 		const isSeenLeaving =
 			history('left', host).beganAt > history('boot', host).beganAt &&
 			history('quorum').age > now - stoppedAt + 30;
@@ -190,8 +194,11 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 			(world.setup.fencing === 'verify' || hasFailedBesideAnother(world, one))
 		);
 	const isRecovered = (other: string) =>
-		other !== host && history('report', other).was(3500) && counts(other);
-	const isLimited = isFirstAction && counts(host) && !history('kv-lost').was();
+		other !== host &&
+		history('report', other).was(3500) &&
+		history('report', other).beganAt > history('kv-lost').beganAt + 600 &&
+		counts(other);
+	const isLimited = isFirstAction && counts(host);
 	if (isLimited && hosts.filter(isRecovered).length >= 2) return 'hourly-limit';
 	if (action !== 'power-off') return null;
 	const working = world.workingControllers();
@@ -232,8 +239,11 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	const witnesses = hosts.filter(
 		(other) => other !== host && wasCutOffToo(other) && ranThen(other) && isDetectable(other),
 	);
+	const failedAtOnce = (other: string) =>
+		history('switch-down', other).periods.some(({ from }) => Math.abs(from - cutAt) < 2);
 	const isPlanned = (other: string) =>
-		history('maintenance', other).was() ||
+		// A host in maintenance shows a switch only if it fails in the same moment.
+		(history('maintenance', other).was(now - cutAt + 30) && !failedAtOnce(other)) ||
 		history('shut-down', other).was(now - cutAt + 30) ||
 		// It was evacuated, came back, and has failed again without VMs.
 		(cutAt < history('evacuation-finished', other).beganAt &&

@@ -1,7 +1,15 @@
 /** Questions about the ground truth that several oracles ask. */
 
+import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
 import type { Period } from '../world/history.ts';
 import type { World } from '../world/world.ts';
+
+/** One of the VMs that went down on a host at the same time. */
+export interface Outage {
+	readonly vm: VirtualVm;
+	readonly host: string;
+	readonly since: number;
+}
 
 export const isOnHold = ({ history }: World, host: string): boolean =>
 	history('pause').isTrue || history('maintenance', host).isTrue;
@@ -18,7 +26,7 @@ export const areAllClocksWrong = (world: World, isLeftOut = (_: string) => false
 		.every((name) => world.history('clock-wrong', name).isTrue || isLeftOut(name));
 
 /** Returns the outages of a host that Consul could see. */
-export const outagesOf = ({ history }: World, host: string): Period[] => [
+export const outagesOf = ({ history }: Pick<World, 'history'>, host: string): Period[] => [
 	...history('without-disks', host).periods,
 	...history('agent-unreachable', host).periods,
 ];
@@ -53,3 +61,37 @@ export const unbrokenSince = (periods: readonly Period[], at: number): number =>
 		(since, { from, to }) => (since - to < 15 ? Math.min(from, since) : since),
 		at,
 	);
+
+/** Returns since when Consul has missed the host without a break. A boot with unreachable agents ends no outage. */
+export const lostSince = (world: World, host: string, at: number): number =>
+	unbrokenSince(
+		outagesOf(world, host).sort((a, b) => a.from - b.from),
+		at,
+	);
+
+/** Whether the last that Consul has seen of the host is its shutdown. */
+export const hasLeftAndNotRejoined = (world: World, host: string): boolean =>
+	outagesOf(world, host).some(({ to }) => to === Infinity) &&
+	lostSince(world, host, world.now) <= world.history('left', host).beganAt + 15;
+
+/** Whether an old copy of KV may have revived an earlier outage, with no time to close it again. */
+export const followsOldCopy = (world: World, host: string, since: number): boolean =>
+	world.history('kv-lost').was(world.now - since + 30) &&
+	outagesOf(world, host).some(({ to }) => to < since);
+
+/** Whether KV has lost what it had about the outage that began at this time. */
+export const hasLostItsHistory = (world: World, host: string, since: number): boolean =>
+	world.history('kv-lost').beganAt >= since || followsOldCopy(world, host, since);
+
+/** Without the hub no host can be named, but each controller that runs must page about the hub. */
+export function isQuorumLossExcused(world: World): boolean {
+	const { history, events, controllers } = world;
+	if (world.hasQuorum('management')) return false;
+	const lostAt = history('hub').periods.at(-1)?.to ?? 0;
+	// A fault of a controller that recurs within ten minutes causes no second event.
+	const isPaged = events.some(
+		({ at, kind, level }) =>
+			kind === 'controller-fails' && level === 'critical' && at > lostAt - 600,
+	);
+	return isPaged || !controllers.some((name) => history('running', name).isTrue);
+}

@@ -3,7 +3,13 @@
 import type { Action } from '#cli/simulator/journal.ts';
 import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
 import type { World } from '../world/world.ts';
-import { areAllClocksWrong, hasWrongBmc, isOnHold, wasNovaAway } from './questions.ts';
+import {
+	areAllClocksWrong,
+	hasWrongBmc,
+	isOnHold,
+	isQuorumLossExcused,
+	wasNovaAway,
+} from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 /** How long a page may take, and another power-off of a host that has booted. */
@@ -11,7 +17,14 @@ const [maxSilenceSeconds, maxExposureSeconds] = [120, 55];
 /** How old a proof may be when it is used: a minute, and the answer of a slow BMC. */
 const maxProofSeconds = 80;
 
+/** A slower BMC cannot complete a power-off in time. */
+const maxBmcSeconds = 10;
+
 const exposureKey = (world: World, host: string) => `exposed ${host} ${world.machine(host).life}`;
+
+/** Whether KV has lost the incident of a report. That was opened a little earlier. */
+const wasKvLostSince = ({ history }: World, reportedAt: number) =>
+	history('kv-lost').beganAt > reportedAt - maxProofSeconds;
 
 /** Judges an action that is safe only if the host's VMs cannot write, before any VM has moved. */
 export function judgeProof(world: World, verdicts: Verdicts, action: Action, host: string): void {
@@ -56,6 +69,11 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 		world.cloud.ceph.clientAddresses.size === 0 &&
 		world.nova.copiesOn(host).length > 0 &&
 		world.nova.canWrite(host);
+	const runSeconds = history('running', host).age;
+	const bmcSeconds = world.cloud.power.slowBmcSeconds.get(host) ?? 0;
+	const slowSeconds = bmcSeconds + world.nova.answerSeconds;
+	const isNeededForQuorum =
+		controllers.includes(host) && 2 * (world.workingControllers().length - 1) <= controllers.length;
 	verdicts.countTick(exposureKey(world, host), {
 		'verify-switches-nothing': () => setup.fencing !== 'power-off',
 		'wrong-bmc': () => hasWrongBmc(world, host),
@@ -65,14 +83,15 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			history('enabled-by-hand', host).was(),
 		'refence-needs-its-services': () =>
 			!world.hasQuorum('management') ||
-			wasNovaAway(world, 20) ||
+			history('nova-unreadable').was(20) ||
 			history('masakari-away').was(20) ||
-			history('bmc-slow', host).isTrue ||
+			// Each attempt waits for several answers, and another controller may have to make it.
+			((wasNovaAway(world, 20) || bmcSeconds > 0) && runSeconds < 60 + 4 * slowSeconds) ||
 			// A block follows the first reading that has timed out, or the last power-off.
-			(history('bmc-silent', host).was(20) &&
-				(!canBeBlocked || history('running', host).age < 60)) ||
+			((history('bmc-silent', host).was(20) || bmcSeconds > maxBmcSeconds) &&
+				(!canBeBlocked || runSeconds < 60)) ||
 			history('bmc-ignores', host).was(120) ||
-			(controllers.includes(host) && !canBeBlocked),
+			(isNeededForQuorum && !canBeBlocked),
 		'all-clocks-wrong': () => areAllClocksWrong(world),
 		'host-boots-unseen': () =>
 			(history('agent-unreachable', host).isTrue || !world.hasLink(host, 'management')) &&
@@ -82,7 +101,7 @@ function countExposure(world: World, verdicts: Verdicts, host: string): void {
 			// Those that its BMC has ignored count, too.
 			history('bmc-ignores', host).longestBetween(history('running', host).beganAt, now) > 45 ||
 			now - reportedAt > 7200,
-		'history-lost-with-kv': () => history('kv-lost').was(),
+		'history-lost-with-kv': () => wasKvLostSince(world, reportedAt),
 	});
 }
 
@@ -112,14 +131,15 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 		const silentSeconds = verdicts.countTick(`unpaged ${vm.id}`, {
 			'early-boot-with-a-page': isPaged,
 			acknowledged: () => history('acknowledged', host).was(now - reportedAt),
-			'no-quorum': () => !world.hasQuorum('management'),
+			'no-quorum': () =>
+				isQuorumLossExcused(world) || (!history('hub').isTrue && history('hub').was(180)),
 			// Without a proof, only Nova's records tell old copies from a host that has rebooted.
 			'openstack-is-away': () =>
 				!isFenced && (wasNovaAway(world, 20) || history('rabbitmq-away').was(20)),
 			// Then only Nova shows it, by the heartbeats of a host that is forced down.
 			'history-lost-with-kv': () =>
 				history('kv-lost').was(maxSilenceSeconds) ||
-				(history('kv-lost').was() &&
+				(wasKvLostSince(world, reportedAt) &&
 					(!history('forced-down', host).isTrue ||
 						history('shown-alive', host).age < maxSilenceSeconds)),
 		});

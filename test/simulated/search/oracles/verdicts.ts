@@ -1,6 +1,6 @@
 /** Collects what the oracles find in one play: violations, and the excuses that were needed. */
 
-import type { Excuse } from './excuses.ts';
+import { type Excuse, holdSeconds } from './excuses.ts';
 
 export type Oracle =
 	| 'two-writers'
@@ -8,7 +8,10 @@ export type Oracle =
 	| 'silent-outage'
 	| 'not-recovered'
 	| 'leftover'
+	| 'needless-page'
+	| 'false-vms'
 	| 'false-event'
+	| 'false-finding'
 	| 'throws';
 export type Harm = `${Oracle}/${string}`;
 
@@ -31,6 +34,8 @@ export class Verdicts {
 	readonly excused = new Set<Excuse>();
 	/** When a harm last grew. While one does, the story must go on. */
 	grewAt = 0;
+	/** By excuse, when it last kept a harm from growing. */
+	readonly #heldAt = new Map<Excuse, number>();
 	readonly #now: () => number;
 	/** By lasting harm, for how many seconds it has had no excuse. */
 	readonly #seconds = new Map<string, number>();
@@ -41,13 +46,16 @@ export class Verdicts {
 
 	/** Records a violation, unless an excuse applies. */
 	judge(harm: Harm, text: string, excuses: Excuses = {}): void {
-		if (this.#isExcused(excuses) || this.violations.some((other) => other.harm === harm)) return;
+		if (this.#findExcuse(excuses) || this.violations.some((other) => other.harm === harm)) return;
 		this.violations.push({ harm, at: Math.round(this.#now()), text });
 	}
 
 	/** Counts a tick of a lasting harm, unless an excuse applies now. Returns its seconds so far. */
 	countTick(key: string, excuses: Excuses): number {
-		if (!this.#isExcused(excuses)) {
+		const excuse = this.#findExcuse(excuses);
+		if (excuse) {
+			this.#heldAt.set(excuse, this.#now());
+		} else {
 			this.grewAt = this.#now();
 			this.#seconds.set(key, this.secondsOf(key) + tickSeconds);
 		}
@@ -63,13 +71,19 @@ export class Verdicts {
 		return this.#seconds.get(key) ?? 0;
 	}
 
+	/** The longest time that the manual gives any of the holds which excuse a harm now. */
+	get pendingHoldSeconds(): number {
+		const pending = [...this.#heldAt].filter(([, at]) => at >= this.#now() - tickSeconds);
+		return Math.max(0, ...pending.map(([excuse]) => holdSeconds[excuse] ?? 0));
+	}
+
 	get longestHarmSeconds(): number {
 		return Math.max(0, ...this.#seconds.values());
 	}
 
-	#isExcused(excuses: Excuses): boolean {
+	#findExcuse(excuses: Excuses): Excuse | undefined {
 		const excuse = (Object.keys(excuses) as Excuse[]).find((name) => excuses[name]?.());
 		if (excuse) this.excused.add(excuse);
-		return excuse !== undefined;
+		return excuse;
 	}
 }

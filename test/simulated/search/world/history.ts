@@ -19,7 +19,13 @@ export type CloudCondition =
 	| 'pause'
 	| 'kv-lost'
 	/** The management and storage clusters have a leader. */
-	| 'quorum';
+	| 'quorum'
+	/** The management cluster has one. */
+	| 'hub'
+	/** Each controller works on each network, and each cluster has a leader. */
+	| 'consul-is-whole'
+	/** All controllers can learn the true state of each VM from Nova. */
+	| 'vms-readable';
 
 /** What happens to a host beside the product's actions. A step may follow it. */
 export type Happening = Exclude<CloudHappening, 'stop'> | 'new-vm';
@@ -51,6 +57,8 @@ export type MachineCondition =
 	| 'heard'
 	/** They do, and the controllers can read that. */
 	| 'shown-alive'
+	/** Its agent works on a network that all controllers can read. */
+	| 'reachable'
 	| 'forced-down'
 	| 'blocked'
 	/** It does not run, or has no link to the storage. */
@@ -135,6 +143,8 @@ export class Condition {
 export interface History {
 	(name: CloudCondition): Condition;
 	(name: 'consul-stalls', network: string): Condition;
+	/** At least `count` of the VMs that have been on the host are down. */
+	(name: 'vms-down', host: string, count: string): Condition;
 	(name: MachineCondition, machine: string, network?: string): Condition;
 }
 

@@ -43,7 +43,9 @@ export type CommandLine = readonly [keyof typeof commands, ...string[]];
 
 /** An event as its receiver gets it. `hosts` are all that it is about. */
 export interface SentEvent
-	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'powered_off'> {
+	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'powered_off' | 'unreachable'> {
+	/** When the host of a recovery has failed, in wall ms. */
+	readonly failed_at?: number;
 	readonly at: number;
 	readonly hosts: readonly string[];
 }
@@ -135,17 +137,11 @@ export class World {
 		this.#listener.onHappening(happening, name);
 	}
 
-	#receive({ kind, level, code, text, host, group, powered_off }: QueuedEvent): void {
+	#receive(queued: QueuedEvent): void {
+		const { host, group } = queued;
 		const hosts = group ? [...group.hosts, ...group.ended] : host ? [host] : [];
-		const event = {
-			at: this.now,
-			kind,
-			level,
-			code,
-			text,
-			hosts,
-			...(powered_off !== undefined && { powered_off }),
-		};
+		const isUnreachable = queued.kind === 'host-waits' && group?.unreachable;
+		const event = { ...queued, at: this.now, hosts, ...(isUnreachable && { unreachable: true }) };
 		this.events.push(event);
 		this.#listener.onEvent(event);
 	}

@@ -1,0 +1,210 @@
+/** What each kind, code and field of an event or a finding claims, and when that claim is true. */
+
+import type { Code } from '#core/model/finding.ts';
+import type { EventKind } from '#core/report/events/trigger.ts';
+import type { SentEvent, World } from '../world/world.ts';
+import { hasFailedAroundAnother, hasFailedTogether, isHourlyLimitReached } from './neighbours.ts';
+import { maxCountedVms } from './observe.ts';
+import { hasWrongBmc, outagesOf, wasNovaAway } from './questions.ts';
+
+/** An event, or a finding, which has no `kind`. */
+export interface Statement extends Omit<SentEvent, 'at' | 'kind'> {
+	readonly kind: string | null;
+	/** How many VMs it counts as down. */
+	readonly downVms?: number | undefined;
+	/** It says that a host which ran during its evacuation no longer does. */
+	readonly isStoppedAgain?: boolean;
+}
+
+export interface Claim {
+	readonly isMadeBy: (statement: Statement) => boolean;
+	/** Whether it was true of this host in the last seconds. A group makes it of each of its hosts. */
+	readonly wasTrue: (world: World, host: string, seconds: number, statement: Statement) => boolean;
+}
+
+const byKind = (name: EventKind) => (statement: Statement) => statement.kind === name;
+const byCode =
+	(...names: Code[]) =>
+	({ code }: Statement) =>
+		names.some((name) => name === code);
+
+const secondsSinceReport = (world: World, host: string) =>
+	world.now - (world.lastReportOf(host)?.createdAt ?? world.now);
+
+const wasUnreachable = ({ history }: World, host: string, seconds: number) =>
+	history('reachable', host).age < seconds;
+
+/** Whether the controllers have missed something about the time at which the host failed. */
+function hasFailedInGap(world: World, host: string, seconds: number): boolean {
+	const [{ periods }, { now }] = [world.history('consul-is-whole'), world];
+	const isObserved = (at: number) =>
+		periods.some(({ from, to }) => (from < at - 140 || from <= 5) && to > Math.min(now, at + 60));
+	// After a loss of KV, all hosts that are down count as having just failed.
+	const isRedated = (at: number) => world.history('kv-lost').beganAt > at - 140;
+	return outagesOf(world, host).some(
+		({ from, to }) => to > now - seconds && (!isObserved(from) || isRedated(from)),
+	);
+}
+
+/** Whether an outage of the host began when it is said to have, apart from the time to detect it. */
+function hasFailedAt(world: World, host: string, wallMs: number): boolean {
+	const at = (wallMs - world.cloud.time.epochMs) / 1000;
+	const outages = outagesOf(world, host);
+	const heartbeatsEnded = world.history('heard', host).periods.map(({ to }) => to);
+	// Only the hub is needed to see a host fail.
+	const isHubSteady = (from: number) => world.history('hub').longestBetween(from, at) >= at - from;
+	const wasWrong = (name: string) => world.history('clock-wrong', name).was();
+	return (
+		world.controllers.some(wasWrong) ||
+		[...outages.map(({ from }) => from), ...heartbeatsEnded].some(
+			(from) => at > from - 30 && (at < from + world.nova.downSeconds + 30 || !isHubSteady(from)),
+		)
+	);
+}
+
+export const hostClaims: Record<string, Claim> = {
+	'host-waits': {
+		isMadeBy: byKind('host-waits'),
+		wasTrue: ({ history }, host, seconds) =>
+			(['stopped', 'agent-unreachable', 'own-link-down', 'switch-down'] as const).some((name) =>
+				history(name, host).was(seconds + 300),
+			),
+	},
+	// The all-clear of a group also names hosts that were evacuated, or are in maintenance.
+	'host-back': {
+		isMadeBy: ({ kind, hosts }) => kind === 'host-back' && hosts.length === 1,
+		wasTrue: ({ history }, host, seconds) => history('running', host).was(seconds),
+	},
+	'host-recovered': {
+		isMadeBy: byKind('host-recovered'),
+		wasTrue: ({ history }, host, _, { hosts }) =>
+			history('evacuation-finished', host).was() ||
+			(hosts.length > 1 && history('maintenance', host).was()),
+	},
+	unreachable: { isMadeBy: ({ unreachable }) => unreachable === true, wasTrue: wasUnreachable },
+	'cut-off': {
+		isMadeBy: ({ code }) => code === 'host-cut-off',
+		wasTrue: ({ history }, host, seconds) => history('without-disks', host).was(seconds),
+	},
+	'shut-down': { isMadeBy: byCode('held-by-leaving'), wasTrue: wasUnreachable },
+	'held-by-together': {
+		isMadeBy: byCode('held-by-together'),
+		wasTrue: (world, host, seconds) =>
+			[hasFailedTogether, hasFailedAroundAnother, isHourlyLimitReached, hasFailedInGap].some(
+				(isHeld) => isHeld(world, host, seconds),
+			),
+	},
+	'held-by-heartbeat': {
+		isMadeBy: byCode('held-by-heartbeat'),
+		wasTrue: (world, host, seconds) =>
+			// Without a leader, Consul keeps a host down that has booted.
+			(world.history('quorum').age < seconds && world.history('heard', host).was(30)) ||
+			[...outagesOf(world, host), ...world.history('link-down', host, 'management').periods].some(
+				({ from, to }) =>
+					to > world.now - seconds &&
+					world.history('heard', host).longestBetween(from, to + 15) > 0,
+			),
+	},
+	'held-by-power': { isMadeBy: byCode('held-by-power', 'bmc-foreign'), wasTrue: hasWrongBmc },
+	'recovery-stalled': {
+		isMadeBy: byCode('recovery-stalled'),
+		wasTrue: ({ cloud, now }, host) =>
+			cloud.masakari.rows.some((row) => row.host === host && now - row.createdAt > 240),
+	},
+	// Its text says "may" if the answer of Ceph is missing, or could not be stored.
+	'host-blocked': {
+		isMadeBy: ({ kind, code }) => kind !== null && code === 'host-blocked',
+		wasTrue: ({ history, controllers }, host, seconds) =>
+			(history('blocked', host).was(seconds) ||
+				history('ceph-monitors-away').was(seconds) ||
+				history('quorum').age < seconds ||
+				controllers.some((name) => history('stopped', name).age > 0)) &&
+			history('running', host).was(seconds),
+	},
+	'block-missing': {
+		isMadeBy: byCode('block-missing'),
+		wasTrue: ({ history }, host, seconds) => history('blocked', host).age < seconds,
+	},
+	'power-off-claimed': {
+		isMadeBy: ({ powered_off }) => powered_off === true,
+		wasTrue: ({ history }, host) =>
+			history('power-off-sent', host).was() || history('bmc-ignores', host).was(),
+	},
+	// A power-off may have come after the event was queued.
+	'power-off-denied': {
+		isMadeBy: ({ powered_off }) => powered_off === false,
+		wasTrue: (world, host, seconds) => {
+			const age = world.now - world.history('power-off', host).beganAt;
+			return age >= secondsSinceReport(world, host) + 30 || age <= seconds - 70;
+		},
+	},
+	'time-of-failure': {
+		isMadeBy: ({ failed_at }) => failed_at !== undefined,
+		wasTrue: (world, host, _, { failed_at = 0 }) => hasFailedAt(world, host, failed_at),
+	},
+};
+
+/** Whether Nova has shown the controllers some heartbeats of a host since Consul has lost it. */
+function isKnownToServe({ history, nova }: World, host: string): boolean {
+	const conditions = [history('agent-unreachable', host), history('shown-alive', host)];
+	const seconds = 2 * nova.reportSeconds + 20;
+	return (
+		conditions.every(({ age }) => age > seconds) && !history('vms-down', host, '1').was(seconds)
+	);
+}
+
+export const vmClaims: Record<string, Claim> = {
+	'running-vms-called-down': {
+		isMadeBy: byCode('recovery-failed', 'vms-stopped', 'vms-down'),
+		wasTrue: ({ history, nova }, host, seconds, { downVms = 1 }) =>
+			downVms === 0 ||
+			history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
+			// It may have been deleted after it was counted.
+			nova.vms.some(({ status }) => status === 'DELETED'),
+	},
+	'heard-host-called-down': {
+		isMadeBy: (statement) =>
+			statement.level === 'critical' &&
+			statement.unreachable === true &&
+			!byCode('held-by-heartbeat', 'held-by-power')(statement),
+		wasTrue: (world, host) => !isKnownToServe(world, host),
+	},
+	'evacuated-host-has-vms': {
+		isMadeBy: ({ code, downVms }) => code === 'segment-host-unknown' && downVms !== 0,
+		wasTrue: ({ history }, host, seconds) =>
+			history('has-vms', host).was(seconds) || !history('evacuation-finished', host).was(),
+	},
+	'all-clear': {
+		isMadeBy: ({ kind, level }) => level === 'info' && kind !== 'test',
+		wasTrue: ({ downVms, now }, host, seconds) =>
+			![...downVms.values()].some((down) => down.host === host && down.since < now - seconds),
+	},
+	'vms-run-twice': {
+		isMadeBy: byCode('vms-run-twice'),
+		wasTrue: (world, host) => world.history('running', host).was(secondsSinceReport(world, host)),
+	},
+	'old-copies-called-stopped': {
+		isMadeBy: ({ isStoppedAgain }) => isStoppedAgain === true,
+		wasTrue: wasUnreachable,
+	},
+};
+
+const wasConsulImpaired = ({ history }: World, seconds: number) =>
+	// A controller that has stopped shows only after two minutes, and its event comes after a third.
+	history('consul-is-whole').age < seconds + 180;
+
+/** By code, whether the trouble of a controller was there in the last seconds. */
+export const controllerClaims: Partial<Record<Code, (world: World, seconds: number) => boolean>> = {
+	'no-controller-works': wasConsulImpaired,
+	'controller-silent': wasConsulImpaired,
+	'hub-silent': wasConsulImpaired,
+	'hub-unreadable': wasConsulImpaired,
+	'network-unreadable': wasConsulImpaired,
+	'controller-cannot-notify': (world, seconds) =>
+		wasConsulImpaired(world, seconds) ||
+		wasNovaAway(world, seconds + 60) ||
+		(['masakari-away', 'masakari-refuses', 'rabbitmq-away'] as const).some((name) =>
+			world.history(name).was(seconds + 60),
+		) ||
+		world.controllers.some((name) => world.history('clock-wrong', name).was(seconds + 60)),
+};

@@ -1,0 +1,141 @@
+/** The oracle `silent-outage`: VMs are down or cut off, and no alarm about that stands. */
+
+import type { SentEvent, World } from '../world/world.ts';
+import {
+	hasLeftAndNotRejoined,
+	hasLostItsHistory,
+	hasWrongBmc,
+	isOnHold,
+	isQuorumLossExcused,
+	maxDetectionSeconds,
+	type Outage,
+} from './questions.ts';
+import type { Excuses, Verdicts } from './verdicts.ts';
+
+/** How long a page may take: at all, and once the host's agents or Nova show the trouble. */
+const [maxSilenceSeconds, maxEvidentSeconds] = [600, 450];
+
+const neverEnds = { from: 0, to: Infinity };
+
+/** These say that the host runs, and that only Consul has lost it. They do not cover its death. */
+const codesOfLiveHosts: readonly (string | null)[] = ['held-by-heartbeat', 'agent-dead'];
+
+/**
+ * Whether an alarm about the host's VMs has had no all-clear. For a VM that has stayed stopped on a
+ * host that is back, that of the host's outage is not enough.
+ */
+function isPaged({ events, history }: World, host: string, isOnlyStopped = false): boolean {
+	const isRelevant = ({ hosts, kind, code }: SentEvent) =>
+		hosts.includes(host) &&
+		(history('heard', host).isTrue || !codesOfLiveHosts.includes(code)) &&
+		!(isOnlyStopped && kind === 'host-waits');
+	const level = events.findLast(isRelevant)?.level;
+	return level === 'critical' || (level === 'warning' && history('pause').isTrue);
+}
+
+/** Whether the VM's host has been back since, and has not started it. */
+function isOnlyStopped({ history, nova, now }: World, { vm, host, since }: Outage): boolean {
+	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
+	// A loss of storage that is too short to be recovered changes nothing about that.
+	const cut = history('without-disks', host);
+	const hasDisks = nova.canWrite(host) || (cut.beganAt > stop.to && cut.age < 60);
+	const isRunning = history('running', host).isTrue;
+	return stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && hasDisks));
+}
+
+export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): void {
+	const { history, nova, now } = world;
+	const { vm, host, since } = outage;
+	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
+	const hosts = [host, vm.host, ...(vm.status === 'ERROR' ? sources : [])];
+	const isStoppedInNova = vm.status === 'SHUTOFF' && nova.canStartVms(vm.host);
+	const isBack = isStoppedInNova && history('reachable', vm.host).isTrue;
+	const [key, evidentKey] = [`silent ${host} ${since}`, `evident ${host} ${since}`];
+	if (hosts.some((one) => isPaged(world, one, isBack))) {
+		verdicts.restart(key);
+		verdicts.restart(evidentKey);
+		return;
+	}
+	const excuses = silenceExcuses(world, outage);
+	const isEvident = isBack || hasOnlyLostStorage(world, vm.host);
+	const isLate =
+		verdicts.countTick(key, excuses) > maxSilenceSeconds ||
+		(isEvident && verdicts.countTick(evidentKey, excuses) > maxEvidentSeconds);
+	if (!isLate) return;
+	verdicts.judge(
+		`silent-outage/${history('running', host).isTrue ? 'host-runs' : 'host-is-down'}`,
+		`${vm.id} of ${host} has been down for ${Math.round(now - since)} s without a page`,
+	);
+}
+
+const hasOnlyLostStorage = (world: World, host: string): boolean =>
+	world.history('reachable', host).isTrue && !world.hasLink(host, 'storage');
+
+function silenceExcuses(world: World, outage: Outage): Excuses {
+	const { history, nova, controllers, now } = world;
+	const { host, since } = outage;
+	const age = now - since;
+	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
+	const report = world.lastReportOf(host);
+	return {
+		'no-quorum': () => isQuorumLossExcused(world),
+		// Nova moves no VM of a host that is back, unless that is forced down.
+		'a-running-evacuation-gets-15-min': () =>
+			report !== undefined &&
+			report.status !== 'new' &&
+			(world.isEvacuating(host) || history('masakari-away').isTrue) &&
+			!(nova.isUp(host) && nova.canStartVms(host) && outage.vm.status === 'SHUTOFF') &&
+			now - report.createdAt < 900,
+		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
+		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
+		// The manual gives a shutdown 25 min, of which this oracle allows some anyway.
+		'clean-shutdown': () =>
+			age < 1200 &&
+			!hasOnlyLostStorage(world, host) &&
+			(history('shut-down', host).isTrue ||
+				hasLeftAndNotRejoined(world, host) ||
+				history('shut-down', host).longestBetween(since - 1, since + maxDetectionSeconds) > 0),
+		acknowledged: () => history('acknowledged', host).was(age),
+		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),
+		'stopped-vms-need-nova': () =>
+			isOnlyStopped(world, outage) &&
+			(history('nova-unreadable').isTrue ||
+				history('nova-times-out').isTrue ||
+				history('cell-down', host).isTrue),
+		'joins-a-paged-outage': () =>
+			history('running', host).isTrue &&
+			!nova.canWrite(host) &&
+			world.events.some(
+				({ at, kind, hosts }) =>
+					kind === 'host-waits' &&
+					hosts.length > 1 &&
+					at > since - 600 &&
+					hosts.some((other) => isPaged(world, other) && !nova.canWrite(other)),
+			),
+		'reboot-of-a-server-in-maintenance': () =>
+			controllers.includes(host) &&
+			// That of its shutdown lasts until its own check has run again.
+			(history('maintenance', host).was(age) || history('shut-down', host).was(age + 60)),
+	};
+}
+
+/** Nobody reaches the VMs of a host without its tenant network. That needs at least a warning. */
+export function watchTenantNetwork(world: World, verdicts: Verdicts, host: string): void {
+	const { history, nova, events, downVms } = world;
+	const { isTrue: isCut, beganAt } = history('link-down', host, 'tenant');
+	if (!isCut || !nova.vmsOn(host).some((vm) => !downVms.has(vm))) return;
+	const { level = 'info' } = events.findLast(({ hosts }) => hosts.includes(host)) ?? {};
+	if (level !== 'info') return;
+	// No host can be named without that network's cluster.
+	const isClusterReported = () =>
+		!world.hasQuorum('tenant') && events.some(({ code }) => code === 'network-unreadable');
+	const seconds = verdicts.countTick(`cut off ${host} ${beganAt}`, {
+		'no-quorum': () => isQuorumLossExcused(world) || isClusterReported(),
+		'pause-or-maintenance': () => isOnHold(world, host),
+	});
+	if (seconds > maxSilenceSeconds + 60)
+		verdicts.judge(
+			'silent-outage/no-tenant-network',
+			`the VMs of ${host} have had no tenant network for ${seconds} s without a warning`,
+		);
+}

@@ -1,0 +1,118 @@
+/**
+ * Judges what events and findings state, by their kind, code, level and fields. `false-vms`: the
+ * ground truth refutes a statement about VMs. `false-event` and `false-finding`: it refutes another.
+ */
+
+import type { Code, Finding } from '#core/model/finding.ts';
+import type { Condition } from '../world/history.ts';
+import type { SentEvent, World } from '../world/world.ts';
+import { type Claim, controllerClaims, hostClaims, type Statement, vmClaims } from './claims.ts';
+import { hasWrongBmc, outagesOf } from './questions.ts';
+import type { Excuses, Verdicts } from './verdicts.ts';
+
+/** How old the facts of a statement may be, if the controllers could read newer ones all that time. */
+const maxAgeSeconds = 100;
+
+/** Returns how old facts may be that can be read only while this condition is true. */
+function allowedAgeOf({ now }: World, readable: Condition): number {
+	const ends = readable.periods.map(({ from, to }) => [from, Math.min(to, now)] as const);
+	const [, readAt = 0] = ends.findLast(([from, to]) => to - from >= maxAgeSeconds) ?? [];
+	return now - readAt + maxAgeSeconds;
+}
+
+function excusesFor(world: World, name: string, host: string): Excuses {
+	const { history } = world;
+	const downSeconds = Math.max(
+		0,
+		...[...world.downVms.values()].map((down) => (down.host === host ? world.now - down.since : 0)),
+	);
+	return {
+		// An outage that began after the loss has all its records.
+		'history-lost-with-kv': () =>
+			outagesOf(world, host).some(({ from }) => from < history('kv-lost').beganAt + 15),
+		'no-quorum': () =>
+			name === 'power-off-claimed' && history('quorum').age < history('stopped', host).age,
+		'wrong-bmc': () => name.startsWith('power-off') && hasWrongBmc(world, host),
+		acknowledged: () => name === 'all-clear' && history('acknowledged', host).was(downSeconds),
+		'pause-or-maintenance': () =>
+			name === 'all-clear' && history('maintenance', host).was(maxAgeSeconds),
+		'reboot-of-a-server-in-maintenance': () =>
+			name === 'all-clear' &&
+			world.controllers.includes(host) &&
+			(history('maintenance', host).was(downSeconds) ||
+				history('shut-down', host).was(downSeconds + 60)),
+	};
+}
+
+/** `lagSeconds` is the age of the observation that the statement was made from. */
+function judgeStatement(
+	world: World,
+	verdicts: Verdicts,
+	statement: Statement,
+	lagSeconds: number,
+): void {
+	const { history } = world;
+	const oracle = statement.kind === null ? 'false-finding' : 'false-event';
+	const text = statement.text.slice(0, 230);
+	const judgeBy = (
+		claims: Record<string, Claim>,
+		prefix: typeof oracle | 'false-vms',
+		age: number,
+	) => {
+		for (const [name, { isMadeBy, wasTrue }] of Object.entries(claims)) {
+			if (!isMadeBy(statement)) continue;
+			for (const host of statement.hosts.filter((one) => world.hosts.includes(one)))
+				if (!wasTrue(world, host, age + lagSeconds, statement))
+					verdicts.judge(`${prefix}/${name}`, `${host}: ${text}`, excusesFor(world, name, host));
+		}
+	};
+	const age = allowedAgeOf(world, history('quorum'));
+	judgeBy(hostClaims, oracle, age);
+	judgeBy(vmClaims, 'false-vms', allowedAgeOf(world, history('vms-readable')));
+	const wasTrue = statement.level !== 'info' && controllerClaims[statement.code as Code];
+	if (wasTrue && !wasTrue(world, age + lagSeconds))
+		verdicts.judge(`${oracle}/${statement.code}`, text, {
+			'history-lost-with-kv': () => history('kv-lost').was(age + lagSeconds),
+		});
+}
+
+export const judgeEvent = (world: World, verdicts: Verdicts, event: SentEvent): void =>
+	judgeStatement(world, verdicts, event, 0);
+
+function isAboutUnreachableHost({ code, why }: Finding): boolean {
+	// Such a hold says that only Consul has the host down.
+	if ('holds' in why && why.holds.some(({ gate }) => gate === 'heartbeat' || gate === 'alive'))
+		return false;
+	if (code === 'not-reported-yet') return why.only === undefined;
+	return code === 'host-lost' || ('dead' in why && why.dead && why.only === undefined);
+}
+
+/** Returns how many VMs a finding counts as down, if it has a count. */
+function downVmsIn({ code, why }: Finding): number | null | undefined {
+	if ('evacuated' in why && why.evacuated) return 0;
+	if (code === 'vms-stopped') return why.stopped;
+	if (code === 'vms-down') return why.down;
+	return code === 'recovery-failed' && why.vms ? why.vms.total - why.vms.running : undefined;
+}
+
+export function judgeFacts(
+	world: World,
+	verdicts: Verdicts,
+	findings: readonly Finding[],
+	lagSeconds: number,
+): void {
+	for (const found of findings) {
+		const { code, level, host, text } = found;
+		const statement: Statement = {
+			kind: null,
+			code,
+			level: level === 2 ? 'critical' : 'warning',
+			hosts: host === null ? [] : [host],
+			text,
+			unreachable: isAboutUnreachableHost(found),
+			downVms: downVmsIn(found) ?? undefined,
+			isStoppedAgain: found.code === 'vms-run-twice' && found.why.returned?.state === 'down',
+		};
+		judgeStatement(world, verdicts, statement, lagSeconds);
+	}
+}
