@@ -6,7 +6,7 @@
  */
 
 import { randomFor } from '#cli/simulator/random.ts';
-import { Generator, maxSteps, worsened } from './generator.ts';
+import { cloudKindOf, Generator, maxSteps, worsened } from './generator.ts';
 import type { Moment } from './script.ts';
 import { controllersOf, type Story } from './story.ts';
 import type { Outcome } from './workers.ts';
@@ -34,6 +34,7 @@ function sequencesOf({ setup }: Story, moments: readonly Moment[]): [string, num
 			...['power-off', 'block', 'report'].map((action) => states.filter((one) => one === action)),
 		].map(({ length }) => Math.min(length, 3));
 		const kindOfHost = [
+			cloudKindOf(setup),
 			setup.fencing === 'power-off',
 			controllersOf(setup).includes(host),
 			traits[host]?.includes('running'),
@@ -70,10 +71,14 @@ export async function* explore(
 	const generator = new Generator(random);
 	const kept = new Map<string, Parent>();
 	const draw = (): Story => {
-		const parents = random.chance(newStoryShare) ? [] : [...kept.values()];
+		// Each kind of cloud keeps its share, however many sequences it has shown.
+		const kind = generator.drawCloudKind();
+		const parents = random.chance(newStoryShare)
+			? []
+			: [...kept.values()].filter(({ story }) => cloudKindOf(story.setup) === kind);
 		const candidates = Array.from({ length: 4 }, () => random.pick(parents) ?? []).flat();
 		const [parent] = candidates.sort((a, b) => wearOf(a) - wearOf(b));
-		if (!parent) return generator.open();
+		if (!parent) return generator.open(kind);
 		parent.children++;
 		return generator.mutate(parent.story, parent.moments, parent.focus);
 	};

@@ -22,6 +22,12 @@ const stepIds = 'abcdefghijklmnopqrstuvwxyz';
 /** The first fault comes once the checks of all controllers have run. */
 const firstFaultSeconds = 120;
 
+/** `defaults` has neither fencing nor any feature. It is what most users run. */
+export type CloudKind = 'defaults' | 'unfenced' | 'fenced';
+
+export const cloudKindOf = ({ fencing, features }: Setup): CloudKind =>
+	fencing !== 'none' ? 'fenced' : features.length > 0 ? 'unfenced' : 'defaults';
+
 /** These decide which steps are possible, and what follows them. */
 const basicFeatures: readonly Feature[] = [
 	'kdump',
@@ -52,10 +58,15 @@ export class Generator {
 		this.#random = random;
 	}
 
+	drawCloudKind(): CloudKind {
+		const lot = this.#random.random();
+		return lot < 0.32 ? 'defaults' : lot < 0.42 ? 'unfenced' : 'fenced';
+	}
+
 	/** Returns a new story: a host fails, and one more thing happens at about that time. */
-	open(): Story {
+	open(kind: CloudKind): Story {
 		const random = this.#random;
-		const setup = this.#drawSetup();
+		const setup = this.#drawSetup(kind);
 		const host = this.#pickHost(setup);
 		const openers = verbsFor(setup).filter((verb) => vocabulary[verb].opens);
 		const special = openers.find((verb) => verb === 'panic' || verb === 'switch-down-with-bmcs');
@@ -97,13 +108,15 @@ export class Generator {
 
 	/** Draws the seed anew, and the features that the story's steps do not depend on. */
 	#withOtherCloud({ setup, steps }: Story): Story {
+		const seed = this.#integer(1, 1e6);
+		if (cloudKindOf(setup) === 'defaults') return { seed, setup, steps };
 		const features = [
 			...setup.features.filter((name) => basicFeatures.includes(name)),
 			...this.#drawFeatures(setup.fencing, setup.features).filter(
 				(name) => !basicFeatures.includes(name),
 			),
 		];
-		return { seed: this.#integer(1, 1e6), setup: { ...setup, features }, steps };
+		return { seed, setup: { ...setup, features }, steps };
 	}
 
 	/** Adds a step, or lets a fault end around one of these moments. */
@@ -144,6 +157,8 @@ export class Generator {
 		const candidates = verbsFor(setup).flatMap((verb) => {
 			const { needs, opens } = vocabulary[verb];
 			if (isFailure && !opens && verb !== 'power-on') return [];
+			// The cloud would begin without the host, and the steps so far would miss it.
+			if (verb === 'add-host' && involved.includes(subject)) return [];
 			if (needs === undefined) return isUnended(verb) ? [] : [verb];
 			if (!traits[subject]?.includes(needs)) return [];
 			return needs === 'powered' || needs === 'running' ? [verb] : [verb, verb, verb];
@@ -220,11 +235,11 @@ export class Generator {
 		};
 	}
 
-	#drawSetup(): Setup {
+	#drawSetup(kind: CloudKind): Setup {
 		const random = this.#random;
-		const fencing = random.chance(0.7) ? 'power-off' : this.#pick(['none', 'verify'] as const);
+		const fencing = kind !== 'fenced' ? 'none' : random.chance(0.82) ? 'power-off' : 'verify';
 		const controllers = random.chance(0.12) ? 5 : 3;
-		const drawn = this.#drawFeatures(fencing);
+		const drawn = kind === 'defaults' ? [] : this.#drawFeatures(fencing);
 		// At most a third of the hosts may be dark.
 		const minHosts = drawn.includes('block-after') ? 6 : 4;
 		const hosts = this.#integer(

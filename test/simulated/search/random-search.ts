@@ -2,6 +2,7 @@
 
 import { findSameCause, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
+import { cloudKindOf } from './generator.ts';
 import { readOpenCases } from './kept.ts';
 import type { Harm } from './oracles/verdicts.ts';
 import { outputFolder, printCounts, printFound, storeStory, Totals } from './output.ts';
@@ -48,11 +49,10 @@ export async function measureRates(workers: Workers, seed: number, count: number
 	console.log(`Seed ${seed}, ${count} stories. The harmful ones go to ${outputFolder}/`);
 	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
 		const { story, played } = outcome;
-		const { fencing, features } = story.setup;
 		for (const { harm } of played.violations)
 			storeStory(fileOf(seed, totals.results.length, harm), story);
 		totals.add(outcome, played.violations.length === 0);
-		clouds.push(`fencing ${fencing}, ${features.length > 0 ? 'with' : 'no'} features`);
+		clouds.push(cloudKindOf(story.setup));
 	}
 	printCounts('Stories by cloud:', clouds);
 	totals.print();

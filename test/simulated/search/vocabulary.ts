@@ -28,8 +28,6 @@ export interface Verb {
 	/** The choices for the step's fields of these names. */
 	readonly networks?: readonly (readonly string[])[];
 	readonly seconds?: readonly number[];
-	/** Only for stories that are written by hand. Drawing it would change the stories of all seeds. */
-	readonly isNeverDrawn?: true;
 	/** What the cloud must have for it. */
 	readonly requires?: readonly ('fencing' | Feature)[];
 }
@@ -67,7 +65,7 @@ const verbs = {
 		rack: 0.4,
 		lasts: [10, 600, 0.2],
 		opens: true,
-		networks: [networks, networks, networks, storage, storage, management],
+		networks: [networks, networks, networks, storage, storage, management, tenant],
 	},
 	'switch-down-with-bmcs': {
 		on: 'host',
@@ -110,14 +108,14 @@ const verbs = {
 	'masakari-away': outage,
 	'masakari-refuses': outage,
 	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
-	'engine-restart': { on: 'cloud', isNeverDrawn: true },
+	'engine-restart': { on: 'cloud' },
 	// The step's hosts are those of the cell.
-	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25], isNeverDrawn: true },
+	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25] },
 	// The evacuations that begin while it lasts never end.
-	'evacuation-hangs': { on: 'host', lasts: [60, 900, 0.25], isNeverDrawn: true },
+	'evacuation-hangs': { on: 'host', lasts: [60, 900, 0.25] },
 	// Nova has records of an earlier outage, whose destination it no longer has.
-	'evacuated-long-ago': { on: 'host', isNeverDrawn: true },
-	'evacuated-long-ago-at-second-attempt': { on: 'host', isNeverDrawn: true },
+	'evacuated-long-ago': { on: 'host' },
+	'evacuated-long-ago-at-second-attempt': { on: 'host' },
 	'ceph-monitors-away': { ...outage, requires: ['block'] },
 	// Its placement groups are inactive. The story leaves out what that does to the VMs.
 	'ceph-cannot-write': { ...outage, requires: ['block', 'block-after'] },
@@ -156,10 +154,10 @@ const verbs = {
 	'delete-evacuated-vms': { on: 'host', needs: 'evacuated' },
 	'disable-in-nova': { on: 'host' },
 	'enable-in-nova': { on: 'host', needs: 'disabled' },
-	'live-migration': { on: 'host', needs: 'running', seconds: [20, 150], isNeverDrawn: true },
+	'live-migration': { on: 'host', needs: 'running', seconds: [20, 150] },
 	// The cloud begins without the step's host.
-	'add-host': { on: 'host', isNeverDrawn: true },
-	'retire-host': { on: 'host', needs: 'running', isNeverDrawn: true },
+	'add-host': { on: 'host' },
+	'retire-host': { on: 'host', needs: 'running' },
 	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
 } satisfies Record<string, Verb>;
 
@@ -180,4 +178,4 @@ export const featuresFor = (names: readonly VerbName[]): Feature[] =>
 		.sort();
 
 export const verbsFor = (setup: Setup): VerbName[] =>
-	verbNames.filter((name) => !vocabulary[name].isNeverDrawn && isPossibleIn(setup, name));
+	verbNames.filter((name) => isPossibleIn(setup, name));
