@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findSameCause, isSerious } from '#test/simulated/search/causes.ts';
 import { readOpenCases } from '#test/simulated/search/kept.ts';
-import type { Story } from '#test/simulated/search/story.ts';
+import type { Setup, Story } from '#test/simulated/search/story.ts';
+import { featuresFor, type VerbName } from '#test/simulated/search/vocabulary.ts';
 import { listFiles } from '#test/support/repository.ts';
 
 for (const [harm, expected] of [
@@ -29,6 +30,31 @@ test('an open fault covers other hosts and times, but no other harm or verb', ()
 	assert.equal(causeWith([{ ...step, on: ['n03'], at: ['start', 300] }]), known);
 	assert.equal(causeWith([step, { ...step, do: 'panic' }]), undefined);
 	assert.equal(findSameCause({ ...known, harm: 'needless/healthy-host' }, [known]), undefined);
+});
+
+test('an open fault covers sibling verbs only as far as it names them', () => {
+	const storyOf = (verbs: readonly VerbName[], fencing: Setup['fencing'] = 'power-off'): Story => ({
+		seed: 1,
+		setup: { hosts: 5, controllers: 3, fencing, features: featuresFor(verbs) },
+		steps: verbs.map((verb) => ({ id: verb, do: verb, on: [], at: ['start', 120] })),
+	});
+	const [harm, story] = ['needless/switch', storyOf(['crash', 'pause'])] as const;
+	const verbs = [['crash', 'panic'], ['pause']] as const;
+	const known = { harm, story, verbs, fencing: 'power-off' } as const;
+	const covers = (other: Story) => findSameCause({ harm, story: other }, [known]) === known;
+	assert.equal(covers(storyOf(['pause', 'panic'])), true);
+	assert.equal(covers(storyOf(['crash', 'panic'])), false);
+	assert.equal(covers(storyOf(['crash'])), false);
+	assert.equal(covers(storyOf(['crash', 'pause'], 'none')), false);
+});
+
+test('there are at most ten open faults, and none is a single fault or gives a VM two writers despite a proof', () => {
+	const cases = readOpenCases();
+	assert.ok(cases.length <= 10);
+	for (const { name, story, harm, furtherHarms = [] } of cases) {
+		const hasTwoWriters = [harm, ...furtherHarms].some((one) => one.startsWith('two-writers/'));
+		assert.ok(story.steps.length > 1 && !(hasTwoWriters && story.setup.fencing !== 'none'), name);
+	}
 });
 
 test('each story in open-faults/ is on the list of open faults', () => {

@@ -1,6 +1,7 @@
 /** The verbs for an operator's work that takes several steps: moving VMs, and retiring a host. */
 
 import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { inService } from '#cli/simulator/virtual-nova.ts';
 import { rackSize } from '../story.ts';
 import type { World } from './world.ts';
 
@@ -44,7 +45,7 @@ export async function retireHost(world: World, host: string): Promise<void> {
 		disableInNova(world, host, 'retired');
 		migrateVms(world, host, retirementMoveSeconds);
 	};
-	if (!(await tryUntil(isDrained, drain))) return;
+	if (!(await tryUntil(isDrained, drain)) || world.machine(host).state !== 'running') return;
 	world.note(`the operator shuts ${host} down`);
 	world.shutDown(host, 'off');
 	await wait();
@@ -59,6 +60,8 @@ export async function retireHost(world: World, host: string): Promise<void> {
 		isOff() && isDrained() && !history('masakari-away').isTrue && !world.isEvacuating();
 	if (!(await tryUntil(canRemove))) return;
 	cloud.absentHosts.add(host);
+	// Nova's record of the service is deleted, and its flags with it.
+	nova.serviceOf(host).flags = inService;
 	cloud.journal.emit('change', host);
 	cloud.journal.emit('happening', 'removed', host);
 }
