@@ -248,8 +248,13 @@ for (const release of readdirSync(releasedDir)) {
 	);
 }
 
-/** Written only in a rare case, which `docs/upgrade.md` names. */
-const laterFields = ['incident-1/vms?/stayed?: integer', 'closed-incident-1/vms?/stayed?: integer'];
+/** Written only in the cases that `docs/upgrade.md` names. */
+const laterFields = [
+	'view-1/hosts/*/gates?: object',
+	'view-1/hosts/*/gates?/*: string up to 255',
+	'incident-1/vms?/stayed?: integer',
+	'closed-incident-1/vms?/stayed?: integer',
+];
 
 test('nothing else is stored that 0.2.0 would refuse', () => {
 	const rule = '0.2.0 would hold hosts for this (see the first lines of schema/kv/stored.ts)';

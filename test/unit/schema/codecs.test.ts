@@ -3,11 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gates } from '#core/decide/gates/gates.ts';
-import { describeHold } from '#core/messages/hold-causes.ts';
-import { gateNames, type Hold } from '#core/model/hold.ts';
+import { gateNames } from '#core/model/hold.ts';
 import { bmcFaultsCodec } from '#core/schema/kv/codecs/bmc-faults.ts';
 import { type Codec, mapValues } from '#core/schema/kv/codecs/codec.ts';
-import { decodeHolds, encodeHolds } from '#core/schema/kv/codecs/holds.ts';
+import { decodeHolds, encodeGates, encodeHolds } from '#core/schema/kv/codecs/holds.ts';
 import {
 	closedIncidentCodec,
 	heldOutageCodec,
@@ -65,8 +64,8 @@ for (const [name, codec] of Object.entries(inPlace)) {
 	});
 }
 
-/** Clears the times that no release stores together with the others. */
-function withCoherentTimes(state: StoredView['hosts'][string]) {
+/** Clears the times that no release stores together with the others. Random `gates` name no gate. */
+function withCoherentTimes({ gates: _, ...state }: StoredView['hosts'][string]) {
 	const { fell, back, began, first } = state;
 	const isDated = fell !== null && began !== null && first !== null;
 	const isFailed = fell !== null && (back === null || back < fell);
@@ -135,23 +134,24 @@ for (const [read_at, result] of [
 	});
 }
 
-const said = { who: 'ann', why: 'repair', at: 1 };
-const renamed: readonly Hold[] = [
-	{ gate: 'overdue', kind: 'overdue', said },
-	{ gate: 'gap', kind: 'fell-in-gap', network: 'storage' },
-	{ gate: 'gap', kind: 'after-total-outage' },
-	{ gate: 'hourly-limit', kind: 'per-hour', others: ['n2'] },
-	{ gate: 'heartbeat', kind: 'sends-heartbeats' },
-	{ gate: 'quorum', kind: 'needed-for-quorum', network: 'management', remaining: 1, servers: 3 },
-	{ gate: 'quorum', kind: 'quorum-unknown', network: 'management' },
-	{ gate: 'disks', kind: 'local-disks', vms: 1 },
-	{ gate: 'disks', kind: 'disks-unknown', error: null },
-];
-for (const hold of renamed) {
-	test(`the cause ${hold.kind} comes back from KV as a hold of the gate ${hold.gate}`, () => {
-		assert.deepEqual(decodeHolds(encodeHolds([hold])).map(describeHold), [describeHold(hold)]);
-	});
-}
+test('each gate comes back from KV by its name, whatever its message says', () => {
+	for (const gate of gateNames) {
+		const holds = [{ gate, kind: 'stored', text: 'any' } as const];
+		assert.deepEqual(decodeHolds(encodeHolds(holds), encodeGates(holds)), holds);
+	}
+});
+
+test('the gates of a view of 0.5.0 are recognised by their messages', () => {
+	const held = {
+		together: 'the hourly limit of evacuations is reached',
+		alive: 'Nova still receives its heartbeats',
+		masakari: 'Masakari does not answer',
+	};
+	assert.deepEqual(
+		decodeHolds(held).map(({ gate }) => gate),
+		['hourly-limit', 'heartbeat', 'masakari'],
+	);
+});
 
 test('gates that share a stored name agree in all that is decided from a stored hold', () => {
 	for (const gate of gateNames) {

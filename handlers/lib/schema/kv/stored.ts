@@ -2,11 +2,10 @@
  * Turns every value below our KV prefix into its plain form in `model/`, and back. `codecs/` has
  * the values whose stored form differs from that.
  *
- * Compat 0.2.0: avoid a new field or enum value in a stored value, and an ordinary key in KV.
- * That release rejects all three, and then holds hosts. It runs beside this release during an
- * upgrade. Store a new fact as an annotation (`model/annotations.ts`)
- * instead: a separate KV key that ends with `/`, which 0.2.0 takes for a folder and ignores.
- * `released.test.ts` compares these schemas with those of 0.2.0.
+ * A rollback is owed to 0.5.0, which keeps fields and keys that it does not know, and refuses a new enum
+ * value. Compat 0.2.0: that release refuses all three, and holds hosts while it runs beside this one in
+ * an upgrade. So store a new fact as an annotation (`model/annotations.ts`) where you can: a separate KV
+ * key that ends with `/`, which it takes for a folder. `released.test.ts` lists the fields that it lacks.
  */
 
 import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';

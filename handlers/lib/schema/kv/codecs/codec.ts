@@ -1,8 +1,7 @@
 /**
  * A codec translates between a value as KV stores it and the plain value in `model/`, which is all
- * that the rest of the code sees. The stored form never changes, because release 0.2.0 refuses any
- * field that it does not know. So newer facts are encoded in its fields, and only the files of this
- * folder know how.
+ * that the rest of the code sees. Release 0.2.0 refuses any field that it does not know, so the
+ * releases up to 0.5.0 have encoded newer facts in its fields. Only the files of this folder know how.
  */
 
 import type { ObjectShape } from '#core/shape.ts';

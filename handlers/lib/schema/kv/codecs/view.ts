@@ -11,7 +11,7 @@ import type {
 } from '#core/model/view.ts';
 import * as shape from '#core/shape.ts';
 import { type Codec, keepingUnknown, mapValues, restoringUnknown } from './codec.ts';
-import { decodeHolds, encodeHolds } from './holds.ts';
+import { decodeHolds, encodeGates, encodeHolds } from './holds.ts';
 
 const powerShape = shape.object({
 	says: shape.oneOf('on', 'off', 'nothing'),
@@ -34,6 +34,7 @@ const stateShape = shape.object({
 	power: shape.orNull(powerShape),
 	outage: shape.recordOf(shape.count),
 	held: shape.recordOf(shape.text),
+	gates: shape.optional(shape.recordOf(shape.name)),
 });
 
 type StoredWatch = shape.TypeOf<typeof watchShape>;
@@ -86,7 +87,7 @@ function decodeState(stored: StoredState): HostState {
 				lastAt: power.read,
 			}),
 		outages: mapValues(stored.outage, decodeOutage),
-		holds: decodeHolds(stored.held),
+		holds: decodeHolds(stored.held, stored.gates),
 	});
 }
 
@@ -94,6 +95,7 @@ function encodeState(state: HostState): StoredState {
 	const { status, power } = state;
 	const failed = status.kind === 'failed' ? status : null;
 	const failure = status.kind === 'cooldown' ? status.failure : failed;
+	const gates = encodeGates(state.holds);
 	const isAlive = status.kind === 'alive' || status.kind === 'cooldown';
 	return restoringUnknown(state, {
 		fell: failure?.since ?? null,
@@ -111,6 +113,7 @@ function encodeState(state: HostState): StoredState {
 			restoringUnknown(power, { says: power.answer, since: power.firstAt, read: power.lastAt }),
 		outage: mapValues(state.outages, encodeOutage),
 		held: encodeHolds(state.holds),
+		...(gates && { gates }),
 	});
 }
 
