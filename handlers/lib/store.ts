@@ -7,6 +7,7 @@
 import type { Context } from './context.ts';
 import { changesBetweenViews } from './decide/changes.ts';
 import { controllersWithoutNova, heartbeatsKey } from './decide/host/heartbeats.ts';
+import { changedLedger } from './decide/host/ledger-sources.ts';
 import { listedKey, nextListedRecord } from './decide/host/listed-by-nova.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
@@ -18,6 +19,7 @@ import { changeText, journalTexts } from './messages/journal.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot } from './model/kv.ts';
+import type { Ledger } from './model/ledger.ts';
 import { escapeForKey } from './model/names.ts';
 import { timers } from './model/timers.ts';
 import type { View } from './model/view.ts';
@@ -182,6 +184,18 @@ export async function putView(
 		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
 	}
 	return true;
+}
+
+/**
+ * Stores this controller's ledger, which comes before its view. Returns false if another process wrote
+ * it meanwhile. A malformed one holds hosts on this controller, and is never overwritten (I8).
+ */
+export async function putLedger(context: Context, world: World, ledger: Ledger): Promise<boolean> {
+	const { stored, self } = world;
+	const changed = changedLedger(ledger, world);
+	const isMalformed = stored.unreadable.some(({ key }) => key === annotationKey('outages', self));
+	if (changed === null || isMalformed) return true;
+	return await putAnnotation(context, stored, 'outages', self, changed);
 }
 
 async function writeView({ kv, self }: Context, stored: Stored, text: string): Promise<boolean> {

@@ -559,8 +559,8 @@
 
 - name: partial-failure-holds-crash
   breaks: "A neighbour's failed storage port holds a host that has crashed."
-  find: "if (mayBeOtherFault && stayedUpOnSomeNetwork("
-  replace: "if (false && stayedUpOnSomeNetwork("
+  find: "return mayBeOtherFault && stayedUpOnSomeNetwork("
+  replace: "return false && stayedUpOnSomeNetwork("
   test: "an unreachable host is not held by a neighbour that lost only its storage half a minute before (I6)"
 
 - name: moved-is-protected
@@ -571,7 +571,7 @@
 
 - name: new-address-holds-crash
   breaks: "A neighbour's agent holds a crash anew each time gossip loses it."
-  find: "if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)"
+  find: "if (hasLostAllNetworks && uptime >= Math.max(...starts) + timers.detectionSkew)"
   replace: "if (false)"
   test: "a neighbour that is masked later holds a crashed host for only 15 s"
 
@@ -614,8 +614,8 @@
 
 - name: regained-is-kept
   breaks: "A neighbour whose first port is back no longer holds the others."
-  find: "wasLost = state.outages[network] !== undefined"
-  replace: "wasLost = (state.outages[network] ?? 'regained') !== 'regained'"
+  find: "wasLost = lost[network] !== undefined"
+  replace: "wasLost = (lost[network] ?? 'regained') !== 'regained'"
   test: "a neighbour whose ports come back one by one does not count as having kept a network (I6)"
 
 - name: renamed-is-recovered
@@ -626,7 +626,7 @@
 
 - name: simultaneous-not-correlated
   breaks: "A switch with all networks of one host, and some of the next, is taken for a crash."
-  find: "candidate.hasLostAllNetworks && !failedSimultaneously(neighbour, candidate)"
+  find: "candidate.hasLostAllNetworks && !pairs.some(looksLikeOneSwitch)"
   replace: "candidate.hasLostAllNetworks"
   test: "an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)"
 
@@ -922,8 +922,8 @@
 
 - name: outage-index-ignored
   breaks: "A host that was up between two cycles keeps its running grace period."
-  find: "!isNewOutage(facts, indexes, last.outages, world)"
-  replace: "indexes !== last.outages"
+  find: "const isSameOutage = last && !isNewOutage(facts, indexes, last.outages, world)"
+  replace: "const isSameOutage = last && indexes !== last.outages"
   test: "a new catalog index restarts the grace period, and the same index does not"
 
 - name: reboot-forgets
@@ -934,8 +934,8 @@
 
 - name: second-failure-not-correlated
   breaks: "A host that fails again is no longer correlated with those of its first failure."
-  find: "Math.max(earlier?.first ?? latest, limit)"
-  replace: "Math.max(latest, limit)"
+  find: "return endedAt(uptime, kept);"
+  replace: "return [];"
   test: "a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)"
 
 - name: stale-return-believed
@@ -952,8 +952,8 @@
 
 - name: late-maintenance-is-planned
   breaks: "A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours."
-  find: "isPlanned: (!ongoing || last?.isPlanned === true) &&"
-  replace: "isPlanned:"
+  find: "kind === 'failure' && isConfirmed(outage) && outage.end === undefined"
+  replace: "isConfirmed(outage) && outage.end === undefined"
   test: "a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)"
 
 # Following a recovery
@@ -1046,16 +1046,40 @@
   replace: "!isSeenAlive(state)) return 'no';"
   test: "a failed host is recovered if both others cannot read storage"
 
+- name: ledger-not-read
+  breaks: "A controller that loses its view dates all failures anew."
+  find: "const entries = Object.entries(stored?.hosts ?? {});"
+  replace: "const entries: [string, LedgerEntry][] = [];"
+  test: "a controller that loses its view keeps its dates"
+
+- name: date-is-replaced
+  breaks: "The end of a host's heartbeats replaces the date of its failure."
+  find: "...last.outages.map((outage) => withCurrentKind(outage, kind)),"
+  replace: "...(hasFallenSilent ? [] : last.outages),"
+  test: "in the ledger, the end of heartbeats adds a date"
+
+- name: full-ledger-holds-nobody
+  breaks: "A host whose date does not fit into KV counts as a single failure."
+  find: "return context.isLedgerFull"
+  replace: "return false"
+  test: "a ledger that is full still fits into KV, and holds a host whose date it cannot keep"
+
+- name: blocked-witness-expires
+  breaks: "A neighbour that is only blocked, and may run behind the same switch, stops holding a host."
+  find: "if (nonPowerProofOf(incident) !== null || reportedAt > start) return false;"
+  replace: "if (reportedAt > start) return false;"
+  test: "a neighbour that was blocked, and may still run holds a host for over five minutes"
+
 - name: no-cooldown
   breaks: "A host that was down a moment ago is no evidence of a failing switch."
-  find: "uptime - status.since >= timers.stormCooldown"
-  replace: "uptime - status.since >= -timers.stormCooldown"
+  find: "uptime - end >= timers.stormCooldown;"
+  replace: "uptime - end >= 0;"
   test: "a host is held while another that failed within two minutes of it is down, or back for less than five"
 
 - name: forgotten-host-not-correlated
   breaks: "A reported host that Consul has forgotten no longer holds those that failed with it."
-  find: "failed_at === undefined || forgotten) return null;"
-  replace: "failed_at === undefined || now > 0) return null;"
+  find: "if (!incident || (last && isSeenAlive(last))) return null;"
+  replace: "if (!incident || world.now > 0) return null;"
   test: "a recovered host holds those that failed with it, even after Consul has forgotten it"
 
 - name: no-limit-per-hour
@@ -1072,9 +1096,9 @@
 
 - name: planned-work-counts
   breaks: "Hosts in maintenance hold a host that crashes."
-  find: "name === host || (state.isPlanned && !isEvacuatedWitness(name, state, candidate, context))"
-  replace: "name === host"
-  test: "planned outages do not count as correlated, but failures during a pause or outside a segment do"
+  find: "if (kind === 'planned') return areSimultaneous(pair);"
+  replace: "if (kind === 'planned') return true;"
+  test: "a host in maintenance that fails a little earlier is no witness"
 
 - name: tie-recovers
   breaks: "As many controllers against a recovery as for it are enough."
@@ -1590,8 +1614,8 @@
 
 - name: emptied-host-no-witness
   breaks: "A host behind a failed switch is powered off beside an emptied one."
-  find: "state.isPlanned && !isEvacuatedWitness(name, state, candidate, context)"
-  replace: "state.isPlanned"
+  find: "if (kind === 'planned') return areSimultaneous(pair);"
+  replace: "if (kind === 'planned') return false;"
   test: "is still out of service only warns, and holds"
 
 - name: all-clear-despite-alarm

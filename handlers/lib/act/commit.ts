@@ -15,7 +15,7 @@ import type { Incident } from '../model/incident.ts';
 import { timers } from '../model/timers.ts';
 import type { AttemptStart, HostFacts, World } from '../model/world.ts';
 import { observe } from '../observe.ts';
-import { putView, yieldToPeers } from '../store.ts';
+import { putLedger, putView, yieldToPeers } from '../store.ts';
 import { commitIncident } from '../transactions.ts';
 
 /** A step that is still valid, with the observation that confirms it. */
@@ -43,11 +43,12 @@ export async function revalidate<S extends RecoveryStep>(
 	previous: World,
 	context: Context,
 ): Promise<ValidStep<S> | DroppedStep> {
-	const { world, steps, view, hosts } = plan(await observe(context, previous));
+	const { world, steps, view, ledger, hosts } = plan(await observe(context, previous));
 	const isSameStep = (step: RecoveryStep): step is S =>
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
+	await putLedger(context, world, ledger);
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = noLongerFailedReason(name, world);

@@ -24,7 +24,6 @@ import {
 	notifierFaults,
 	segmentsWithoutSpare,
 	unknownNotificationFindings,
-	withPauseApplied,
 } from '../report/checks/masakari-check.ts';
 import { masakariMetrics } from '../report/metrics/metrics.ts';
 import { decideProtection } from '../report/status/protection.ts';
@@ -125,7 +124,7 @@ async function compareWithMasakari(
 	const isShared = context.settings.hasSharedDisks;
 	const findings = [
 		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix, isShared),
-		...withPauseApplied(configFindings, world),
+		...configFindings,
 		...returnFindings,
 	];
 	return { findings, notifyFaults };

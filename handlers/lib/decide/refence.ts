@@ -17,7 +17,7 @@ import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
-import { type HostFacts, type World, zeroIfFarAhead } from '../model/world.ts';
+import { type HostFacts, type World, withoutFailures, zeroIfFarAhead } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { majorityDigest } from './host/vote.ts';
 import { blockableAddress } from './recovery/block.ts';
@@ -35,7 +35,6 @@ export function reasonNotToRefence(
 	world: World,
 	ignoredGates: readonly GateName[] = [],
 ): string | null {
-	if (incident.fencing?.proven_at === undefined) return reasons.neverProvenOff;
 	const isStalled = Math.abs(world.now - (incident.notified_at ?? 0)) >= timersMs.maxKeepOff;
 	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.
@@ -44,7 +43,7 @@ export function reasonNotToRefence(
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
 	if (earlyReturn.doubt) return reasons.bmcForeign();
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
-	const context = { ...world, states: new Map() };
+	const context = withoutFailures(world);
 	const forbidding = Object.values(gates).filter((gate) => gate.forbidsRefence);
 	const [cause] = forbidding
 		.filter((gate) => !ignoredGates.some((name) => gates[name] === gate))

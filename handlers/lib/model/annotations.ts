@@ -6,6 +6,7 @@
 import * as shape from '../shape.ts';
 import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
+import { ledgerShape } from './ledger.ts';
 import { serviceReadingShape } from './openstack.ts';
 import { vmListShape, vmSweepShape } from './vm-list.ts';
 
@@ -193,6 +194,7 @@ export const annotationShapes = {
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
 	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
 	'old-copies': shape.kvValue({ name: shape.name, at: shape.time }),
+	outages: ledgerShape,
 	'vm-sweep': vmSweepShape,
 	'vm-watch': vmWatchShape,
 };

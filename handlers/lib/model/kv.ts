@@ -135,5 +135,6 @@ export type KeyRole =
 	| { readonly kind: 'pauses' | 'view' | 'other' }
 	/** `network` is in lower case. */
 	| { readonly kind: 'snapshot'; readonly network: string }
+	| { readonly kind: 'ledger'; readonly controller: string }
 	/** The host's incident, maintenance or `recover`. */
 	| { readonly kind: 'host'; readonly host: string };

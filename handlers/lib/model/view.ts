@@ -54,10 +54,7 @@ export type Status =
 	/** The verdict is `none`. */
 	| { readonly kind: 'alive'; readonly since: number }
 	| Failed
-	/**
-	 * It is alive again after an unplanned failure. For `timers.stormCooldown` the storm gate still
-	 * counts that failure against other hosts.
-	 */
+	/** It is alive again after an unplanned failure. For `timers.stormCooldown` it may be flapping. */
 	| {
 			readonly kind: 'cooldown';
 			readonly since: number;
@@ -80,9 +77,8 @@ export interface Failed {
 }
 
 /**
- * When the first and the latest outage of a host began, which the storm gate compares between
- * hosts. They differ if the host flaps (`dateOutage`). Both can be earlier than the grace period,
- * and are negative if the outage began before the controller's boot.
+ * The first and the latest date that the ledger has of a host's recent outages. Both can be earlier
+ * than the grace period, and are negative if the outage began before the controller's boot.
  */
 export interface OutageStarts {
 	readonly first: number;

@@ -22,6 +22,7 @@ import type {
 	Totals,
 	Unreadable,
 } from './kv.ts';
+import type { Ledger } from './ledger.ts';
 import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
@@ -127,8 +128,6 @@ export interface World {
 	 * there, and null if the read failed.
 	 */
 	readonly reachChecks: Readonly<Record<string, ReachChecks | null>>;
-	/** The reach checks of all hosts on the hub. They are read only while a network is unreadable. */
-	readonly allReachChecks?: ReachChecks | null;
 	/** Null if Masakari was not read in this cycle. */
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
@@ -141,8 +140,21 @@ export interface World {
 	readonly hubOutage: Period | null;
 }
 
-/** The world, plus the host states that this controller has just computed from it. */
-export type PlanContext = World & { readonly states: ReadonlyMap<string, HostState> };
+/** The world, plus the host states and the ledger that this controller has just computed from it. */
+export interface PlanContext extends World {
+	readonly states: ReadonlyMap<string, HostState>;
+	readonly ledger: Ledger;
+	/** Some entries of the ledger do not fit into KV, so their dates are lost after this cycle. */
+	readonly isLedgerFull?: boolean;
+}
+
+/** Returns a context for a question about one host, in which no other host has failed. */
+export const withoutFailures = (world: World): PlanContext => ({
+	...world,
+	states: new Map(),
+	ledger: new Map(),
+	isLedgerFull: false,
+});
 
 /** One host across all networks, as this controller evaluates it now. */
 export interface HostFacts {

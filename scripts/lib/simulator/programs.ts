@@ -227,9 +227,7 @@ export class Programs {
 				const others = [...order].filter((host) => !plain.includes(host));
 				const { readings } = await readBmcs(context, others);
 				for (const host of plain) readings.set(host, { kind: 'on' });
-				const answered = [...readings].filter(([, reading]) => reading && reading.kind !== 'error');
-				const owners = new Map(answered.map(([host]) => [host, power.identify(host)]));
-				return { readings, obstacles: new Map(), warnings: [], owners };
+				return { readings, obstacles: new Map(), warnings: [], owners: new Map() };
 			},
 		});
 	}

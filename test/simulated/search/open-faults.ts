@@ -24,15 +24,4 @@ export interface OpenFault extends Signature {
 }
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
-export const openFaults: Readonly<Record<string, OpenFault>> = {
-	'reported-host-returns-while-storage-has-no-leader': {
-		harm: 'needless/switch',
-		sentence:
-			'A running host behind a failed switch can be fenced if its only neighbour there was reported earlier, and was back only while the storage cluster had no leader.',
-	},
-	'witness-of-a-switch-had-lost-its-agents': {
-		harm: 'needless/switch',
-		sentence:
-			'A running host behind a failed storage switch can be powered off if the agents of its only neighbour there hung about 20 s before, and that neighbour later loses its power.',
-	},
-};
+export const openFaults: Readonly<Record<string, OpenFault>> = {};

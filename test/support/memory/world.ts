@@ -3,6 +3,7 @@
  * test does not specify is healthy.
  */
 
+import { changedLedger } from '#core/decide/host/ledger-sources.ts';
 import { emptyState, failedSinceBoot } from '#core/decide/host/state.ts';
 import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
@@ -220,6 +221,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			listed: {},
 			'no-spare': {},
 			'old-copies': {},
+			outages: {},
 			'vm-sweep': {},
 			'vm-watch': {},
 		},
@@ -426,7 +428,23 @@ export function viewAfter({ view, world }: Plan, { powers = {} }: WorldSpec): Vi
 	return withStormPowerReadings(view, new Map(readings), { from: world.uptime, to: world.uptime });
 }
 
-/** Returns the plan, at the given time, of a controller whose last view was `view`. */
+/** Adds the ledger that an earlier plan of the same controller has stored. */
+export function withLedgerOf(world: World, earlier: Plan): World {
+	const { stored, self } = world;
+	const value =
+		changedLedger(earlier.ledger, earlier.world) ??
+		earlier.world.stored.annotations.outages[self]?.value;
+	const outages = kvEntries(value && { [self]: value });
+	return { ...world, stored: { ...stored, annotations: { ...stored.annotations, outages } } };
+}
+
+/** Returns the plan, at the given time, of a controller that has stored the view and ledger of `last`. */
+export function nextPlan(last: Plan, spec: WorldSpec, at: number, view = last.view): Plan {
+	const world = withViews(worldOf({ ...spec, at }), { [spec.self ?? 'c1']: view });
+	return plan(withLedgerOf(world, last));
+}
+
+/** The same for a controller that has only a view, as after an upgrade. */
 export const planFromView = (spec: WorldSpec, atSeconds: number, view: View): Plan =>
 	plan(withViews(worldOf({ ...spec, at: atSeconds }), { [spec.self ?? 'c1']: view }));
 
@@ -437,12 +455,14 @@ export function planAfter(
 	peerViews: Readonly<Record<string, View>> = {},
 ): Plan {
 	const self = spec.self ?? 'c1';
-	let views = peerViews;
-	for (let at = -seconds; at < 0; at += 10) {
-		const latestPlan = plan(withViews(worldOf({ ...spec, at }), views));
-		views = { ...views, [self]: viewAfter(latestPlan, spec) };
-	}
-	return plan(withViews(worldOf(spec), views));
+	let last: Plan | undefined;
+	const planAt = (observed: WorldSpec) => {
+		const views = { ...peerViews, ...(last && { [self]: viewAfter(last, spec) }) };
+		const world = withViews(worldOf(observed), views);
+		return plan(last ? withLedgerOf(world, last) : world);
+	};
+	for (let at = -seconds; at < 0; at += 10) last = planAt({ ...spec, at });
+	return planAt(spec);
 }
 
 /** Returns the view that another controller publishes after observing this world for 30 s. */
@@ -456,7 +476,7 @@ export function planAfterTimeline(
 	let latestPlan = plan(worldOf({ ...first, at }));
 	let last = first;
 	for (const [next, spec] of rest) {
-		latestPlan = planFromView(spec, next, viewAfter(latestPlan, last));
+		latestPlan = nextPlan(latestPlan, spec, next, viewAfter(latestPlan, last));
 		last = spec;
 	}
 	return latestPlan;

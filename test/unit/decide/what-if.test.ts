@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { contextOf } from '#core/decide/plan.ts';
 import { hostsRecoveredWithoutDelay, vectorAfterCrash, whatIf } from '#core/decide/what-if.ts';
 import { remedyFor } from '#core/messages/holds.ts';
 import type { Vector } from '#core/model/health.ts';
@@ -32,8 +33,7 @@ function outcomeIf(
 	spec: WorldSpec = {},
 	others: Readonly<Record<string, View>> = {},
 ) {
-	const { world, view } = planAfter(30, spec, others);
-	const context = { ...world, states: view.hosts };
+	const context = contextOf(planAfter(30, spec, others));
 	const { facts, holds } = whatIf('n1', changes, context);
 	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
@@ -62,10 +62,8 @@ for (const [what, changes, spec, expected] of [
 }
 
 test('a running host whose records were lost is held for an hour, and recover is not suggested', () => {
-	const { world, view } = planAfter(30, {
-		masakari: masakariOf(['n1'], [notificationRowOf('n1', -600)]),
-	});
-	const context = { ...world, states: view.hosts };
+	const masakari = masakariOf(['n1'], [notificationRowOf('n1', -600)]);
+	const context = contextOf(planAfter(30, { masakari }));
 	const { holds } = whatIf('n1', { storage: 'down' }, context);
 	assert.deepEqual(
 		holds.map((hold) => [hold.kind, remedyFor({ name: 'n1' }, hold).fix]),

@@ -286,11 +286,15 @@ export function evaluateGates(
 
 // The gate `unreadable`
 
-function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContext): Cause | null {
+function unreadableKeyHold(
+	{ host }: HostFacts,
+	{ stored, settings, self }: PlanContext,
+): Cause | null {
 	const isNetwork = (name: string) => settings.networks.some((one) => one.toLowerCase() === name);
 	const unreadable = stored.unreadable.find(
 		({ role }) =>
 			role.kind === 'pauses' ||
+			(role.kind === 'ledger' && role.controller === self) ||
 			(role.kind === 'snapshot' && isNetwork(role.network)) ||
 			(role.kind === 'host' && role.host === host),
 	);

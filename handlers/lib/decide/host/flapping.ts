@@ -6,10 +6,11 @@
  */
 
 import { maxNameLength } from '../../limits.ts';
-import type { FlapSeries, HostState, View } from '../../model/view.ts';
-import type { World } from '../../model/world.ts';
+import { recentOutagesOf } from '../../model/ledger.ts';
+import type { FlapSeries, View } from '../../model/view.ts';
+import type { PlanContext } from '../../model/world.ts';
 import { storedBytesOfFlaps } from '../../schema/kv/codecs/view.ts';
-import { isFailedOrCoolingDown, outageStartsOf, ownView } from './state.ts';
+import { isFailedOrCoolingDown, ownView } from './state.ts';
 
 /** Half of the space that `statesThatFit` leaves in a view. */
 const maxBytes = 16 * 1024;
@@ -26,16 +27,19 @@ export const failuresInSeries = (host: string, { flaps }: View): number =>
 	flaps.get(host)?.failures ?? 0;
 
 /** Returns the series of all flapping hosts that fit into a view, the longest first. */
-export function nextFlaps(states: ReadonlyMap<string, HostState>, world: World): View['flaps'] {
-	const previous = ownView(world)?.flaps;
+export function nextFlaps(context: PlanContext): View['flaps'] {
+	const { states, ledger, stored, uptime } = context;
+	const previous = ownView(context)?.flaps;
 	const all = [...states].flatMap(([host, state]): [string, FlapSeries][] => {
-		const starts = outageStartsOf(state);
-		if (starts === null || starts.latest <= Math.max(starts.first, 0)) return [];
-		const isNotified = world.stored.incidents[host]?.value.state === 'notified';
-		if (state.isPlanned || isNotified || !isFailedOrCoolingDown(state, world.uptime)) return [];
+		const outages = recentOutagesOf(ledger.get(host));
+		// The dates of one outage have the same end.
+		const latest = outages.find(({ end }) => end === outages.at(-1)?.end);
+		if (latest === undefined || latest === outages[0] || latest.start <= 0) return [];
+		const isNotified = stored.incidents[host]?.value.state === 'notified';
+		if (state.isPlanned || isNotified || !isFailedOrCoolingDown(state, uptime)) return [];
 		const { failures, lastStart } = previous?.get(host) ?? { failures: 1, lastStart: null };
-		const isNew = starts.latest !== lastStart;
-		return [[host, { failures: isNew ? failures + 1 : failures, lastStart: starts.latest }]];
+		const isNew = latest.start !== lastStart;
+		return [[host, { failures: isNew ? failures + 1 : failures, lastStart: latest.start }]];
 	});
 	let bytes = 0;
 	return new Map(

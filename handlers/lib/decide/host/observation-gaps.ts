@@ -77,10 +77,10 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 	});
 }
 
-/** Whether a gap has ended so recently that the network has had no time to detect a power-off. */
-export const hasGapJustEnded = (network: string, world: World): boolean =>
+/** Whether a gap lasts, or has ended so recently that the network has had no time to detect a power-off. */
+export const isInOrJustAfterGap = (network: string, world: World): boolean =>
 	observationGapsOn(network, world).some(
-		({ ended }) => ended !== null && world.uptime - ended < timers.powerOffDetection,
+		({ ended }) => ended === null || world.uptime - ended < timers.powerOffDetection,
 	);
 
 export function observationGaps(world: World): View['gaps'] {

@@ -5,29 +5,23 @@
  * - `recovery`: it is `failed`. A new outage starts the grace period.
  * - `undecided`: it keeps its last status.
  *
- * Times are seconds since this controller booted, except `now`, `previousObservationAt`, those of an
- * incident, and names that end in `Ms`. These are wall ms.
+ * The dates of its outages are copies from the ledger (`ledger.ts`). Times are seconds since this
+ * controller booted, except `now`, those of an incident, and names that end in `Ms`. These are wall ms.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
 import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
+import { currentOutagesOf, type LedgerEntry, recentOutagesOf } from '../../model/ledger.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
-import type { Failed, HostState } from '../../model/view.ts';
+import type { HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
 import { hasVanished } from '../network/snapshot.ts';
-import { hasRecentHeartbeat } from './heartbeats.ts';
-import { observationGapsOn } from './observation-gaps.ts';
-import { evacuatedHosts, isOutOfService } from './out-of-service.ts';
-import {
-	isNewOutage,
-	markAllRegained,
-	outageIndexes,
-	wasReachableSinceLastCycle,
-	withMissingIndexesMarked,
-} from './outage.ts';
+import { wallTimeMs } from './ledger-sources.ts';
+import { evacuatedHosts } from './out-of-service.ts';
+import { isNewOutage, outageIndexes, wasReachableSinceLastCycle } from './outage.ts';
 import { keptPowerSeries } from './power.ts';
-import { isPlannedOutage, provesAlive } from './probes.ts';
+import { provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
 import { isRecoverActive } from './recover-override.ts';
 import {
@@ -38,27 +32,26 @@ import {
 	isHeldBy,
 	isSeenAlive,
 	lastFailure,
-	outageStartsOf,
 	returnedAt,
 } from './state.ts';
-import { otherViews, vectorWithUpFromPeers } from './vote.ts';
+import { vectorWithUpFromPeers } from './vote.ts';
 
 /**
  * Returns the host's next state, or null if it is healthy and nothing about it has to be stored.
  * The plan fills in `holds` afterwards, because the gates need the states of all hosts.
  */
-export function nextState(facts: HostFacts, world: World): HostState | null {
+export function nextState(facts: HostFacts, entry: LedgerEntry, world: World): HostState | null {
 	const state: HostState = {
-		...stateForVerdict(facts, world),
+		...stateForVerdict(facts, entry, world),
 		power: keptPowerSeries(facts.last, world.uptime),
 		runsWithout: lostNetworksSince(facts, world),
 	};
 	return mustBeStored(state, facts, world) ? state : null;
 }
 
-function stateForVerdict(facts: HostFacts, world: World): HostState {
-	if (facts.verdict === 'none') return aliveState(facts, world);
-	if (facts.verdict === 'recovery') return failedState(facts, world);
+function stateForVerdict(facts: HostFacts, entry: LedgerEntry, world: World): HostState {
+	if (facts.verdict === 'none') return aliveState(facts, entry, world);
+	if (facts.verdict === 'recovery') return failedState(facts, entry, world);
 	return unknownState(facts, world);
 }
 
@@ -76,7 +69,7 @@ function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean
 
 // The verdict `none`
 
-function aliveState(facts: HostFacts, world: World): HostState {
+function aliveState(facts: HostFacts, { lost }: LedgerEntry, world: World): HostState {
 	const { host, last, upDespiteConsul, incident } = facts;
 	const probes = upDespiteConsul.map((network) => world.probes[network]?.get(host));
 	// Gossip loses a crashing host one network at a time. A single observation in between must not
@@ -86,12 +79,11 @@ function aliveState(facts: HostFacts, world: World): HostState {
 	const state = { ...emptyState, answersProbe: probes.includes('answered') };
 	if (mayBeCrashing) return state;
 	const since = backSince(facts, world);
-	// Only a failure that counts in the storm gate is followed by a cooldown.
+	// A host that is back from planned work does not count as flapping.
 	const isPlanned = last?.isPlanned === true;
 	const failure = isPlanned && !evacuatedHosts(world.stored).has(host) ? null : lastFailure(last);
 	if (failure === null) return { ...state, status: { kind: 'alive', since } };
-	const outages = recentlyLostNetworks(facts, world);
-	return { ...state, status: { kind: 'cooldown', since, failure }, outages, isPlanned };
+	return { ...state, status: { kind: 'cooldown', since, failure }, outages: lost, isPlanned };
 }
 
 /**
@@ -121,47 +113,34 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 
 // The verdict `recovery`
 
-type WallTimes = Pick<Failed, 'failedAtMs' | 'lastSeenAtMs'>;
-
-function failedState(facts: HostFacts, world: World): HostState {
+function failedState(facts: HostFacts, entry: LedgerEntry, world: World): HostState {
 	const { last } = facts;
-	const vector = vectorWithUpFromPeers(facts, world);
+	const [current, recent] = [currentOutagesOf(entry), recentOutagesOf(entry)];
+	const { start = world.uptime, seen_at = null } = current[0] ?? {};
+	const dates = recent.map((outage) => outage.start);
+	const starts = { first: Math.min(start, ...dates), latest: Math.max(start, ...dates) };
+	const isPlanned = current.every(({ kind }) => kind !== 'failure');
+	const state = { ...emptyState, isPlanned, outages: entry.lost };
+
 	const indexes = outageIndexes(facts, world, last?.outages);
 	const isSameOutage = last && !isNewOutage(facts, indexes, last.outages, world);
-	const ongoing = isSameOutage && last.status.kind === 'failed' ? last.status : null;
-	const state = {
-		...emptyState,
-		// A maintenance or a force-leave after the failure does not make the outage planned. Its
-		// cause may still be a switch.
-		isPlanned:
-			(!ongoing || last?.isPlanned === true) &&
-			(isPlannedOutage(facts) || isOutOfService(facts.host, world)),
-		outages: {
-			...recentlyLostNetworks(facts, world),
-			...withMissingIndexesMarked(indexes, vector),
-		},
-	};
-
-	if (last && ongoing?.starts) {
-		const since = restartsGracePeriod({ ...facts, vector, last }, state.outages, world)
-			? world.uptime
-			: ongoing.since;
-		// It has run for as long as it sent heartbeats, so for the storm gates it fails only now.
-		const hasFallenSilent = isHeldBy(last, 'heartbeat') && !hasRecentHeartbeat(facts.host, world);
-		// That is no evidence against a storm in which it already takes part.
-		const first = isHeldBy(last, 'together') ? ongoing.starts.first : world.uptime;
-		const starts = hasFallenSilent ? { first, latest: world.uptime } : ongoing.starts;
-		return { ...state, status: { ...ongoing, since, starts } };
+	if (isSameOutage && last.status.kind === 'failed' && last.status.starts) {
+		const vector = vectorWithUpFromPeers(facts, world);
+		const isRestarted = restartsGracePeriod({ ...facts, vector, last }, state.outages, world);
+		const since = isRestarted ? world.uptime : last.status.since;
+		return { ...state, status: { ...last.status, since, starts } };
 	}
 
-	// The outage is new, or this controller has rebooted. The grace period starts in both cases.
-	const recorded =
-		ongoing ??
-		startOfNotifiedOutage(facts, indexes, world) ??
-		startSeenByPeers(facts, indexes, world);
-	const dates = dateOutage(facts, recorded, world);
-	const previousReturn = returnedAt(last);
-	return { ...state, status: { kind: 'failed', since: world.uptime, ...dates, previousReturn } };
+	// The outage is new, or this controller has lost its state. The grace period starts in both cases.
+	const status = {
+		kind: 'failed',
+		since: world.uptime,
+		starts,
+		failedAtMs: wallTimeMs(start, world),
+		lastSeenAtMs: seen_at,
+		previousReturn: returnedAt(last),
+	} as const;
+	return { ...state, status };
 }
 
 /** Whether an incident of a failed host has been closed since its grace period began. */
@@ -186,83 +165,10 @@ function restartsGracePeriod(
 	return (isHeldBy(last, 'leaving') && left.length === 0) || isHeldBy(last, 'heartbeat');
 }
 
-/**
- * Returns the incident's times if Masakari was already notified of this same outage, else null.
- * Such an outage is not new, however long its networks have been unreadable since.
- */
-function startOfNotifiedOutage(
-	facts: HostFacts,
-	indexes: HostState['outages'],
-	world: World,
-): WallTimes | null {
-	const { incident } = facts;
-	if (incident?.state !== 'notified') return null;
-	const { outages = indexes, opened_at, failed_at = opened_at, last_seen_at = null } = incident;
-	// Probes can show a return that is too short for gossip. Our own power-off drops `outages`.
-	const wasBack = incident.outages !== undefined && facts.last?.status.kind === 'cooldown';
-	if (wasBack || isNewOutage(facts, indexes, outages, world)) return null;
-	return { failedAtMs: failed_at, lastSeenAtMs: last_seen_at };
-}
-
-/**
- * Returns the times of another controller that has judged this outage while this one could not.
- * Otherwise all hosts that failed while a network was unreadable here would seem to fail together.
- */
-function startSeenByPeers(
-	facts: HostFacts,
-	indexes: HostState['outages'],
-	world: World,
-): WallTimes | null {
-	const undecidedSince = facts.last?.undecidedSince ?? world.uptime;
-	// No cycle runs while the hub cannot be read.
-	const gap = observationGapsOn(world.settings.hub, world).find(
-		({ ended }) => (ended ?? Infinity) + timers.checkInterval >= undecidedSince,
-	);
-	const undecidedSeconds = world.uptime - Math.min(undecidedSince, gap?.began ?? Infinity);
-	if (undecidedSeconds <= timers.detectionSkew) return null;
-	// If it has been undecided since this controller's boot, it may have failed at any time before.
-	const isSinceBoot = world.uptime - undecidedSeconds < timers.stormWindow;
-	const earliestMs = isSinceBoot ? 1 : world.now - (undecidedSeconds + timers.detectionSkew) * 1000;
-	const failures = otherViews(world).flatMap(([, { hosts }]) => {
-		const { status, outages } = hosts.get(facts.host) ?? emptyState;
-		return status.kind === 'failed' && !isNewOutage(facts, indexes, outages, world) ? [status] : [];
-	});
-	// A time outside this span is from a wrong clock.
-	const isPlausible = ({ failedAtMs }: WallTimes) =>
-		(failedAtMs ?? 0) >= earliestMs && (failedAtMs ?? 0) <= world.now;
-	return failures.find(isPlausible) ?? null;
-}
-
-/** Dates the outage for the storm gate. `recorded` is null unless the outage was dated before. */
-function dateOutage(
-	{ host, last }: HostFacts,
-	recorded: WallTimes | null,
-	world: World,
-): WallTimes & Pick<Failed, 'starts'> {
-	const { now, uptime, previousObservationAt } = world;
-	const failedAtMs = recorded?.failedAtMs ?? now;
-	const lastSeenAtMs = recorded ? recorded.lastSeenAtMs : previousObservationAt;
-	const recordedStart = uptime - (now - failedAtMs) / 1000;
-
-	// Reach checks pass for some seconds after their link has failed. The outage then began when
-	// Consul detected it, which is also how the outages of the host's neighbours are dated.
-	const maskedAt = (last && maskedSince(host, last, world)) ?? uptime;
-	// A gap may have hidden the end of those seconds.
-	const gapAt = last?.undecidedSince ?? 0;
-	const wasStale = (gapAt > maskedAt ? gapAt : uptime) - maskedAt < timers.reachCheckTrustedAfter;
-	const latest = Math.min(wasStale ? maskedAt : uptime, recordedStart);
-
-	// A host that flaps for ever must not hold others for ever. Its previous outage always counts.
-	const earlier = last && isFailedOrCoolingDown(last, uptime) ? outageStartsOf(last) : null;
-	const limit = Math.min(earlier?.latest ?? latest, latest - timers.stormCooldown);
-	const first = Math.max(earlier?.first ?? latest, limit);
-	return { starts: { first, latest }, failedAtMs, lastSeenAtMs };
-}
-
 // The verdict `undecided`
 
 function unknownState({ host, last = emptyState, incident }: HostFacts, world: World): HostState {
-	// A reported host keeps its dates for the storm gate, until its incident is closed. One that is
+	// A reported host stays failed until its incident is closed. One that is
 	// gone from Consul does not, or it would be reported again.
 	const isReported = incident?.state === 'notified';
 	const hasLeft = Object.values(world.snapshots).some(({ left }) => host in left);
@@ -275,13 +181,6 @@ function unknownState({ host, last = emptyState, incident }: HostFacts, world: W
 }
 
 // Lost networks
-
-/**
- * Returns the networks of the host's recent outages, marked as regained. The ports of a switch come
- * back one by one, and the storm gate must not conclude that the host never lost them.
- */
-const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState['outages'] =>
-	last && isFailedOrCoolingDown(last, uptime) ? markAllRegained(last.outages) : {};
 
 /**
  * Returns for each network that the host left or lost since when it has been up on another, or has

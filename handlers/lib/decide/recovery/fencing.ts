@@ -94,7 +94,7 @@ export function nextFencingStep(
 	incident: Incident | undefined,
 	settings: EnabledFencing,
 	now: number,
-	hasGapJustEnded: (network: string) => boolean = () => false,
+	mayBeOutdated: (network: string) => boolean = () => false,
 ): 'off' | 'read' | 'proven' | null {
 	const { fencing } = incident ?? {};
 	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
@@ -103,7 +103,7 @@ export function nextFencingStep(
 		const isDetectionOver =
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
 		// Before that, a reading of `off` would put the BMC in doubt for good (I15).
-		return isDetectionOver && !networksUp(host).every(hasGapJustEnded) ? 'read' : null;
+		return isDetectionOver && !networksUp(host).every(mayBeOutdated) ? 'read' : null;
 	}
 	const isProven = provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);
 	return isProven ? 'proven' : 'read';

@@ -8,7 +8,7 @@ import { keepsHeartbeats } from '../../decide/recovery/still-in-use.ts';
 import { sentences } from '../../messages/parts.ts';
 import { failureSummaryText, powerText, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import type { Code, Finding } from '../../model/finding.ts';
-import { failureTimeMs, type Incident, nonPowerProofOf } from '../../model/incident.ts';
+import { failureTimeMs, type Incident } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { groupFinding, groupsByTime, type Members } from '../findings/host-groups.ts';
@@ -25,8 +25,7 @@ const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled']
 
 /**
  * Findings about a reported host that may still run its VMs, or that is blocked in Ceph. Each needs
- * an action on one host at once, so they wait for no other host, and are not grouped. The exception
- * is a blocked rack that comes back, whose old VMs cannot write.
+ * an action on one host at once, so they are never grouped, and wait for no other host.
  */
 const urgentCodes: readonly Code[] = [
 	'needs-power-off',
@@ -37,11 +36,6 @@ const urgentCodes: readonly Code[] = [
 
 /** The findings that cause a `recovery-failed` event. */
 export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...urgentCodes];
-
-const isBlockedAndRunning = ({ code, level, why: facts }: Finding): boolean =>
-	code === 'host-blocked' && level === 2 && !facts.meant_for;
-
-const isBack = ({ why: facts }: Finding): boolean => 'back' in facts && facts.back === true;
 
 function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
 	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
@@ -87,21 +81,12 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 		const again = triggerOf('recovery-failed', [host, incident.opened_at, code, 'again'], found);
 		return [trigger, { ...trigger, ...again, minDurationMs: timersMs.detectionSkew }];
 	}
-	if (
-		isBlockedAndRunning(found) &&
-		Object.keys(stored.annotations.blocked).length > maxHostsWithOwnVmEvents
-	)
-		return [{ ...trigger, minDurationMs: followUpDelayMs }];
 	// No summary: it could say that the host is off, while the alert says that it runs again.
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	const recovery = withRefences(host, incident, stored);
-	// A crash kernel or a block may no longer keep the VMs of a host that is back from writing.
-	const evidence = sentences(
-		found.evidence,
-		!(isBack(found) && nonPowerProofOf(incident)) && powerText(recovery),
-	);
+	const evidence = sentences(found.evidence, powerText(recovery));
 	const details = `${failureSummaryText(recovery)} ${found.details}`;
 	const parts = trigger.parts && { ...trigger.parts, evidence, details };
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
@@ -130,6 +115,7 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 		return incident ? failureTimeMs(incident) / 1000 : null;
 	};
 	// The advice for a host that is back is the opposite of that for one that is down.
+	const isBack = ({ why: facts }: Finding) => 'back' in facts && facts.back === true;
 	const codes = isTimeLeftToPeer(plan.world) ? (['recovery-failed'] as const) : evacuationCodes;
 	const groups = codes.flatMap((code) =>
 		[false, true].flatMap((back) =>
@@ -139,18 +125,10 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 			),
 		),
 	);
-	// The advice also depends on whether the VMs of a blocked host were evacuated.
-	const isUnreported = ({ why: facts }: Finding) => 'unreported' in facts;
-	const blocked = [false, true].flatMap((unreported) =>
-		groupsByTime(
-			findings.filter((found) => isBlockedAndRunning(found) && isUnreported(found) === unreported),
-			secondsOf,
-		),
-	);
 	return [
-		...findings
-			.filter((found) => urgentCodes.includes(found.code) && !isBlockedAndRunning(found))
-			.flatMap((found) => singleTriggers(found, plan.world)),
-		...[...blocked, ...groups].flatMap(triggersOf),
+		...findings.flatMap((found) =>
+			urgentCodes.includes(found.code) ? singleTriggers(found, plan.world) : [],
+		),
+		...groups.flatMap(triggersOf),
 	];
 }

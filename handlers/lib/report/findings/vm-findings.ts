@@ -89,11 +89,8 @@ function unconfirmedFinding(outage: Outage): Finding | null {
 	if (isUnreadable) return finding('vms-down', 1, { ...details, unreadable: true });
 	if (down.length === 0 || isPlanned(down, outage)) return null;
 	if (isMuted(outage) || world.settings.mode === 'observe') return null;
-	// Waiting cannot confirm the VMs of a host that is back without the network of its heartbeats.
-	const isUnheard =
-		back_at !== undefined && (facts.vector[world.settings.heartbeatNetwork ?? ''] ?? 'up') !== 'up';
 	const limitMs = Math.max(
-		isUnheard ? timersMs.computeStart : timersMs.unconfirmedVms,
+		timersMs.unconfirmedVms,
 		2 * gracePeriodMs(facts.vector, world.settings),
 	);
 	const progress = [at, back_at, started_at, record?.status_at, record?.vms?.last_at];
@@ -109,8 +106,6 @@ function findingOf(outage: Outage, alarms: readonly Finding[]): Finding | null {
 	if (isEvacuating && facts.incident) return null;
 	// Nova evacuates a host that is back only if that is forced down.
 	const isLeftToMasakari = facts.incident?.state === 'notified' || (isEvacuating && record.nova);
-	// No VM can be started before its host is back.
-	if (alarms.length > 0 && list.back_at === undefined) return null;
 	const stopped = downVmsOf(list).filter(({ state }) => state === 'stopped');
 	if (stopped.length > 0 && !isLeftToMasakari) return stoppedFinding(stopped, outage);
 	return alarms.length > 0 ? null : unconfirmedFinding(outage);

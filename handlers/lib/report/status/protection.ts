@@ -13,7 +13,7 @@ import { asActingController, vectorAfterCrash, whatIf } from '../../decide/what-
 import type { Finding } from '../../model/finding.ts';
 import type { GateCode } from '../../model/hold.ts';
 import type { BmcFault } from '../../model/kv.ts';
-import type { PlanContext, World } from '../../model/world.ts';
+import { type PlanContext, type World, withoutFailures } from '../../model/world.ts';
 import { bmcFaultFinding } from '../checks/fencing-check.ts';
 import { stuckLockFindings } from '../checks/pipeline-check.ts';
 import { finding } from '../findings/findings.ts';
@@ -187,8 +187,7 @@ export function decideProtection(
 	const { world, view } = plan;
 	const { settings, snapshots } = world;
 	const cloudWide = cloudWideReason(world, faults, kvPrefix);
-	// Leave out all host states, so that no other host counts as failing at the same time.
-	const context: PlanContext = { ...asActingController(world), states: new Map() };
+	const context = withoutFailures(asActingController(world));
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	// A view's `networks` holds each network's read error, or null if it is readable.
 	const unreadable = settings.networks.filter((n) =>

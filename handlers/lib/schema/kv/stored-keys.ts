@@ -157,6 +157,7 @@ export function roleOfKey(key: string, legacyKeys: Stored['legacyKeys'] = new Ma
 	if (canonicalKey === 'paused') return { kind: 'pauses' };
 	if (key.startsWith('controllers/')) return { kind: 'view' };
 	if (folder === 'networks') return { kind: 'snapshot', network: segment };
+	if (folder === 'outages') return { kind: 'ledger', controller: nameOfKey(segment) };
 	const host = nameOfKey(segment);
 	const isHostKey = hostFolders.includes(folder) && escapeForKey(host) === segment;
 	return isHostKey ? { kind: 'host', host } : { kind: 'other' };

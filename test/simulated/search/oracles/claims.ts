@@ -156,13 +156,11 @@ function isKnownToServe({ history, nova }: World, host: string): boolean {
 export const vmClaims: Record<string, Claim> = {
 	'running-vms-called-down': {
 		isMadeBy: byCode('recovery-failed', 'vms-stopped', 'vms-down'),
-		wasTrue: (world, host, seconds, { code, downVms = 1 }) =>
+		wasTrue: ({ history, nova }, host, seconds, { downVms = 1 }) =>
 			downVms === 0 ||
-			// It says only that Nova has not shown them running, which needs their host to be back.
-			(code === 'vms-down' && wasUnreachable(world, host, seconds)) ||
-			world.history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
+			history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
 			// It may have been deleted after it was counted.
-			world.nova.vms.some(({ status }) => status === 'DELETED'),
+			nova.vms.some(({ status }) => status === 'DELETED'),
 	},
 	'heard-host-called-down': {
 		isMadeBy: (statement) =>

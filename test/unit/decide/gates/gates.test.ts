@@ -6,6 +6,7 @@ import { plan } from '#core/decide/plan.ts';
 import { closedIncident } from '#core/decide/recovery/closing.ts';
 import { whatIf } from '#core/decide/what-if.ts';
 import type { CommandRecord } from '#core/model/incident.ts';
+import { withoutFailures } from '#core/model/world.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	closedGatesOf,
@@ -276,7 +277,7 @@ test('a host that is out of service and has lost storage is not offered return, 
 });
 test('a healthy host that is out of service is offered return', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
-	const context = { ...worldOf({ masakari }), states: new Map() };
+	const context = withoutFailures(worldOf({ masakari }));
 	assert.deepEqual(whatIf('n1', { storage: 'down' }, context).holds, [
 		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: true },
 	]);

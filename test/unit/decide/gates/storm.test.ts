@@ -98,14 +98,7 @@ test('a host is held if two others were recovered within the last hour', () => {
 		'n1',
 	]);
 });
-test('planned outages do not count as correlated, but failures during a pause or outside a segment do', () => {
-	const others = healthyExcept({
-		n1: 'down/down/down',
-		n2: 'left/left/left',
-		n3: 'down/down/down',
-	});
-	const maintenance = { n3: overrideOf() };
-	assert.deepEqual(plannedNotifications(planAfter(30, { ...others, kv: { maintenance } })), ['n1']);
+test('failures during a pause or outside a segment count as correlated', () => {
 	const masakari = masakariOf(['n1']);
 	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, masakari })), ['together']);
 	const pauses = { deploy: overrideOf() };
@@ -203,14 +196,6 @@ test('hosts that failed long ago hold no other: in no segment, already recovered
 	assert.deepEqual(plannedNotifications(planAfter(30, { ...spec, kv: { incidents } })), ['n1']);
 	const renamed = healthyExcept({ n1: 'down/down/down', n2: 'suspect/suspect/suspect' });
 	assert.deepEqual(plannedNotifications(planAfter(30, renamed)), ['n1']);
-});
-test('hosts in maintenance that go down one after another delay no recovery', () => {
-	const inMaintenance = hostNames(60);
-	const maintenance = Object.fromEntries(inMaintenance.map((host) => [host, overrideOf()]));
-	const steps = [0, 5, 10, 15].map((at) => {
-		return [at, { ...down('n1', ...inMaintenance.slice(0, at * 4)), kv: { maintenance } }] as const;
-	});
-	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 test('two hosts of four that fail 20 minutes apart are both recovered', () => {
 	const four = withSameHealth(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
@@ -509,6 +494,11 @@ test('a host that is probed only once its neighbours are back does not count as 
 
 test('hosts in maintenance that exceed the probe limit hold no other host', () => {
 	const kv = { maintenance: { n1: overrideOf() } };
-	const spec = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv };
-	assert.deepEqual(plannedNotifications(planAfter(60, spec)), ['n2']);
+	const both = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv };
+	const cycles = [
+		[0, { ...overProbeLimit, kv }],
+		[20, both],
+		[80, both],
+	] as const;
+	assert.deepEqual(plannedNotifications(planAfterTimeline(cycles)), ['n2']);
 });

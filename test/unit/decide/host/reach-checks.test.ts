@@ -12,6 +12,7 @@ import { returnedAt } from '#core/decide/host/state.ts';
 import { nextState } from '#core/decide/host/transition.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import type { ReachChecks } from '#core/model/health.ts';
+import { emptyEntry } from '#core/model/ledger.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { incident } from '#test/fixtures/samples/values.ts';
@@ -113,10 +114,10 @@ test('a recovered host counts as back by its reach checks only once they cannot 
 		kv: { incidents: { n1: notifiedIncident } },
 	};
 	const first = worldOf(spec);
-	const last = nextState(evaluateHost('n1', first), first) ?? undefined;
+	const last = nextState(evaluateHost('n1', first), emptyEntry, first) ?? undefined;
 	const secondsBack = (at: number) => {
 		const world = worldOf({ ...spec, at });
-		const state = nextState({ ...evaluateHost('n1', world), last }, world) ?? undefined;
+		const state = nextState({ ...evaluateHost('n1', world), last }, emptyEntry, world) ?? undefined;
 		return world.uptime - (returnedAt(state) ?? 0);
 	};
 	assert.deepEqual([secondsBack(20), secondsBack(45)], [0, 15]);

@@ -198,8 +198,14 @@ test('hosts without an agent do not crowd a failed host out of the view', () => 
 });
 test('a thousand hosts in maintenance do not crowd a failed host out of the view', () => {
 	const consulMaint = { storage: hostNames(1100) };
-	const hosts = { ...withSameHealth(hostNames(1100), 'down/down/down'), z1: 'down/down/down' };
-	assert.deepEqual(plannedNotifications(planAfter(30, { hosts, consulMaint })), ['z1']);
+	const before = { ...withSameHealth(hostNames(1100), 'down/down/down'), z1: 'up/up/up' };
+	const hosts = { ...before, z1: 'down/down/down' };
+	const steps = [
+		[0, { hosts: before, consulMaint }],
+		[20, { hosts, consulMaint }],
+		[35, { hosts, consulMaint }],
+	] as const;
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['z1']);
 });
 test('no state is stored for a healthy host', () => {
 	assert.deepEqual(plan(worldOf({ hosts: healthyHosts })).view.hosts, new Map());

@@ -1,0 +1,198 @@
+/**
+ * Computes a controller's next ledger of outages (`model/ledger.ts`). A host whose date is lost looks
+ * like a single failure, and is powered off. So the ledger has three rules (I22):
+ *
+ * - A date is never changed.
+ * - Further evidence adds a date, which can only hold more hosts.
+ * - Only a host that is seen alive ends its outage. While the verdict is undecided, it goes on.
+ *
+ * An outage is dated when this controller first observes it. If it was not observing, it takes the
+ * date of a controller that was (`ledger-sources.ts`). Times are seconds since boot.
+ */
+
+import { isUpNowhere } from '../../model/health.ts';
+import {
+	currentOutagesOf,
+	emptyEntry,
+	isConfirmed,
+	type Ledger,
+	type LedgerEntry,
+	type Outage,
+} from '../../model/ledger.ts';
+import { verdictIfUp } from '../../model/matrix.ts';
+import { timers } from '../../model/timers.ts';
+import type { HostFacts, World } from '../../model/world.ts';
+import { addressIn } from '../network/snapshot.ts';
+import { evaluateHost } from './evaluate.ts';
+import { hasRecentHeartbeat, shouldBeSilent } from './heartbeats.ts';
+import { dateFromIncident, dateFromPeers, lastLedger } from './ledger-sources.ts';
+import { isOutOfService } from './out-of-service.ts';
+import { isNewOutage, markAllRegained, outageIndexes, withMissingIndexesMarked } from './outage.ts';
+import { provesAlive } from './probes.ts';
+import { isShutdownMaintenance } from './shutdown.ts';
+import { vectorWithUpFromPeers } from './vote.ts';
+
+/** `hosts` are those that the plan has evaluated. The entries keep their order, the oldest first. */
+export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World): Ledger {
+	const last = lastLedger(world);
+	const ledger = new Map<string, LedgerEntry>();
+	for (const host of new Set([...last.keys(), ...hosts.keys()])) {
+		const facts = hosts.get(host) ?? evaluateHost(host, world);
+		if (isForgotten(facts, world)) continue;
+		const entry = nextEntry(withoutExpired(last.get(host) ?? emptyEntry, world), facts, world);
+		if (entry.outages.length > 0) ledger.set(host, entry);
+	}
+	return ledger;
+}
+
+/** Whether an operator has removed the host with `forget`. */
+function isForgotten({ host, verdict, incident }: HostFacts, { snapshots }: World): boolean {
+	if (verdict !== 'undecided') return false;
+	if (incident) return incident.forgotten !== undefined;
+	return Object.values(snapshots).every((snapshot) => addressIn(snapshot, host) === undefined);
+}
+
+/** Once a host has been back for `stormCooldown`, all its outages expire together. */
+function withoutExpired(entry: LedgerEntry, { uptime }: World): LedgerEntry {
+	const confirmed = entry.outages.filter(isConfirmed);
+	if (!confirmed.every((outage) => isLongOver(outage, uptime))) return entry;
+	return { outages: entry.outages.filter((outage) => !isConfirmed(outage)), lost: {} };
+}
+
+const isLongOver = ({ end = Infinity }: Outage, uptime: number) =>
+	uptime - end >= timers.stormCooldown;
+
+function nextEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+	if (facts.verdict === 'none') return aliveEntry(last, facts, world);
+	if (facts.verdict === 'recovery') return failedEntry(last, facts, world);
+	return undecidedEntry(last, facts, world);
+}
+
+const beginningNow = (kind: Outage['kind'], { uptime, previousObservationAt }: World): Outage => ({
+	kind,
+	start: uptime,
+	...(previousObservationAt !== null && { seen_at: previousObservationAt }),
+});
+
+const endedAt = (end: number, outages: readonly Outage[]): Outage[] =>
+	outages.map((outage) => (isConfirmed(outage) ? { end, ...outage } : outage));
+
+// The verdict `none`
+
+function aliveEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+	const { uptime } = world;
+	const confirmed = endedAt(uptime, last.outages.filter(isConfirmed));
+	// The ports of a switch come back one by one, and the storm gate must not conclude that the host
+	// has never lost them.
+	const lost = markAllRegained(last.lost);
+	if (!isSuspected(facts, world)) return { outages: confirmed, lost };
+	const suspicion =
+		last.outages.find((one) => !isConfirmed(one)) ?? beginningNow('suspected', world);
+	// Reach checks pass for some seconds after their link has failed.
+	const isRefuted = uptime - suspicion.start >= timers.reachCheckTrustedAfter;
+	const kind = isRefuted ? 'masked' : suspicion.kind;
+	return { outages: [...confirmed, { ...suspicion, kind }], lost };
+}
+
+/** Whether the host would be failed, if all that Consul has lost of it were confirmed. */
+function isSuspected(facts: HostFacts, { settings, reads, probes, snapshots }: World): boolean {
+	const { host, vector, upDespiteConsul } = facts;
+	const isMasked = (n: string) => upDespiteConsul.includes(n) && !provesAlive(probes[n]?.get(host));
+	const lost = settings.networks.filter(
+		(n) =>
+			reads[n]?.ok && snapshots[n]?.left[host] === undefined && (vector[n] !== 'up' || isMasked(n)),
+	);
+	if (lost.length === 0) return false;
+	if (isUpNowhere(vector)) return true;
+	const down = Object.fromEntries(lost.map((network) => [network, 'down' as const]));
+	const others = settings.networks.filter((network) => !lost.includes(network));
+	return verdictIfUp(settings.matrix, down, others) === 'recovery';
+}
+
+// The verdict `undecided`
+
+function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+	if (currentOutagesOf(last).length > 0) return { ...last, lost: lostWhileUndecided(last, facts) };
+	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
+	if (recorded) return { ...last, outages: [{ kind: 'failure', ...recorded }] };
+	const isDated = last.outages.some(({ kind }) => kind === 'suspected');
+	if (isDated || !isSuspected(facts, world)) return last;
+	return { ...last, outages: [...last.outages, beginningNow('suspected', world)] };
+}
+
+/**
+ * A host that has regained a network may also have regained those that cannot be read, and their
+ * catalogs may never show that. Without their indexes, its next failure gets a date of its own.
+ */
+function lostWhileUndecided({ lost }: LedgerEntry, { vector }: HostFacts): LedgerEntry['lost'] {
+	const hasRegained = Object.keys(lost).some((n) => lost[n] !== 'regained' && vector[n] === 'up');
+	return hasRegained ? markAllRegained(lost) : lost;
+}
+
+// The verdict `recovery`
+
+function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+	const indexes = outageIndexes(facts, world, last.lost);
+	const isNew =
+		currentOutagesOf(last).length === 0 || isNewOutage(facts, indexes, last.lost, world);
+	const kind = kindOfOutage(facts, world);
+	const hasHeartbeats =
+		(last.has_heartbeats || shouldBeSilent(facts, world)) && hasRecentHeartbeat(facts.host, world);
+	// The host has run for as long as it sent heartbeats, so it fails once more when they end.
+	const hasFallenSilent = last.has_heartbeats && !hasHeartbeats;
+	const outages = isNew
+		? [...earlierOutages(last, world), ...datesOfNewOutage(kind, last, facts, world)]
+		: [
+				...last.outages.map((outage) => withCurrentKind(outage, kind)),
+				...(hasFallenSilent ? [beginningNow(kind, world)] : []),
+			];
+	const lostNow = withMissingIndexesMarked(indexes, vectorWithUpFromPeers(facts, world));
+	return {
+		outages,
+		lost: { ...markAllRegained(last.lost), ...lostNow },
+		...(hasHeartbeats && { has_heartbeats: true }),
+	};
+}
+
+function kindOfOutage({ host, left, maintenance }: HostFacts, world: World): Outage['kind'] {
+	if (left.length > 0 || isShutdownMaintenance(maintenance)) return 'shutdown';
+	return maintenance !== null || isOutOfService(host, world) ? 'planned' : 'failure';
+}
+
+/**
+ * A planned outage becomes a failure when its maintenance ends. A maintenance or a force-leave after a
+ * failure does not make that planned: its cause may still be a switch.
+ */
+const withCurrentKind = (outage: Outage, kind: Outage['kind']): Outage =>
+	kind === 'failure' && isConfirmed(outage) && outage.end === undefined
+		? { ...outage, kind }
+		: outage;
+
+/**
+ * Returns the outages that still count when the host fails again. The last one always does. Older ones
+ * expire, or a host that flaps for ever would hold others for ever.
+ */
+function earlierOutages(last: LedgerEntry, { uptime }: World): Outage[] {
+	const kept = last.outages.filter(
+		(outage) => outage.kind !== 'suspected' && !isLongOver(outage, uptime),
+	);
+	// New indexes show that it was alive between two observations.
+	return endedAt(uptime, kept);
+}
+
+function datesOfNewOutage(
+	kind: Outage['kind'],
+	last: LedgerEntry,
+	facts: HostFacts,
+	world: World,
+): Outage[] {
+	const recorded =
+		dateFromPeers(facts, world) ??
+		(last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world));
+	if (recorded) return [{ kind, ...recorded }];
+	const suspicion = last.outages.find((outage) => outage.kind === 'suspected');
+	if (!suspicion) return [beginningNow(kind, world)];
+	// A late confirmation leaves open whether the host had failed when Consul lost it, or only since.
+	const isLate = world.uptime - suspicion.start >= timers.reachCheckTrustedAfter;
+	return [{ ...suspicion, kind }, ...(isLate ? [beginningNow(kind, world)] : [])];
+}

@@ -1,0 +1,78 @@
+/**
+ * A ledger is one controller's record of when hosts have failed: KV `outages/<controller>/`. The
+ * storm gates take their dates from it, and `decide/host/ledger.ts` has its rules. No session holds
+ * it, so unlike a view it outlasts a reboot of the controller and a long outage of the hub.
+ *
+ * Controllers do not share a ledger. They could compare its dates only by their wall clocks, and the
+ * clock or the probes of whichever wrote a date would then mislead all of them. With a ledger each,
+ * dates need no wall clock, and a controller that is wrong is outvoted.
+ *
+ * Times are seconds since that controller booted, and negative if they are from an earlier boot.
+ */
+
+import * as shape from '../shape.ts';
+import type { NetworkOutage } from './view.ts';
+
+/**
+ * One date in a ledger. An outage has several if its evidence gives several, such as the loss of the
+ * host's agents and the later end of its heartbeats. The first three kinds are confirmed.
+ *
+ * - `failure`: the matrix calls for a recovery, and nobody has planned that.
+ * - `planned`: the same for a host that is in maintenance, or out of service after its evacuation.
+ * - `shutdown`: the same for a host that was shut down cleanly.
+ * - `suspected`: Consul has lost the host, and a reading that would confirm it is missing or may be stale.
+ * - `masked`: Consul has lost an agent, and the host's reach checks have gone on passing.
+ */
+export type Outage = shape.TypeOf<typeof outageShape>;
+
+const outageShape = shape.object({
+	kind: shape.oneOf('failure', 'planned', 'shutdown', 'suspected', 'masked'),
+	start: shape.number,
+	/** When the host was seen alive again. */
+	end: shape.optional(shape.number),
+	/** When all hosts were last observed before `start`, in wall ms. It is only displayed. */
+	seen_at: shape.optional(shape.time),
+});
+
+export type LedgerEntry = shape.TypeOf<typeof entryShape>;
+
+const networkOutageShape: shape.Shape<NetworkOutage> = {
+	anyOf: [shape.count, shape.oneOf('undated', 'regained')],
+};
+
+const entryShape = shape.object({
+	/** Oldest first. */
+	outages: shape.listOf(outageShape),
+	/** The networks that the host has lost in them. Their indexes identify the current outage. */
+	lost: shape.recordOf(networkOutageShape),
+	/** Consul has the host up nowhere, and Nova still receives its heartbeats. */
+	has_heartbeats: shape.optional(shape.boolean),
+});
+
+/** The hosts that are down or suspected, or were within `timers.stormCooldown`. */
+export type Ledger = ReadonlyMap<string, LedgerEntry>;
+
+export type StoredLedger = shape.TypeOf<typeof ledgerShape>;
+
+export const ledgerShape = shape.kvValue({
+	boot_id: shape.name,
+	/** The wall time of that boot in ms, by which the next boot converts the dates. */
+	booted_at: shape.number,
+	/** When this value was written. */
+	uptime: shape.time,
+	hosts: shape.recordOf(entryShape),
+});
+
+export const emptyEntry: LedgerEntry = { outages: [], lost: {} };
+
+export const isConfirmed = ({ kind }: Outage): boolean => kind !== 'suspected' && kind !== 'masked';
+
+/** Returns the dates of the outage in which the host is now; none if it was last seen alive. */
+export const currentOutagesOf = (entry: LedgerEntry | undefined): Outage[] =>
+	(entry?.outages ?? []).filter((outage) => isConfirmed(outage) && outage.end === undefined);
+
+/** Returns the dates of the current outage, and the unplanned failures shortly before it. */
+export const recentOutagesOf = (entry: LedgerEntry | undefined): Outage[] =>
+	(entry?.outages ?? []).filter(
+		(outage) => outage.kind === 'failure' || (isConfirmed(outage) && outage.end === undefined),
+	);
