@@ -14,11 +14,8 @@ import type { Finding } from '../model/finding.ts';
 import { trustedWallTime, type World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
-import {
-	controllerProblemTrigger,
-	decideTriggers,
-	type EventObservation,
-} from '../report/events/event-triggers.ts';
+import { controllerProblemTrigger } from '../report/events/controller-triggers.ts';
+import { decideTriggers, type EventObservation } from '../report/events/event-triggers.ts';
 import { unsentEventFindings } from '../report/events/outbox.ts';
 import type { EventTrigger } from '../report/events/trigger.ts';
 import { finding } from '../report/findings/findings.ts';

@@ -24,6 +24,7 @@ import {
 	notifierFaults,
 	segmentsWithoutSpare,
 	unknownNotificationFindings,
+	withPauseApplied,
 } from '../report/checks/masakari-check.ts';
 import { masakariMetrics } from '../report/metrics/metrics.ts';
 import { decideProtection } from '../report/status/protection.ts';
@@ -124,7 +125,7 @@ async function compareWithMasakari(
 	const isShared = context.settings.hasSharedDisks;
 	const findings = [
 		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix, isShared),
-		...configFindings,
+		...withPauseApplied(configFindings, world),
 		...returnFindings,
 	];
 	return { findings, notifyFaults };

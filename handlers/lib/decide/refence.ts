@@ -35,6 +35,7 @@ export function reasonNotToRefence(
 	world: World,
 	ignoredGates: readonly GateName[] = [],
 ): string | null {
+	if (incident.fencing?.proven_at === undefined) return reasons.neverProvenOff;
 	const isStalled = Math.abs(world.now - (incident.notified_at ?? 0)) >= timersMs.maxKeepOff;
 	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.

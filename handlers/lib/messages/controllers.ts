@@ -1,12 +1,13 @@
 /** Message templates for findings about controllers, their Consul agents and KV. */
 
 import { maxExpandedNames } from '../limits.ts';
-import type { ControllerFindingFacts, EntryFault } from '../model/finding.ts';
-import { onlyIf, run, type Templates } from './parts.ts';
+import type { ControllerFindingFacts, EntryFault, Parts } from '../model/finding.ts';
+import { lineOf, onlyIf, run, type Templates } from './parts.ts';
 import {
 	capitalize,
 	countText,
 	fixes,
+	type Message,
 	nameListText,
 	pauseText,
 	shellQuote,
@@ -54,6 +55,27 @@ const whoText = (controller?: string): string =>
 const missedEntryText = (list: string): string =>
 	`If it was meant to ${list} a host, that host is ${list === 'exclude' ? 'still' : 'not'} monitored.`;
 
+const backSummaries = {
+	'controller-cannot-notify': 'The controllers can notify Masakari again',
+	'network-unreadable': 'The controllers can query Consul on all networks again',
+};
+
+/** The codes of the controllers' problems that have an all-clear. */
+export type ClearedCode = keyof typeof backSummaries;
+
+/** Compat 0.5.0: that release may send the event, and would take one without parts for an evacuation. */
+export function controllersBackMessage(code: ClearedCode): Message & { parts: Parts } {
+	const parts = {
+		summary: backSummaries[code],
+		evidence: '',
+		outlook: 'That alert is over.',
+		next: 'nothing.',
+		more: 'hostmonitor status',
+		details: '',
+	};
+	return { fix: null, text: lineOf(parts), parts };
+}
+
 /** By finding code. */
 export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'no-controller-works': () => ({
@@ -66,9 +88,9 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: 'The other controllers decide without it.',
 		...run(`on ${controller}`, 'hostmonitor status'),
 	}),
-	'controller-cannot-notify': ({ controller }) => ({
-		summary: `Controller ${controller} cannot notify Masakari`,
-		outlook: `${othersAct} A repair shows here within a minute.`,
+	'controller-cannot-notify': ({ controller, all }) => ({
+		summary: `${all ? 'No controller can' : `Controller ${controller} cannot`} notify Masakari`,
+		outlook: `${all ? noneActs : othersAct} A repair shows here within a minute.`,
 		...run(`on ${controller}`, 'hostmonitor status'),
 	}),
 	'stands-back': ({ controller }) => ({
@@ -91,11 +113,18 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: othersAct,
 		...showAgents,
 	}),
-	'network-unreadable': ({ network, controller }) => ({
-		summary: `${whoText(controller)} cannot query Consul on the ${network} network`,
-		outlook: 'It cannot tell which hosts have lost that network.',
-		...run(`on ${controller || 'this controller'}`, showAgent(network)),
-	}),
+	'network-unreadable': ({ network, controller, all }) =>
+		all
+			? {
+					summary: `No controller can query Consul on the ${network} network`,
+					outlook: 'If that network is down, all VMs that use it are cut off.',
+					...run('check its switches. Then, on each controller', showAgent(network)),
+				}
+			: {
+					summary: `${whoText(controller)} cannot query Consul on the ${network} network`,
+					outlook: 'It cannot tell which hosts have lost that network.',
+					...run(`on ${controller || 'this controller'}`, showAgent(network)),
+				},
 	'networks-lost': ({ networks }) => ({
 		summary: `No controller can query Consul on ${networks.join(', ')}`,
 		outlook: noneActs,

@@ -139,7 +139,10 @@ function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, 
 	if (state === 'powering-off')
 		return ['hostmonitor is powering it off again.', `if ${name} stays on, cut its power by hand.`];
 	if (state === 'left-on')
-		return ['hostmonitor does not power it off again.', `if virsh lists a VM on ${name}, ${cut}`];
+		return [
+			`hostmonitor does not power it off${offs > 0 ? ' again' : ''}.`,
+			`if virsh lists a VM on ${name}, ${cut}`,
+		];
 	if (state === 'blocked')
 		return ['hostmonitor has blocked it in Ceph.', `if virsh lists a VM on ${name}, reboot it.`];
 	// A link that flaps looks the same as a host that an operator has switched off.
@@ -152,8 +155,8 @@ function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, 
 
 /** By finding code. */
 export const evacuationMessages = {
-	'died-again': ({ name, uuid, key, lives }, situation) => ({
-		summary: `${name} seems to have failed a second time: any VMs left there may be down`,
+	'died-again': ({ name, uuid, key, lives, evacuated }, situation) => ({
+		summary: `${name} seems to have failed a second time${evacuated ? ', after all its VMs had moved' : ': any VMs left there may be down'}`,
 		evidence: `Its first failure went to Masakari as notification ${uuid}`,
 		outlook: 'hostmonitor does not evacuate it again.',
 		next: `to see whether any are left, run: openstack server list --all-projects --host ${shellQuote(name)}`,

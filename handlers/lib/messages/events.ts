@@ -25,6 +25,10 @@ export const eventMessages = {
 			text: `${name} is up again.${fix ? ` It gets no VMs until it is returned to service. If it is fit to run VMs, run: ${fix}` : ''}`,
 		};
 	},
+	networkBack: (name: string): Message => ({
+		fix: null,
+		text: `${name} is up on all networks again.`,
+	}),
 	test: testMessage,
 };
 
@@ -62,6 +66,7 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 	const vms = event.kind === 'test' ? sampleVms() : novaVms;
 	const { id, kind, level, host, code, text, fix, parts, powered_off, sender: controller } = event;
 	const at = new Date(event.at).toISOString();
+	const failed_at = event.failed_at && new Date(event.failed_at).toISOString();
 	// A group's event and its all-clear have the same `group`.
 	const { group } = event;
 	const groupKeys = group && { group: group.ends ?? id, hosts: [...group.hosts, ...group.ended] };
@@ -80,7 +85,7 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...parts, powered_off, ...groupKeys }, escapeStrings)}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...parts, powered_off, failed_at, ...groupKeys }, escapeStrings)}\n`,
 		env: {
 			HOSTMONITOR_SUBJECT: oneLine(
 				`hostmonitor ${level}: ${parts?.summary ?? subjectText(event)} [${kind}]`,

@@ -4,11 +4,14 @@ import type { Finding, GroupFacts, Situation } from '../model/finding.ts';
 import type { BmcAnswer } from '../model/view.ts';
 import { powerOffConditionText } from './hold-remedies.ts';
 import {
+	cutOffText,
 	diskLossNote,
+	leftAloneText,
 	lossText,
 	recoveredText,
 	repairStep,
 	sentences,
+	unreachableVmsText,
 	vmsText,
 	type Wording,
 } from './parts.ts';
@@ -38,12 +41,17 @@ export function groupNamesText(
 	return `${listed.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
-function stateText({ networks, unreachable }: GroupFacts, code: string, { vms }: Situation) {
+function stateText({ networks, unreachable }: GroupFacts, code: string, situation: Situation) {
+	const { vms } = situation;
 	if (code === 'host-flapping') return `are flapping on ${networks.join(', ')}`;
 	if (code === 'vms-stopped') return `are back without an evacuation: ${vmsText(vms, 'stopped')}`;
 	if (code === 'vms-down') return `have had an outage: ${vmsText(vms)}`;
 	if (code === 'recovery-failed') return `have a failed evacuation: ${vmsText(vms)}`;
 	if (code === 'recovery-stalled') return `have a stuck evacuation: ${vmsText(vms)}`;
+	if (situation.sendsHeartbeats) return `are down in Consul: ${unreachableVmsText(situation)}`;
+	if (code === 'host-blocked') return 'run while Ceph blocks them: no VM there can use its disks';
+	if (code === 'host-cut-off') return cutOffText(networks, 'their');
+	if (code === 'left-alone') return leftAloneText(networks, 'their');
 	if (unreachable) return `are unreachable: ${vmsText(vms)}`;
 	if (code === 'agent-dead' || networks.length === 0) return 'have the same problem';
 	return lossText(networks, vms);
@@ -142,16 +150,19 @@ export function stormWording(
 /** What became of the hosts of a group. `excluded`: in maintenance, or no longer monitored. */
 export type GroupEnding = Readonly<Record<'back' | 'evacuated' | 'excluded', readonly string[]>>;
 
-/** The all-clear of a group. */
-export function groupEndMessage({ back, evacuated, excluded }: GroupEnding): Message {
+/** The all-clear of a group whose event had this code. */
+export function groupEndMessage(
+	{ back, evacuated, excluded }: GroupEnding,
+	code: string | null = null,
+): Message {
 	const total = back.length + evacuated.length + excluded.length;
 	const parts = [
-		['Up again for 5 min', back],
+		[code === 'left-alone' ? 'Up on all networks again' : 'Up again for 5 min', back],
 		['Evacuated, and still down', evacuated],
 		['In maintenance or no longer monitored', excluded],
 	] as const;
 	const sentences = parts.flatMap(([label, names]) =>
-		names.length > 0 ? [`${label}: ${groupNamesText(names)}.`] : [],
+		names.length > 0 ? [`${label}: ${groupNamesText(names.toSorted())}.`] : [],
 	);
 	const hosts = countText(total, 'host');
 	const head =

@@ -302,7 +302,11 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 	if (!hold) return { summary, outlook: 'Not evacuating.', next: 'nothing.' };
 	const { until, cause = causeText(hold), ...remedy } = remedyFor(host, hold);
 	// The other controllers usually vote no because of the same hold.
-	const others = holds.filter((other) => other !== hold && other.gate !== 'outvoted');
+	// Heartbeats rule out the switch that the storm gate suspects.
+	const implied = holds.some(({ gate }) => gate === 'heartbeat')
+		? ['outvoted', 'together']
+		: ['outvoted'];
+	const others = holds.filter((other) => other !== hold && !implied.includes(other.gate));
 	const lost = Object.keys(host.only ?? {});
 	const evidence = sentences(
 		lost.length > 1 && `It has lost ${networksText(lost)}`,

@@ -6,12 +6,16 @@ import { evacuationMessages, proofTexts } from './evacuations.ts';
 import { causeText } from './hold-causes.ts';
 import { heldWording } from './holds.ts';
 import {
+	cutOffText,
 	diskLossNote,
+	leftAloneText,
 	lossText,
 	onlyIf,
 	recoveredText,
+	repairStep,
 	run,
 	type Templates,
+	unreachableVmsText,
 	vmsText,
 } from './parts.ts';
 import { reasons } from './reasons.ts';
@@ -72,7 +76,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		...run('if somebody is working on it', fixes.setMaintenance({ name })),
 	}),
 	'to-be-reported': ({ name, ill }, situation) => ({
-		summary: `${name} ${situation.isPartlyReachable ? lossText(Object.keys(ill), situation.vms) : `is unreachable: ${vmsText(situation.vms)}`}`,
+		summary: `${name} ${situation.isPartlyReachable ? lossText(Object.keys(ill), situation.vms) : `is unreachable: ${unreachableVmsText(situation)}`}`,
 		outlook: `It will be ${situation.powersOff ? 'powered off and evacuated' : 'reported to Masakari'} after its grace period.`,
 		next: 'wait. If it must not be evacuated, use hostmonitor maintenance.',
 		details: `${situation.powersOff ? '' : 'Once it is reported, power it off before you repair its network, or its old VMs corrupt their disks. '}If this is critical, the evacuation is overdue: see hostmonitor status.`,
@@ -98,7 +102,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next };
 	},
 	'host-lost': ({ name, ill, gone }, situation) => ({
-		summary: `${name} is up on no network: ${vmsText(situation.vms)}`,
+		summary: `${name} is up on no network: ${unreachableVmsText(situation)}`,
 		evidence: `It is ${lostNetworksText(ill)}`,
 		outlook: 'Not evacuating until Consul confirms a failure, or fencing finds it off for 5 min.',
 		next: `check the console of ${name}, and try to start it.`,
@@ -125,13 +129,22 @@ export const hostMessages: Templates<HostFindingFacts> = {
 				: run('if you changed the address', fix)),
 		};
 	},
-	'host-undecided': ({ name, ill, unprobed }, { vms }) => ({
-		summary: `${name} ${unprobed ? lossText(Object.keys(ill), vms) : `may have failed: ${vmsText(vms)}`}`,
+	'host-undecided': ({ name, ill, unprobed }, situation) => ({
+		summary: `${name} ${unprobed ? lossText(Object.keys(ill), situation.vms) : `may have failed: ${unreachableVmsText(situation)}`}`,
 		evidence: `It is ${unprobed ? 'not probed yet: too many hosts seem down' : lostNetworksText(ill)}`,
 		outlook: 'Not evacuating until the failure is confirmed.',
 		next: unprobed
 			? 'check its link and its switch.'
 			: 'if this lasts a minute, check the host, and whether the controllers can query each network.',
+	}),
+	'host-cut-off': ({ name, networks, unreadable }, situation) => ({
+		summary: `${name} ${unreadable ? cutOffText(networks, 'its') : lossText(networks, situation.vms)}`,
+		evidence: `It runs, but its reachability checks fail there, and ${unreadable ? 'no controller can query Consul on that network' : 'its Consul agent there has not rejoined'}`,
+		outlook: 'Not evacuating until Consul confirms the failure.',
+		next: repairStep(networks, situation),
+		details: unreadable
+			? "The checks connect to the controllers. If the hosts' links work, check those of the controllers, and their Consul agents."
+			: '',
 	}),
 	'host-flapping': ({ name, failures, networks }) => ({
 		summary: `${name} is flapping on ${networks.join(', ')}: its VMs were cut off ${failures} times`,
@@ -169,7 +182,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		next: `on ${name}, start ${agentUnitsText(networks)}.`,
 	}),
 	'left-alone': ({ name, ill }) => ({
-		summary: `${name} has lost a network, but its VMs may still run`,
+		summary: `${name} ${leftAloneText(Object.keys(ill), 'its')}`,
 		evidence: `It is ${lostNetworksText(ill)}`,
 		outlook: 'Not evacuating: the matrix prescribes no recovery for this.',
 		next: 'check its link and its Consul agent there.',

@@ -118,10 +118,12 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: unprotected,
 		next: 'set hosts.servers to true on every controller.',
 	}),
-	'segment-host-unknown': ({ name, segment }) => ({
-		summary: `${name} of segment ${segment} is unknown to Consul: its VMs may be down`,
-		outlook: 'hostmonitor cannot evacuate it.',
-		next: 'check its console. If it is running, start its Consul agents.',
+	'segment-host-unknown': ({ name, segment, evacuated }) => ({
+		summary: `${name} of segment ${segment} is unknown to Consul${evacuated ? '' : ': its VMs may be down'}`,
+		outlook: evacuated ? 'All its VMs were evacuated.' : 'hostmonitor cannot evacuate it.',
+		next: evacuated
+			? `repair ${name}.`
+			: 'check its console. If it is running, start its Consul agents.',
 		...onlyIf(
 			'Only if it was retired',
 			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,

@@ -56,6 +56,21 @@ export function vmsText(vms: Situation['vms'], effect = 'may be down'): string {
 	return `${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs (count unknown)'} ${effect}`;
 }
 
+/** The same for a host that Consul has up on no network. */
+export const unreachableVmsText = ({ vms, sendsHeartbeats }: Situation): string =>
+	vmsText(vms, sendsHeartbeats ? 'probably still running' : 'may be down');
+
+/** For hosts that have lost only networks without which they are not evacuated. */
+export const leftAloneText = (networks: readonly string[], whose: 'its' | 'their'): string =>
+	`lost ${networks.length > 1 ? countText(networks.length, 'network') : networksText(networks)}: ${whose} VMs may be cut off`;
+
+/** For hosts whose reach checks fail. Those also do if only the controllers have lost the network. */
+export function cutOffText(networks: readonly string[], whose: 'its' | 'their'): string {
+	if (networks.includes('storage'))
+		return `cannot reach storage: ${whose} VMs may have lost their disks`;
+	return leftAloneText(networks, whose).replace('lost', 'cannot reach');
+}
+
 /** `lost storage: 9 VMs cannot reach their disks`, for hosts that are up on another network. */
 export function lossText(networks: readonly string[], vms: Situation['vms']): string {
 	const disks = `cannot reach ${vms === 1 ? 'its' : 'their'} disks`;

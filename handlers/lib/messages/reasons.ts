@@ -77,6 +77,7 @@ export const reasons = {
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Powering off a fenced host that runs again during its evacuation
+	neverProvenOff: 'it was evacuated without being powered off',
 	evacuationOver: 'its evacuation has ended, or began over two hours ago',
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
 	noServices: 'Nova lists no compute service. Check that its cells are up',

@@ -42,6 +42,8 @@ export interface QueuedEvent {
 	readonly unreachable?: boolean;
 	/** In the outcome of one host's recovery: whether hostmonitor has powered it off. */
 	readonly powered_off?: boolean;
+	/** In `host-recovered` for one host: when it failed. */
+	readonly failed_at?: number;
 	readonly group?: EventGroup;
 }
 

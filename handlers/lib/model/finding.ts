@@ -108,11 +108,16 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'address-changed': AboutHost<AddressChange & { not_up?: true }>;
 	/** `unprobed`: the host is running, Consul has it down on `ill`, and it could not be probed. */
 	'host-undecided': AboutHost<{ ill: Vector; unprobed?: true }>;
+	/**
+	 * The host runs, its reach checks fail on `networks`, and Consul cannot confirm that loss.
+	 * `unreadable`: no controller can query Consul there.
+	 */
+	'host-cut-off': AboutHost<{ networks: readonly string[]; unreadable?: true }>;
 	/** The host has failed `failures` times on `networks`, each time soon after its return. */
 	'host-flapping': AboutHost<{ failures: number; networks: readonly string[] }>;
 	'host-dead': AboutHost;
-	/** `lives`: the host is up on at least one network. */
-	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
+	/** `lives`: the host is up on at least one network. `evacuated`: all its VMs had moved. */
+	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true; evacuated?: true }>;
 	'storm-limit': { hold: ShownHold };
 	'host-reported': NotifiedHostFacts;
 	/** Masakari was notified, and Nova will refuse, because the host still sends heartbeats. */
@@ -193,14 +198,15 @@ export interface ControllerFindingFacts {
 	'no-controller-works': NoFacts;
 	/** A Consul server of the hub has no view in KV. */
 	'controller-silent': { controller: string };
-	'controller-cannot-notify': { controller: string; error: string };
+	/** `all`: every live controller has this problem, and `controller` is one of them. */
+	'controller-cannot-notify': { controller: string; error: string; all?: true };
 	/** A controller yields: after `error` it leaves recoveries to the others for a while. */
 	'stands-back': { controller?: string; error: string };
 	'configuration-differs': { controller: string };
 	/** The hub's Consul does not answer. */
 	'hub-silent': NoFacts;
 	'hub-unreadable': { error: string };
-	'network-unreadable': { controller?: string; network: string; error: string };
+	'network-unreadable': { controller?: string; network: string; error: string; all?: true };
 	'networks-lost': { networks: readonly string[] };
 	'key-unreadable': { prefix: string; key: string; error: string };
 	'key-too-new': { key: string; error: string };
@@ -262,7 +268,8 @@ export interface OpenStackFindingFacts {
 	'segment-disabled': { segment: string; names: readonly string[] };
 	'no-segment': AboutHost;
 	'segment-host-server': AboutHost<{ segment: string }>;
-	'segment-host-unknown': AboutHost<{ segment: string }>;
+	/** `evacuated`: all its VMs have moved, and it has not been returned to service. */
+	'segment-host-unknown': AboutHost<{ segment: string; evacuated?: true }>;
 	'segment-host-unseen': AboutHost<{ segment: string; networks: readonly string[] }>;
 	'name-refused': AboutHost;
 	'name-ambiguous': AboutHost<{ names: readonly string[] }>;
@@ -314,6 +321,8 @@ export interface Situation {
 	/** How many VMs ran when it failed. Null if Nova has not said. A `planned` outage has no count. */
 	readonly vms?: number | 'planned' | null;
 	readonly isPartlyReachable?: boolean;
+	/** Consul has it up on no network, but Nova receives its heartbeats. */
+	readonly sendsHeartbeats?: boolean;
 	/** `fencing.mode` is `power-off`. */
 	readonly powersOff?: boolean;
 	readonly hasSharedDisks?: boolean;

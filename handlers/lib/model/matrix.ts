@@ -78,6 +78,13 @@ export function verdictIfUp(matrix: Matrix, vector: Vector, networks: readonly s
 	return decideVerdict(matrix, { ...vector, ...up });
 }
 
+/** Whether any verdict depends on a host's health on this network. */
+export const dependsOn = ({ sequence, actions }: Matrix, network: string): boolean =>
+	Object.entries(actions).some(([row, action]) => {
+		const column = sequence.indexOf(network);
+		return column >= 0 && action !== actions[row.split('/').with(column, 'up').join('/')];
+	});
+
 /** The matrix without a `matrix_file`: a host is recovered if and only if `storage` is down. */
 export function defaultMatrix(sequence: readonly string[]): Matrix {
 	const storage = sequence.indexOf('storage');

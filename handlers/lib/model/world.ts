@@ -128,6 +128,8 @@ export interface World {
 	 * there, and null if the read failed.
 	 */
 	readonly reachChecks: Readonly<Record<string, ReachChecks | null>>;
+	/** The reach checks of all hosts on the hub. They are read only while a network is unreadable. */
+	readonly allReachChecks?: ReachChecks | null;
 	/** Null if Masakari was not read in this cycle. */
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */

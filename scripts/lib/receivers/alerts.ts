@@ -69,7 +69,8 @@ export function alertOf(
  */
 function resolves(later: Alert, earlier: Alert): boolean {
 	const [next, last] = [later.labels, earlier.labels];
-	if (!['host', 'group'].some((name) => name in next && next[name] === last[name])) return false;
+	const subjects = next['kind'] === 'controller-back' ? ['code'] : ['host', 'group'];
+	if (!subjects.some((name) => name in next && next[name] === last[name])) return false;
 	// One cycle may find the end of an old outage and the start of a new one, with the same time.
 	if (last['severity'] === 'info' || Date.parse(later.startsAt) <= Date.parse(earlier.startsAt))
 		return false;

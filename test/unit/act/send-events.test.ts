@@ -23,6 +23,7 @@ import {
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const bothDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
+const withoutMasakari = { kv: { notifiers: { c1: ['no answer'] } } };
 const finished = notifiedIncidentOf('n1', -10, { masakari_status: 'finished' });
 const closed = { ...finished, reason: 'returned', closed_at: now } as const;
 const notifiedWorld = (changes: Partial<Incident>): WorldSpec => ({
@@ -70,9 +71,20 @@ const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 		[],
 	],
 	[
-		'no controller can read a network',
-		{ unreadable: ['tenant'] },
+		'no controller can read the storage network',
+		{ unreadable: ['storage'] },
 		['critical controller-fails network-unreadable'],
+	],
+	[
+		'no controller can read a network that the matrix ignores',
+		{ unreadable: ['tenant'] },
+		['warning controller-fails network-unreadable'],
+	],
+	['Masakari is away', withoutMasakari, ['critical controller-fails controller-cannot-notify']],
+	[
+		'Masakari is away during a pause',
+		{ kv: { ...withoutMasakari.kv, pauses: { ann: overrideOf() } } },
+		['warning controller-fails controller-cannot-notify'],
 	],
 ];
 for (const [what, spec, expected] of rows) {
@@ -123,6 +135,18 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 	};
 	return { tried, runFor };
 }
+
+test('an outage of Masakari has one all-clear, and a short one has no event', async () => {
+	const { tried, runFor } = openOutbox();
+	for (const seconds of [60, 300]) {
+		await runFor(seconds, withoutMasakari);
+		await runFor(100, {});
+	}
+	assert.deepEqual(
+		tried.map(({ kind }) => kind),
+		['controller-fails', 'controller-back'],
+	);
+});
 
 test('an outage is sent once however long it lasts, then its end, then the next outage', async () => {
 	const { tried, runFor } = openOutbox();

@@ -12,7 +12,7 @@ import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
 import type { HostState } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
-import { isLastKnownFailed } from './state.ts';
+import { isLastKnownFailed, liveViews } from './state.ts';
 
 // Defining the checks
 
@@ -55,6 +55,16 @@ export function hostsNeedingReachChecks(
 		const up = candidates.filter(({ vector }) => vector[network] === 'up');
 		return up.length > 0 ? [[network, up.map(({ host }) => host)]] : [];
 	});
+}
+
+/** Returns the networks that the hosts' agents on the hub check, and that no controller can read. */
+export function networksKnownOnlyByReachChecks(world: World): string[] {
+	const { settings, reads } = world;
+	const views = liveViews(world);
+	const isUnreadable = (network: string) =>
+		!reads[network]?.ok && views.every(([, { networkErrors }]) => networkErrors[network]);
+	const unreadable = reads[settings.hub]?.ok ? settings.networks.filter(isUnreadable) : [];
+	return unreadable.filter((n) => networksToReach(settings.matrix, settings.hub).includes(n));
 }
 
 /** Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`. */

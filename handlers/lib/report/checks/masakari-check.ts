@@ -1,5 +1,6 @@
 /** The findings of checks/masakari: whether Masakari would accept a notification for every host. */
 
+import { evacuatedHosts } from '../../decide/host/out-of-service.ts';
 import {
 	ambiguousNames,
 	hostMatcher,
@@ -20,7 +21,13 @@ import type {
 	NotificationRow,
 	SegmentHost,
 } from '../../model/openstack.ts';
-import { isClockOffsetAllowed, isInForce, type Stored, type World } from '../../model/world.ts';
+import {
+	isClockOffsetAllowed,
+	isInForce,
+	pausesInForce,
+	type Stored,
+	type World,
+} from '../../model/world.ts';
 import { finding } from '../findings/findings.ts';
 
 /** The parts of the world that Masakari's data is compared with. */
@@ -58,6 +65,14 @@ export function decideMasakariFindings(
 /** Returns the findings that keep a controller from sending any notification. */
 export const notifierFaults = (findings: readonly Finding[]): Finding[] =>
 	findings.filter(({ level }) => level === 2);
+
+/** During a pause nothing is sent to Masakari, so the check only warns that its API is away. */
+export const withPauseApplied = (findings: readonly Finding[], cloud: ObservedCloud): Finding[] =>
+	findings.map((found) =>
+		found.code === 'masakari-unreadable' && pausesInForce(cloud).length > 0
+			? { ...found, level: 1 }
+			: found,
+	);
 
 /** At most this many notifications are looked up in one run. A larger outage is obvious anyway. */
 const maxLookUps = 30;
@@ -242,6 +257,7 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 	const consulHosts = hostsOfConsul({ reads, stored });
 	const similarHostsOf = hostMatcher(consulHosts);
 	const included = includedHosts(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
+	const evacuated = evacuatedHosts(stored);
 	// A network that was never read gives no information about any host.
 	const readNetworks = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
@@ -249,7 +265,8 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 		const isAmbiguous = similarHostsOf(host).some(
 			(match) => vectors.has(match) && !hosts.has(match),
 		);
-		if (!included.has(host) || isAmbiguous) return [];
+		// The finding of its incident says what became of a failed host.
+		if (!included.has(host) || isAmbiguous || stored.incidents[host]) return [];
 		if (Object.values(reads).some((read) => read.ok && read.unmonitored.has(host))) {
 			return [finding('segment-host-server', 1, { name, segment })];
 		}
@@ -258,7 +275,13 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 		);
 		const findings: Finding[] = [];
 		if (unseenOn.length > 0 && unseenOn.length === readNetworks.length) {
-			findings.push(finding('segment-host-unknown', 1, { name, segment }));
+			findings.push(
+				finding('segment-host-unknown', 1, {
+					name,
+					segment,
+					...(evacuated.has(host) && { evacuated: true }),
+				}),
+			);
 		} else if (unseenOn.length > 0) {
 			findings.push(finding('segment-host-unseen', 1, { name, segment, networks: unseenOn }));
 		}

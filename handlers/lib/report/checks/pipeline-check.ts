@@ -10,14 +10,17 @@ import { otherViews } from '../../decide/host/vote.ts';
 import { faultyHostEntries } from '../../decide/network/host-entries.ts';
 import { hostsOfConsul } from '../../decide/network/host-match.ts';
 import type { Plan } from '../../decide/plan.ts';
+import { earlyReturnOf } from '../../decide/recovery/early-return.ts';
 import { problemsOfReturnedHosts } from '../../decide/recovery/problems.ts';
 import { deadWatches } from '../../decide/watches.ts';
 import type { Code, Finding } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { gateCodes } from '../../model/hold.ts';
+import { hasMovedAllVms } from '../../model/incident.ts';
 import { escapeForKey, hostIdOf } from '../../model/names.ts';
 import { isInForce, pausesInForce, type Stored, type World } from '../../model/world.ts';
 import { blockedHostFindings } from '../findings/block-findings.ts';
+import { cutOffFindings, isDownForMostHosts } from '../findings/cut-off-hosts.ts';
 import { finding, worstFirst } from '../findings/findings.ts';
 import { hostFindingWithoutIncident } from '../findings/host-findings.ts';
 import {
@@ -41,6 +44,8 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 	return Object.entries(world.stored.incidents).flatMap(([host, { value }]): Finding[] => {
 		const facts = hosts.get(host);
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
+		// `vms-run-twice` describes that return, and what followed it.
+		if (earlyReturnOf(host, value, world.stored)) return [];
 		const { outages = {}, name, uuid = null, acknowledged } = value;
 		const currentOutage = outageIndexes(facts, world);
 		const comparable = Object.fromEntries(
@@ -53,6 +58,7 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 			uuid,
 			key,
 			...(!isUpNowhere(facts.vector) && { lives: true as const }),
+			...(value.vms && hasMovedAllVms(value) && { evacuated: true as const }),
 		};
 		return [{ ...finding('died-again', acknowledged ? 1 : 2, details), host }];
 	});
@@ -110,7 +116,10 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	const { stored, reads, now, digest } = world;
 	const findings: Finding[] = [];
 	for (const [network, readError] of Object.entries(view.networkErrors)) {
-		if (readError) findings.push(finding('network-unreadable', 2, { network, error: readError }));
+		if (!readError) continue;
+		// The finding about the hosts then leads.
+		const level = isDownForMostHosts(network, world) ? 1 : 2;
+		findings.push(finding('network-unreadable', level, { network, error: readError }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
 		for (const nodes of reading.ok ? reading.nameCollisions : []) {
@@ -159,10 +168,13 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 	for (const [host, record] of new Map(problems)) {
 		findings.push({ ...recoveryFinding(record, { isBack: true }, world.now), host });
 	}
+	const cutOff = cutOffFindings(world);
 	for (const facts of hosts.values()) {
-		const ofHost = facts.incident ? null : hostFindingWithoutIncident(facts, plan);
+		const hasFinding = facts.incident || cutOff.has(facts.host);
+		const ofHost = hasFinding ? null : hostFindingWithoutIncident(facts, plan);
 		if (ofHost) findings.push(ofHost);
 	}
+	findings.push(...cutOff.values());
 	findings.push(...vmFindings(plan, findings));
 	const cloud = cloudSituation(plan);
 	return worstFirst(findings).map((found) => inSituation(found, plan, cloud));
@@ -176,6 +188,7 @@ const unrecoveredCodes: readonly Code[] = [
 	'address-taken',
 	'address-changed',
 	'host-undecided',
+	'host-cut-off',
 	'host-flapping',
 	'died-again',
 	'agent-dead',

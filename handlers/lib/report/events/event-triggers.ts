@@ -6,8 +6,7 @@
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { gracePeriodMs } from '../../decide/host/outage.ts';
 import { isUpInCatalog } from '../../decide/host/signs-of-life.ts';
-import { liveViews, phaseOf, returnedAt } from '../../decide/host/state.ts';
-import { controllersWithoutView } from '../../decide/host/vote.ts';
+import { phaseOf, returnedAt } from '../../decide/host/state.ts';
 import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { isAboutToBeLifted, mayBeFenced } from '../../decide/recovery/block.ts';
@@ -17,17 +16,19 @@ import { lastClosedIncident } from '../../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { reworded } from '../../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
-import type { Code, Finding, Level } from '../../model/finding.ts';
+import type { Code, Finding } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import {
 	type ClosedIncident,
+	failureTimeMs,
 	finalStatuses,
 	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
 } from '../../model/incident.ts';
 import { mayHaveDownVms } from '../../model/stored-vm-lists.ts';
-import type { View } from '../../model/view.ts';
+import { timers } from '../../model/timers.ts';
+import type { ObservationGap } from '../../model/view.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
 import { decidePipelineFindings } from '../checks/pipeline-check.ts';
 import { finding } from '../findings/findings.ts';
@@ -38,21 +39,28 @@ import {
 	type Members,
 	unrecoveredGroups,
 } from '../findings/host-groups.ts';
+import { isDownOnlyInConsul } from '../findings/situation.ts';
+import {
+	controllerAllClears,
+	controllerProblemTrigger,
+	controllerTriggers,
+} from './controller-triggers.ts';
+import { lacksNetwork, lostNetworkTriggers } from './network-triggers.ts';
 import { failedRecoveryTriggers, recoveryFailureCodes, withRefences } from './recovery-triggers.ts';
 import { type EventTrigger, maxEventAgeMs, triggerGroupOf, triggerOf } from './trigger.ts';
 import { downVmTriggers, vmsRunAgainTriggers } from './vm-triggers.ts';
 
-/**
- * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
- * takes time), a controller's restart, and a Masakari outage.
- */
-const [recoveryGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
+/** How long a recovery may take to reach Masakari without an alert. Fencing takes time. */
+const recoveryGraceMs = 30_000;
+
+/** The check `masakari` runs every minute, and looks for old copies on the hosts that are back. */
+const oldCopiesCheckMs = 90_000;
 
 /**
  * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
  */
 function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
-	if (code === 'host-flapping') return true;
+	if (code === 'host-flapping' || code === 'host-cut-off') return true;
 	const gates = 'holds' in facts ? facts.holds.map(({ gate }) => gate) : [];
 	if (gates.includes('maintenance') || gates.includes('leaving')) return false;
 	return gates.includes('paused') || gates.includes('mode');
@@ -72,7 +80,11 @@ function unrecoveredDelayMs(found: Finding, [{ host }]: Members, { hosts, world 
 	const { level, code, group, why: facts } = found;
 	// `grace_period` delays no page.
 	const { gracePeriodMs: _, ...settings } = world.settings;
-	const graceMs = gracePeriodMs(hosts.get(host ?? '')?.vector ?? {}, settings);
+	const graceMs = gracePeriodMs(
+		hosts.get(host ?? '')?.vector ?? { [settings.hub]: 'up' },
+		settings,
+	);
+	if (code === 'host-cut-off' && facts.unreadable) return graceMs;
 	if (level === 1) return group ? graceMs : recoveryGraceMs;
 	if (!code.startsWith('held-by-')) return recoveryGraceMs;
 	const isInStorm = 'holds' in facts && facts.holds.some(({ kind }) => kind === 'fell-together');
@@ -98,7 +110,9 @@ function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
 	}
 	// A flapping host has had its event. It gets a second one if it then dies.
 	const staysDown = isUnreachable && staysDownAfterFlapping(host, plan);
-	const about = [host, level, ...(staysDown ? ['down'] : [])];
+	// So does a host whose event has said that its VMs probably run.
+	const seemsToRun = found.code === 'agent-dead' || isDownOnlyInConsul(host, plan);
+	const about = [host, level, ...(staysDown ? ['down'] : seemsToRun ? ['running'] : [])];
 	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
 
@@ -112,7 +126,11 @@ function recoveredTriggers(host: string, incident: Incident, world: World): Even
 	const recovery = withRefences(host, incident, stored);
 	const worded = reworded(found, recoveredWording(recovery));
 	const trigger = triggerOf('host-recovered', [host, opened_at], worded);
-	const outcome = { wasPoweredOff: wasPoweredOff(recovery), actor: attempt.controller };
+	const outcome = {
+		wasPoweredOff: wasPoweredOff(recovery),
+		failedAtMs: failureTimeMs(incident),
+		actor: attempt.controller,
+	};
 	return [{ ...trigger, ...outcome, host, level: 'info' }];
 }
 
@@ -143,7 +161,14 @@ function hostBackTriggerOfIncident(
 	);
 	const trigger =
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
-	return { ...trigger, host, actor: attempt.controller };
+	// A host that was not proven off may run old copies of the VMs that have moved.
+	const mayRunOldCopies =
+		needsReturn &&
+		!!record.vms?.total &&
+		hasMovedAllVms(record) &&
+		record.fencing?.proven_at === undefined;
+	const delay = mayRunOldCopies && { minDurationMs: oldCopiesCheckMs };
+	return { ...trigger, ...delay, host, actor: attempt.controller };
 }
 
 /** Whether a host's VMs need an operator, so that no all-clear may be sent for it. */
@@ -161,53 +186,6 @@ function hasAlarm(host: string, findings: readonly Finding[], world: World): boo
 	return hasVmAlert(host, findings) || (!!block && isAboutToBeLifted(host, block, world));
 }
 
-/**
- * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
- * a missing view, an unreadable network or KV key, a stuck lock, or a failure to reach Masakari.
- */
-export const controllerProblemTrigger = (
-	found: Finding,
-	...about: readonly string[]
-): EventTrigger => ({
-	...triggerOf('controller-fails', [found.code, ...about, found.level], found),
-	minDurationMs: found.code === 'controller-cannot-notify' ? masakariGraceMs : restartGraceMs,
-});
-
-/**
- * A problem that several controllers share is one trigger. It is critical if all of them have it.
- */
-function controllerTriggers(world: World): EventTrigger[] {
-	const { settings, stored } = world;
-	const views = liveViews(world);
-	if (views.length === 0) return [controllerProblemTrigger(finding('no-controller-works', 2, {}))];
-	const firstAffected = (errorOf: (name: string, view: View) => string | null | undefined) => {
-		const affected = views.flatMap(([controller, view]) => {
-			const error = errorOf(controller, view);
-			return error ? [{ controller, error }] : [];
-		});
-		const level: Level = affected.length === views.length ? 2 : 1;
-		return affected.slice(0, 1).map((facts) => ({ level, why: facts }));
-	};
-	return [
-		...controllersWithoutView(world).map((controller) =>
-			controllerProblemTrigger(finding('controller-silent', 1, { controller }), controller),
-		),
-		...firstAffected((name) => stored.notifyFaults[name]?.value.faults[0]).map(
-			({ level, why: facts }) =>
-				controllerProblemTrigger(finding('controller-cannot-notify', level, facts)),
-		),
-		// A view's `networks` holds each network's read error, or null if it is readable.
-		...settings.networks.flatMap((network) =>
-			firstAffected((_, view) => view.networkErrors[network]).map(({ level, why: facts }) =>
-				controllerProblemTrigger(
-					finding('network-unreadable', level, { ...facts, network }),
-					network,
-				),
-			),
-		),
-	];
-}
-
 /** Problems in KV that block every controller. */
 const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
 
@@ -218,7 +196,12 @@ const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too
  */
 export type HostProgress = 'failed' | 'returning' | 'unsettled' | 'back' | 'evacuated' | 'excluded';
 
-function progressOf(host: string, findings: readonly Finding[], plan: Plan): HostProgress {
+function progressOf(
+	host: string,
+	code: string | null,
+	findings: readonly Finding[],
+	plan: Plan,
+): HostProgress {
 	const { hosts, view, world } = plan;
 	const { verdict, incident, maintenance } = hosts.get(host) ?? evaluateHost(host, world);
 	if (incident?.state === 'notified') {
@@ -231,7 +214,12 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 		const needsOperator = mayBeFenced({ host, incident }, world.stored) && !incident?.acknowledged;
 		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
 	}
+	if (code === 'left-alone') return lacksNetwork(host, plan) ? 'failed' : 'back';
 	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
+	// Consul never had these hosts failed, so their cooldown is that of the network.
+	const isRecent = ({ ended }: ObservationGap) =>
+		world.uptime - (ended ?? Infinity) < timers.stormCooldown;
+	if (code === 'host-cut-off' && Object.values(view.gaps).flat().some(isRecent)) return 'returning';
 	const isUnsettled = hasAlarm(host, findings, world) || mayHaveDownVms(host, world.stored);
 	return isUnsettled ? 'unsettled' : 'back';
 }
@@ -239,8 +227,10 @@ function progressOf(host: string, findings: readonly Finding[], plan: Plan): Hos
 /** What one cycle contributes to the event queue. */
 export interface EventObservation {
 	readonly triggers: readonly EventTrigger[];
-	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
-	readonly isBack: (host: string, observer: string) => boolean;
+	/** The all-clears of the problems that no controller has. Each ends the open alerts of its code. */
+	readonly controllerAllClears?: readonly EventTrigger[];
+	/** Whether a host is healthy again. `observer` had seen it failed, and `code` is its event's. */
+	readonly isBack: (host: string, observer: string, code?: string | null) => boolean;
 	/** Whether a host has failed, so that an event about an earlier return would mislead. */
 	readonly isFailed?: (host: string) => boolean;
 	/** Whether a host's VMs need an operator, also if the event about that is not due yet. */
@@ -249,7 +239,10 @@ export interface EventObservation {
 	 * Returns how to tell what became of each host of a group, or null if that is up to `observer`.
 	 * It is absent if this controller has observed no hosts.
 	 */
-	readonly progressFor?: (observer: string) => ((host: string) => HostProgress) | null;
+	readonly progressFor?: (
+		observer: string,
+		code: string | null,
+	) => ((host: string) => HostProgress) | null;
 }
 
 export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
@@ -291,9 +284,12 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value, world),
 			),
+			...lostNetworkTriggers(findings, plan),
 			...unrecoveredGroups(findings, plan).flatMap((members) => unrecoveredTriggers(members, plan)),
 		],
-		isBack: (host, observer) => {
+		controllerAllClears: controllerAllClears(world),
+		isBack: (host, observer, code) => {
+			if (code === 'left-alone' && lacksNetwork(host, plan)) return false;
 			if (!mayEnd(observer) || mayHaveDownVms(host, stored)) return false;
 			// A host that may be flapping has to complete its cooldown.
 			if (hasFailedRepeatedly(host, plan)) return false;
@@ -306,7 +302,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 		},
 		isFailed,
 		hasAlarm: (host) => hasAlarm(host, vmAlerts, world),
-		progressFor: (observer) =>
-			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
+		progressFor: (observer, code) =>
+			mayEnd(observer) ? (host) => progressOf(host, code, vmAlerts, plan) : null,
 	};
 }

@@ -31,7 +31,7 @@ function wasAlreadyAnnounced(
 	{ kind, level, code, group }: GroupEvent,
 	trigger: EventTrigger,
 ): boolean {
-	if (kind !== trigger.kind) return false;
+	if (kind !== trigger.kind || (code === 'left-alone' && trigger.code !== code)) return false;
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
 		return level === trigger.level && (code === null || code === trigger.code);
@@ -74,8 +74,10 @@ export function uncoveredTriggers(
 	});
 	return triggers.flatMap((trigger) => {
 		const hosts = hostsOfTrigger(trigger);
-		const related = open.filter((each) =>
-			hosts.some((h) => each.hosts.has(h) || each.ended.has(h)),
+		const related = open.filter(
+			(each) =>
+				(each.event.code !== 'left-alone' || trigger.code === 'left-alone') &&
+				hosts.some((h) => each.hosts.has(h) || each.ended.has(h)),
 		);
 		if (related.length === 0) return [trigger];
 		const matchingEvents = related.filter(({ event }) => wasAlreadyAnnounced(event, trigger));
@@ -106,20 +108,21 @@ interface Progress {
 
 /**
  * Moves the hosts whose outage is over to `ended`, and closes the event after the last one. Returns
- * null if that is up to another controller.
+ * null if that is up to another controller, or if the event simply expires without its trigger.
  */
 export function progressOfGroup(event: GroupEvent, observation: EventObservation): Progress | null {
 	const { triggers } = observation;
 	const { id, kind, group, seen_by } = event;
 	if (kind !== 'host-waits') {
-		if (!observation.progressFor) return null;
+		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
+		if (!observation.progressFor || event.code === 'host-blocked') return null;
 		// Such an event has no all-clear. It covers its hosts for as long as they have their trigger.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
 		return { event: withEnded(event, (host) => !current.has(host), true), allClear: null };
 	}
-	const progressOf = observation.progressFor?.(seen_by);
+	const progressOf = observation.progressFor?.(seen_by, event.code);
 	if (!progressOf) return null;
 	const progress = new Map([...group.hosts, ...group.ended].map((h) => [h, progressOf(h)]));
 	const hostsThatAre = (...wanted: HostProgress[]) =>
@@ -139,7 +142,7 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 		level: 'info',
 		code: null,
 		host: null,
-		...groupEndMessage({ back, evacuated, excluded }),
+		...groupEndMessage({ back, evacuated, excluded }, event.code),
 		group: { hosts: [...progress.keys()], ends: id },
 	};
 	return { event: next, allClear };

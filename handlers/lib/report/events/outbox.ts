@@ -4,6 +4,7 @@
  * delivered at least once, even if a controller dies. No recovery depends on any of this.
  */
 
+import { eventMessages } from '../../messages/events.ts';
 import { maxGroupMessageLength, maxMessageLength } from '../../messages/groups.ts';
 import { lineOf } from '../../messages/parts.ts';
 import { shorten, shortenMessage } from '../../messages/text.ts';
@@ -90,6 +91,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		error: null,
 		...(host !== null && trigger.isUnreachable && { unreachable: true }),
 		...(trigger.wasPoweredOff !== undefined && { powered_off: trigger.wasPoweredOff }),
+		...(trigger.failedAtMs !== undefined && { failed_at: Math.round(trigger.failedAtMs) }),
 		...(group && {
 			group: {
 				hosts: group.hosts,
@@ -164,6 +166,7 @@ function withHostKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
 			event.kind === kind &&
 			event.host === host &&
 			event.level === level &&
+			(event.code === 'left-alone') === (trigger.code === 'left-alone') &&
 			event.state !== 'young' &&
 			event.ongoing !== null &&
 			(event.unreachable || !isUnreachable),
@@ -250,13 +253,31 @@ function withoutAlarmedHosts(trigger: EventTrigger, queue: EventQueue): EventTri
 	return others.length === hosts.length ? [trigger] : (trigger.group?.narrowTo?.(others) ?? []);
 }
 
+/** Ends the alerts about problems that no controller has any more, and queues their all-clears. */
+function withControllerAlertsEnded(
+	queue: EventQueue,
+	{ controllerAllClears = [] }: EventObservation,
+	stamp: CycleStamp,
+): EventQueue {
+	return controllerAllClears.reduce((events, allClear) => {
+		const isEnded = ({ kind, code, state, ongoing }: QueuedEvent) =>
+			kind === 'controller-fails' &&
+			code === allClear.code &&
+			state !== 'young' &&
+			ongoing !== null;
+		if (!events.some(isEnded)) return events;
+		const ended = events.map((event) => (isEnded(event) ? { ...event, ongoing: null } : event));
+		return [...ended, queuedEventOf(allClear, stamp)];
+	}, queue);
+}
+
 export function decideQueue(
 	stored: EventQueue,
 	observation: EventObservation,
 	stamp: CycleStamp,
 ): EventQueue {
 	const { queue: before, allClears } = updateOpenGroups(
-		withSupersededAlarmsEnded(stored),
+		withControllerAlertsEnded(withSupersededAlarmsEnded(stored), observation, stamp),
 		observation,
 		stamp,
 	);
@@ -276,17 +297,18 @@ export function decideQueue(
 	).map(keyed);
 	const newTriggers = new Map(triggers.map((trigger) => [keyOfTrigger(trigger), trigger]));
 	const coveredHosts = new Set(before.filter(isOpenGroupEvent).flatMap(({ group }) => group.hosts));
-	const returnedHosts = new Map<string, number>();
+	const returnedHosts = new Map<string, QueuedEvent>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
-		const { kind, host, state, seen_at, seen_by, at } = event;
+		const { kind, host, state, seen_at, seen_by } = event;
 		if (state === 'due' && isOutdated(event)) return [];
 		const key = keyOfEvent(event);
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
 		if (trigger) return [refreshEvent(event, trigger, stamp)];
 		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && event.ongoing !== null;
-		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
-		if (isBack) returnedHosts.set(host, at);
+		const isBack =
+			isCurrentHostAlert && host !== null && observation.isBack(host, seen_by, event.code);
+		if (isBack) returnedHosts.set(host, event);
 		// The host has joined a group since. Its own event still needs its own all-clear.
 		else if (isCurrentHostAlert && coveredHosts.has(host ?? ''))
 			return [{ ...withLastSeen(event, stamp), seen_by }];
@@ -298,12 +320,13 @@ export function decideQueue(
 	});
 	const add = (trigger: EventTrigger) => queue.push(queuedEventOf(trigger, stamp));
 	for (const trigger of [...newTriggers.values(), ...allClears]) add(trigger);
-	for (const [host, since] of returnedHosts) {
+	for (const [host, { at: since, code }] of returnedHosts) {
 		const isQueued = queue.some(
 			({ kind, host: other, level, at }) =>
 				kind === 'host-back' && level === 'info' && other === host && at > since,
 		);
-		const trigger = hostBackTrigger(host, since);
+		const message = code === 'left-alone' && eventMessages.networkBack(host);
+		const trigger = { ...hostBackTrigger(host, since), ...message };
 		if (!isQueued && !isOutdated(trigger)) add(trigger);
 	}
 	return withListsCut(queue);

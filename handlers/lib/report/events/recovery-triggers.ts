@@ -25,7 +25,8 @@ const evacuationCodes: readonly Code[] = ['recovery-failed', 'recovery-stalled']
 
 /**
  * Findings about a reported host that may still run its VMs, or that is blocked in Ceph. Each needs
- * an action on one host at once, so they are never grouped, and wait for no other host.
+ * an action on one host at once, so they wait for no other host, and are not grouped. The exception
+ * is a blocked rack that comes back, whose old VMs cannot write.
  */
 const urgentCodes: readonly Code[] = [
 	'needs-power-off',
@@ -36,6 +37,9 @@ const urgentCodes: readonly Code[] = [
 
 /** The findings that cause a `recovery-failed` event. */
 export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...urgentCodes];
+
+const isBlockedAndRunning = ({ code, level, why: facts }: Finding): boolean =>
+	code === 'host-blocked' && level === 2 && !facts.meant_for;
 
 function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
 	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
@@ -81,6 +85,11 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 		const again = triggerOf('recovery-failed', [host, incident.opened_at, code, 'again'], found);
 		return [trigger, { ...trigger, ...again, minDurationMs: timersMs.detectionSkew }];
 	}
+	if (
+		isBlockedAndRunning(found) &&
+		Object.keys(stored.annotations.blocked).length > maxHostsWithOwnVmEvents
+	)
+		return [{ ...trigger, minDurationMs: followUpDelayMs }];
 	// No summary: it could say that the host is off, while the alert says that it runs again.
 	if (urgentCodes.includes(code)) return [trigger];
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
@@ -125,10 +134,18 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 			),
 		),
 	);
-	return [
-		...findings.flatMap((found) =>
-			urgentCodes.includes(found.code) ? singleTriggers(found, plan.world) : [],
+	// The advice also depends on whether the VMs of a blocked host were evacuated.
+	const isUnreported = ({ why: facts }: Finding) => 'unreported' in facts;
+	const blocked = [false, true].flatMap((unreported) =>
+		groupsByTime(
+			findings.filter((found) => isBlockedAndRunning(found) && isUnreported(found) === unreported),
+			secondsOf,
 		),
-		...groups.flatMap(triggersOf),
+	);
+	return [
+		...findings
+			.filter((found) => urgentCodes.includes(found.code) && !isBlockedAndRunning(found))
+			.flatMap((found) => singleTriggers(found, plan.world)),
+		...[...blocked, ...groups].flatMap(triggersOf),
 	];
 }

@@ -8,7 +8,7 @@ import type { Members } from '../findings/host-groups.ts';
 /**
  * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
  * have, and is not being recovered. `controller-fails`: hostmonitor itself is impaired, on one
- * controller or on all.
+ * controller or on all. `controller-back` is its all-clear.
  */
 export type EventKind =
 	| 'host-waits'
@@ -16,6 +16,7 @@ export type EventKind =
 	| 'recovery-failed'
 	| 'host-back'
 	| 'controller-fails'
+	| 'controller-back'
 	| 'test';
 
 export interface EventTrigger extends Message {
@@ -38,6 +39,8 @@ export interface EventTrigger extends Message {
 	readonly isUnreachable?: boolean;
 	/** In the outcome of a recovery: whether hostmonitor has powered the host off, if that is known. */
 	readonly wasPoweredOff?: boolean | undefined;
+	/** In `host-recovered`: when the host failed, in wall ms. */
+	readonly failedAtMs?: number;
 	/** Set if it is about several hosts. */
 	readonly group?: {
 		readonly hosts: readonly string[];

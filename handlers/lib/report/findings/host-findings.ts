@@ -10,14 +10,17 @@ import { controllersWithoutNova } from '../../decide/host/heartbeats.ts';
 import { isOutOfService } from '../../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../../decide/host/outage.ts';
 import { isPlannedOutage } from '../../decide/host/probes.ts';
+import { reachCheckPasses } from '../../decide/host/reach-checks.ts';
 import { isUnhealthyAfterOwnShutdown } from '../../decide/host/shutdown.ts';
 import { isStuckInKernel } from '../../decide/host/signs-of-life.ts';
 import {
 	failedAtMs,
 	graceStartOf,
+	hasLongRunWithoutNetwork,
 	isHeldBy,
 	isLastKnownFailed,
 	lastOutageStart,
+	phaseOf,
 	returnedAt,
 } from '../../decide/host/state.ts';
 import { otherViews } from '../../decide/host/vote.ts';
@@ -32,6 +35,7 @@ import {
 } from '../../decide/recovery/block-after.ts';
 import type { Finding, HeldHostFacts } from '../../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../../model/health.ts';
+import type { ShownHold } from '../../model/hold.ts';
 import { decideVerdict } from '../../model/matrix.ts';
 import { downVmsOn } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
@@ -78,7 +82,13 @@ export function failedHostLevel(
 				)
 			: holds.some(({ gate }) => gates[gate].isIntentional);
 	if (isIntentional && (!isFenced || incident?.acknowledged)) return 1;
-	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue');
+	// No shutdown takes this long, so the host has booted, and lacks a network.
+	const hasBooted =
+		!isUpNowhere(vector) &&
+		Object.keys(vector).some((network) =>
+			hasLongRunWithoutNetwork(hostState, network, world.uptime),
+		);
+	const isDownOnPurpose = isHeldBy(hostState, 'leaving', 'overdue') && !hasBooted;
 	if (isDownOnPurpose && mayBeInRepair(host, hostState, world)) return 2;
 	if (isDownOnPurpose) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
@@ -98,14 +108,16 @@ export function failedHostLevel(
 	return ageSeconds * 1000 < 2 * waitMs ? 1 : 2;
 }
 
-/** Whether Consul has forgotten the host on a network that it needs, and it cannot reach that either. */
-function failsDecidingReachCheck({ host, vector }: HostFacts, world: World): boolean {
+/** Returns the networks that the host needs and cannot reach, while Consul there has forgotten it. */
+function networksFailingReachChecks({ host, vector }: HostFacts, world: World): string[] {
 	const { settings, reads, reachChecks } = world;
 	const isLost = (network: string) =>
 		vector[network] === 'unknown' &&
 		reads[network]?.ok &&
+		reachCheckPasses(host, network, vector, world) === false &&
 		decideVerdict(settings.matrix, { ...vector, [network]: 'down' }) === 'recovery';
-	return Object.values(reachChecks).some((all) => all?.has(host)) && settings.networks.some(isLost);
+	const hasChecks = Object.values(reachChecks).some((all) => all?.has(host));
+	return hasChecks ? settings.networks.filter(isLost) : [];
 }
 
 /**
@@ -135,7 +147,8 @@ function undecidedHostLevel(
 	// Reach checks cannot be read, so the host may have lost its storage network.
 	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
 		return 2;
-	if (failsDecidingReachCheck(facts, world) && unknownForMs >= 2 * settings.confirmMs) return 2;
+	const isCutOff = networksFailingReachChecks(facts, world).length > 0;
+	if (isCutOff && unknownForMs >= 2 * settings.confirmMs) return 2;
 	// For some seconds after a crash, catalog and gossip disagree, and the snapshot has the host up.
 	const isRecent = unknownForMs < 2 * settings.confirmMs;
 	const isUpNowhere = Object.entries(vector).every(([network, health]) => {
@@ -148,6 +161,13 @@ function undecidedHostLevel(
 	// A failed host only warns during a pause. A controller's reboot must not make it critical.
 	return isUpNowhere && !isPaused ? 2 : 1;
 }
+
+/**
+ * Whether another controller can evaluate the host, and has it failed. That one evacuates it, or says
+ * why not. One that has booted since the failure cannot: gossip tells it nothing of dead members.
+ */
+const isFailedForPeer = (host: string, world: World): boolean =>
+	otherViews(world).some(([, { hosts }]) => phaseOf(hosts.get(host)) === 'failed');
 
 /** Whether the host is up somewhere, and only the probes are missing to have it down elsewhere. */
 function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }: World): boolean {
@@ -228,6 +248,12 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 		: found;
 }
 
+/** Hosts that fail together look like a switch, but not while Nova receives their heartbeats. */
+const withHeartbeatFirst = (holds: readonly ShownHold[]): readonly ShownHold[] =>
+	holds[0]?.gate === 'together'
+		? holds.toSorted((a, b) => Number(b.gate === 'heartbeat') - Number(a.gate === 'heartbeat'))
+		: holds;
+
 function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, vector, verdict, maintenance } = facts;
@@ -244,7 +270,7 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		}
 		const level = failedHostLevel(hostState, facts, world);
 		if (level === 0) return null;
-		const holds = holdsOn(host, plan);
+		const holds = withHeartbeatFirst(holdsOn(host, plan));
 		// The first controller to see a failure is briefly outvoted. That is no hold before `confirm`.
 		const isEarly = (uptime - (graceStartOf(hostState) ?? 0)) * 1000 < settings.confirmMs;
 		const isOnlyAheadOfPeers =
@@ -287,10 +313,14 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		const level = isLate && !maintenance ? 2 : 1;
 		return finding('only-kernel-runs', level, { name, networks: facts.onlyKernelOn });
 	}
-	const level = undecidedHostLevel(facts, hostState, world);
-	if (level === 0) return null;
+	const ownLevel = undecidedHostLevel(facts, hostState, world);
+	if (ownLevel === 0) return null;
+	const level = isFailedForPeer(host, world) ? 1 : ownLevel;
 	const addressChange = answeringOldAddress(facts, world);
 	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
+	const unreached =
+		level === 2 && !isUpNowhere(vector) ? networksFailingReachChecks(facts, world) : [];
+	if (unreached.length > 0) return finding('host-cut-off', 2, { name, networks: unreached });
 	if (level === 1 || !isUpNowhere(vector)) {
 		const unprobed = isRunningAndUnprobed(facts, world) && { unprobed: true as const };
 		return finding('host-undecided', level, { name, ill: affectedNetworks, ...unprobed });

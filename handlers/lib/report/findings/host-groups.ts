@@ -21,17 +21,18 @@ import { timers } from '../../model/timers.ts';
 import { isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
 import { problemKey } from './findings.ts';
 import { flappingFindingOr } from './flapping.ts';
-import { affectedVms, cloudSituation } from './situation.ts';
+import { affectedVms, cloudSituation, isDownOnlyInConsul } from './situation.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
 export type Members = readonly [Finding, ...Finding[]];
 
-/** Whether the finding's host is up on no network. */
-export function isAboutUnreachableHost({ host, code, group }: Finding, { hosts }: Plan): boolean {
+/** Whether the finding's host is up on no network, and sends no heartbeats. */
+export function isAboutUnreachableHost({ host, code, group }: Finding, plan: Plan): boolean {
+	const { hosts } = plan;
 	if (group) return group.unreachable;
 	// A flapping host never counts as unreachable, because it keeps coming back.
 	const vector = host === null || code === 'host-flapping' ? undefined : hosts.get(host)?.vector;
-	return vector !== undefined && isUpNowhere(vector);
+	return vector !== undefined && isUpNowhere(vector) && !isDownOnlyInConsul(host ?? '', plan);
 }
 
 const holdsOf = ({ why: facts }: Finding): readonly Hold[] => ('holds' in facts ? facts.holds : []);
@@ -52,6 +53,7 @@ function causeOf(found: Finding, plan: Plan): string | null {
 	if (code === 'vms-down' || code === 'host-flapping') return code;
 	const isForecast = 'dead' in facts && !facts.dead;
 	if (isForecast || !(isAboutUnrecoveredHost(found) || code === 'left-alone')) return null;
+	if (isDownOnlyInConsul(found.host ?? '', plan)) return `heartbeats ${code}`;
 	const isHeldInStorm =
 		(code === 'held-by-together' || code === 'held-by-paused') &&
 		holdsOf(found).some(({ kind }) => kind === 'fell-together');
@@ -67,6 +69,7 @@ function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): num
 	const state = view.hosts.get(host ?? '');
 	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
+	if (code === 'host-cut-off' && facts.unreadable) return null;
 	return state?.undecidedSince ?? graceStartOf(state);
 }
 
@@ -138,7 +141,8 @@ export function unrecoveredGroups(findings: readonly Finding[], plan: Plan): Mem
 /** Returns the networks that these hosts have lost. One that cannot be read does not count. */
 export function lostNetworksOf(members: readonly Finding[], { hosts, world }: Plan): string[] {
 	const hasLost = ({ code, host, why: facts }: Finding, network: string) => {
-		if (code === 'host-flapping') return facts.networks.includes(network);
+		if (code === 'host-flapping' || code === 'host-cut-off')
+			return facts.networks.includes(network);
 		const vector = hosts.get(host ?? '')?.vector;
 		if (vector === undefined || vector[network] === 'up') return false;
 		return isUpNowhere(vector) || world.reads[network]?.ok === true;
@@ -194,7 +198,8 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	const holds = holdsOf(worst);
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
 	const dark = members.flatMap(({ why: facts }) => ('dark' in facts && facts.dark) || []);
-	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan) };
+	const sendsHeartbeats = isDownOnlyInConsul(worst.host ?? '', plan);
+	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan), sendsHeartbeats };
 	const wording = isStorm
 		? withBlockAfterOutlook(stormWording(group, worst, readings, situation), dark)
 		: sameFindingWording(group, worst, situation);

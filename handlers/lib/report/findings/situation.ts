@@ -1,5 +1,6 @@
 /** Derives what a message says beside a finding's facts, from what the cycle has read anyway. */
 
+import { heartbeatHold } from '../../decide/gates/nova.ts';
 import { isPlannedOutage } from '../../decide/host/probes.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { disabledByOperator } from '../../decide/recovery/baseline.ts';
@@ -31,6 +32,12 @@ export function affectedVms(host: string, { world, view, hosts }: Plan) {
 
 const isPartlyReachable = (host: string, { hosts }: Plan): boolean =>
 	!isUpNowhere(hosts.get(host)?.vector ?? {});
+
+/** Whether Consul has the host up on no network, while its heartbeats show that it runs. */
+export function isDownOnlyInConsul(host: string, { hosts, world }: Plan): boolean {
+	const facts = hosts.get(host);
+	return !!facts && !facts.incident && heartbeatHold(facts, world) !== null;
+}
 
 /** Returns the part of the situation that is the same for all hosts. */
 export function cloudSituation(plan: Plan): Situation {
@@ -64,6 +71,10 @@ export function inSituation(found: Finding, plan: Plan, cloud = cloudSituation(p
 	// The old copies are those of the VMs that were evacuated, although the host has been back since.
 	const evacuated = code === 'vms-run-twice' ? unreturnedIncident(host, plan.world.stored) : null;
 	const vms = evacuated?.vms?.total ?? affectedVms(host, plan);
-	const ofHost = { vms, isPartlyReachable: isPartlyReachable(host, plan) };
+	const ofHost = {
+		vms,
+		isPartlyReachable: isPartlyReachable(host, plan),
+		sendsHeartbeats: isDownOnlyInConsul(host, plan),
+	};
 	return { ...found, ...messageFor(code, facts, { ...cloud, ...ofHost }) };
 }

@@ -106,6 +106,8 @@ function findingOf(outage: Outage, alarms: readonly Finding[]): Finding | null {
 	if (isEvacuating && facts.incident) return null;
 	// Nova evacuates a host that is back only if that is forced down.
 	const isLeftToMasakari = facts.incident?.state === 'notified' || (isEvacuating && record.nova);
+	// No VM can be started before its host is back.
+	if (alarms.length > 0 && list.back_at === undefined) return null;
 	const stopped = downVmsOf(list).filter(({ state }) => state === 'stopped');
 	if (stopped.length > 0 && !isLeftToMasakari) return stoppedFinding(stopped, outage);
 	return alarms.length > 0 ? null : unconfirmedFinding(outage);

@@ -208,9 +208,9 @@ for (const { name, spec } of [
 		assert.deepEqual(levels(planAfter(600, spec)), [1]);
 	});
 }
-test('a running host whose storage agent left, and that is unreachable there, is still reported', () => {
+test('a running host whose storage agent left, and that is unreachable there, is critical after 5 min', () => {
 	const storageLeft = healthyExcept({ n1: 'up/up/left' });
-	const after = [600, 1900, 7300].map((at) =>
+	const after = [290, 310].map((at) =>
 		levels(
 			planAfterTimeline([
 				[0, storageLeft],
@@ -218,8 +218,16 @@ test('a running host whose storage agent left, and that is unreachable there, is
 			]),
 		),
 	);
-	assert.deepEqual(after, [[], [1], [2]]);
+	assert.deepEqual(after, [[], [2]]);
 });
+
+test('a controller that cannot evaluate a host leaves its page to one that has it failed', () => {
+	const lost = healthyExcept({ n1: 'suspect/suspect/suspect' });
+	assert.deepEqual(levels(planAfter(40, lost)), [2]);
+	const peers = { c2: viewOf(healthyExcept({ n1: 'down/down/down' })) };
+	assert.deepEqual(levels(planAfter(40, lost, peers)), [1]);
+});
+
 test('a host that fails long after its storage agent left is critical', () => {
 	const agentLeft = {
 		...healthyExcept({ n1: 'up/up/left' }),

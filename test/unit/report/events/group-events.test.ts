@@ -16,6 +16,7 @@ import {
 	healthyExcept,
 	hostNames,
 	kvEntries,
+	masakariOf,
 	notifiedIncidentOf,
 	now,
 	overrideOf,
@@ -29,11 +30,11 @@ import {
 const rack = hostNames(10, 'w');
 const [dead, withoutStorage] = ['down/down/down', 'up/up/down'];
 
-/** For so many seconds these hosts have this health. `stopped` lists hosts with stopped VMs. */
+/** For so many seconds these hosts have this health. `stopped` hosts have stopped VMs. Ceph has the `blocked`. */
 type Phase = readonly [
 	seconds: number,
 	hosts: HealthByHost,
-	more?: WorldSpec & { stopped?: string[] },
+	more?: WorldSpec & { stopped?: string[]; blocked?: string[] },
 ];
 
 const repeat = (count: number, ...phases: Phase[]): Phase[] => Array(count).fill(phases).flat();
@@ -52,14 +53,18 @@ async function eventsOf(phases: readonly Phase[]) {
 		return null;
 	};
 	let [at, latest] = [0, undefined as Plan | undefined];
-	for (const [seconds, hosts, { stopped = [], ...more } = {}] of phases) {
+	for (const [seconds, hosts, { stopped = [], blocked = [], ...more } = {}] of phases) {
 		const watch = { version: 1, at: now, running: ['a'], stopped: ['a'], checked_at: now } as const;
 		const watches = kvEntries(
 			Object.fromEntries(stopped.map((name) => [name, { ...watch, name }])),
 		);
+		const block = { version: 1, since: now, opened_at: now, confirmed_at: now } as const;
+		const blocks = kvEntries(
+			Object.fromEntries(blocked.map((address) => [address, { ...block, address }])),
+		);
 		for (const end = at + seconds; at < end; at += 10) {
 			const world = worldOf({ ...healthyExcept(hosts), ...more, at });
-			const annotations = { ...world.stored.annotations, 'vm-watch': watches };
+			const annotations = { ...world.stored.annotations, 'vm-watch': watches, blocked: blocks };
 			const withWatches = { ...world, stored: { ...world.stored, annotations } };
 			latest = plan(
 				latest ? withLedgerOf(withViews(withWatches, { c1: latest.view }), latest) : withWatches,
@@ -76,6 +81,8 @@ const summaryOf = ({ level, kind, host, group }: QueuedEvent) =>
 
 const rackDead = withSameHealth(rack, dead);
 const rackWithoutStorage = withSameHealth(rack, withoutStorage);
+const withoutTenant = 'up/down/up';
+const rackWithoutTenant = withSameHealth(rack, withoutTenant);
 const [page, allClear] = ['critical host-waits 10', 'info host-back 10'];
 const evacuated = Object.fromEntries(
 	rack.map((host) => [host, notifiedIncidentOf(host, 0, { masakari_status: 'finished' })]),
@@ -95,6 +102,8 @@ const failedFor = (hosts: readonly string[]) => {
 const inMaintenance = {
 	kv: { maintenance: Object.fromEntries(rack.map((host) => [host, overrideOf()])) },
 };
+const heard = { heartbeats: { n1: { received: 2 } }, settings: { heartbeatNetwork: 'management' } };
+const blocked = { ...failedFor([]), blocked: rack };
 const paused = { kv: { pauses: { ann: overrideOf() } } };
 
 const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] = [
@@ -181,6 +190,58 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[400, { w001: dead }],
 		],
 		[page, 'critical host-waits w001'],
+	],
+	[
+		'a rack loses its tenant network briefly',
+		[
+			[170, rackWithoutTenant],
+			[200, {}],
+		],
+		[],
+	],
+	[
+		'a rack loses its tenant network',
+		[
+			[1800, rackWithoutTenant],
+			[20, {}],
+		],
+		['warning host-waits 10', allClear],
+	],
+	['a rack in maintenance loses its tenant network', [[400, rackWithoutTenant, inMaintenance]], []],
+	[
+		'a host loses its tenant network',
+		[
+			[1800, { n1: withoutTenant }],
+			[40, {}],
+		],
+		['warning host-waits n1', 'info host-back n1'],
+	],
+	[
+		'a rack without its tenant network loses its storage',
+		[
+			[200, rackWithoutTenant],
+			[80, withSameHealth(rack, 'up/down/down')],
+		],
+		['warning host-waits 10', page],
+	],
+	[
+		'a host that Nova hears dies',
+		[
+			[100, { n1: dead }, heard],
+			[100, { n1: dead }, { masakari: masakariOf([]) }],
+		],
+		['critical host-waits n1', 'critical host-waits n1'],
+	],
+	[
+		'a blocked rack comes back',
+		[
+			[100, rackDead],
+			...rack
+				.slice(5)
+				.map((_, i): Phase => [10, withSameHealth(rack.slice(2 * i + 2), dead), blocked]),
+			[100, {}, blocked],
+		],
+		[page, 'critical recovery-failed 10'],
 	],
 	['a rack dies during a pause', [[200, rackDead, paused]], ['warning host-waits 10']],
 	[

@@ -40,6 +40,7 @@ const eventShape = shape.object({
 	error: shape.orNull(shape.text),
 	unreachable: shape.optional(shape.boolean),
 	powered_off: shape.optional(shape.boolean),
+	failed_at: shape.optional(shape.time),
 	group: shape.optional(
 		shape.object({
 			hosts: shape.listOf(shape.name),
