@@ -46,7 +46,7 @@ export const vmMessages = {
 		summary: `After the outage of ${name}, ${vmsText(down)}`,
 		evidence: unreadable
 			? 'The host is up again, and Nova does not answer'
-			: 'Nova has not shown them running for over 10 min',
+			: 'Nova has not shown them running since',
 		outlook: unreadable
 			? 'hostmonitor checks them as soon as Nova answers.'
 			: 'Nothing is known to move or start them.',

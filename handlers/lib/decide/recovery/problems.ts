@@ -4,6 +4,7 @@ import {
 	hostOfRecord,
 	type Incident,
 	isByOperator,
+	isEvacuationOver,
 	nonPowerProofOf,
 	wasPowerOffSent,
 } from '../../model/incident.ts';
@@ -118,6 +119,19 @@ export function suggestedMasakariWaitSeconds(incident: Incident): number | null 
 	return nova?.down_at === undefined ? 60 : 0;
 }
 
+/**
+ * Whether an evacuation has ended, and the VMs that count as down are all ACTIVE on their host. If that
+ * is back, they may have run all along, which Nova shows within minutes.
+ */
+export function mayAllVmsRunOn(host: string, incident: Incident, stored: World['stored']): boolean {
+	const down = downVmsOf(vmListOf(host, stored));
+	return (
+		isEvacuationOver(incident) &&
+		down.length > 0 &&
+		down.every(({ status, on }) => status === 'ACTIVE' && !on)
+	);
+}
+
 type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
 
 /**
@@ -129,7 +143,7 @@ function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored
 	if (!list?.vms?.length || isUnread(list) || hasMovingVm(list)) return false;
 	const { closed_at, status_at = 0 } = record;
 	const hadProblem = status_at <= closed_at && recoveryProblem(record, closed_at) !== null;
-	return !hadProblem || downVmsOf(list).length === 0;
+	return !hadProblem || downVmsOf(list).length === 0 || mayAllVmsRunOn(host, record, stored);
 }
 
 /** Returns the recoveries of hosts that are back, if they have a problem that is not acknowledged. */

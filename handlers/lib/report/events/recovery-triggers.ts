@@ -8,7 +8,7 @@ import { keepsHeartbeats } from '../../decide/recovery/still-in-use.ts';
 import { sentences } from '../../messages/parts.ts';
 import { failureSummaryText, powerText, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import type { Code, Finding } from '../../model/finding.ts';
-import { failureTimeMs, type Incident } from '../../model/incident.ts';
+import { failureTimeMs, type Incident, nonPowerProofOf } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { groupFinding, groupsByTime, type Members } from '../findings/host-groups.ts';
@@ -40,6 +40,8 @@ export const recoveryFailureCodes: readonly Code[] = [...evacuationCodes, ...urg
 
 const isBlockedAndRunning = ({ code, level, why: facts }: Finding): boolean =>
 	code === 'host-blocked' && level === 2 && !facts.meant_for;
+
+const isBack = ({ why: facts }: Finding): boolean => 'back' in facts && facts.back === true;
 
 function incidentOf({ host, code, why: facts }: Finding, stored: Stored): Incident | undefined {
 	const failedHost = (code === 'host-blocked' && facts.meant_for) || host;
@@ -95,7 +97,11 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	const recovery = withRefences(host, incident, stored);
-	const evidence = sentences(found.evidence, powerText(recovery));
+	// A crash kernel or a block may no longer keep the VMs of a host that is back from writing.
+	const evidence = sentences(
+		found.evidence,
+		!(isBack(found) && nonPowerProofOf(incident)) && powerText(recovery),
+	);
 	const details = `${failureSummaryText(recovery)} ${found.details}`;
 	const parts = trigger.parts && { ...trigger.parts, evidence, details };
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];
@@ -124,7 +130,6 @@ export function failedRecoveryTriggers(findings: readonly Finding[], plan: Plan)
 		return incident ? failureTimeMs(incident) / 1000 : null;
 	};
 	// The advice for a host that is back is the opposite of that for one that is down.
-	const isBack = ({ why: facts }: Finding) => 'back' in facts && facts.back === true;
 	const codes = isTimeLeftToPeer(plan.world) ? (['recovery-failed'] as const) : evacuationCodes;
 	const groups = codes.flatMap((code) =>
 		[false, true].flatMap((back) =>

@@ -11,7 +11,7 @@ import {
 	unacknowledgedEarlyReturns,
 } from '../../decide/recovery/early-return.ts';
 import { isDownWithBmcUnanswered } from '../../decide/recovery/fencing.ts';
-import { lostAtMs, recoveryProblem } from '../../decide/recovery/problems.ts';
+import { lostAtMs, mayAllVmsRunOn, recoveryProblem } from '../../decide/recovery/problems.ts';
 import { needsPowerOff } from '../../decide/recovery/still-in-use.ts';
 import { reasonNotToRefence } from '../../decide/refence.ts';
 import { reasons } from '../../messages/reasons.ts';
@@ -126,6 +126,10 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 			return finding('needs-power-off', 2, { name, uuid: incident.uuid ?? null, ill });
 		}
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
+		if (mayClose && mayAllVmsRunOn(host, incident, world.stored)) {
+			const { uuid = null, masakari_status: status = 'accepted' } = incident;
+			return finding('coming-back', 1, { name, uuid, status, vms: null });
+		}
 		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
 		const lostAt = lostAtMs(host, world);

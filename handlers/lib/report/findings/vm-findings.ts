@@ -89,8 +89,11 @@ function unconfirmedFinding(outage: Outage): Finding | null {
 	if (isUnreadable) return finding('vms-down', 1, { ...details, unreadable: true });
 	if (down.length === 0 || isPlanned(down, outage)) return null;
 	if (isMuted(outage) || world.settings.mode === 'observe') return null;
+	// Waiting cannot confirm the VMs of a host that is back without the network of its heartbeats.
+	const isUnheard =
+		back_at !== undefined && (facts.vector[world.settings.heartbeatNetwork ?? ''] ?? 'up') !== 'up';
 	const limitMs = Math.max(
-		timersMs.unconfirmedVms,
+		isUnheard ? timersMs.computeStart : timersMs.unconfirmedVms,
 		2 * gracePeriodMs(facts.vector, world.settings),
 	);
 	const progress = [at, back_at, started_at, record?.status_at, record?.vms?.last_at];
