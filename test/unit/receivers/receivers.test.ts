@@ -10,13 +10,14 @@ import { finding } from '#core/report/findings/findings.ts';
 import type { ReceivedEvent } from '#core/schema/event-programs.ts';
 import { now } from '#test/support/memory/world.ts';
 
-/** Returns an event from `LEVEL KIND HOST`. A host that begins with `@` is a group. */
+/** Returns an event from `LEVEL KIND HOST`. A host that begins with `@` is a group, and `#` a code. */
 function eventOf(description: string, minutesAgo = 0): ReceivedEvent {
 	const [level = '', kind = '', about] = description.split(' ');
 	const subject = about?.startsWith('@') ? { host: null, group: about } : { host: about ?? null };
 	const at = new Date(now - minutesAgo * 60_000).toISOString();
 	const rest = { controller: 'c1', vms: null, code: null, text: '', fix: null };
-	return { id: description, kind, level, at, ...subject, ...rest };
+	const code = about?.startsWith('#') && { host: null, code: about };
+	return { id: description, kind, level, at, ...subject, ...rest, ...code };
 }
 
 const alertFor = (description: string, minutesAgo: number) =>
@@ -35,6 +36,8 @@ for (const [earlier, later, isResolved] of [
 	['critical host-waits @rack-1', 'info host-back @rack-2', false],
 	['critical host-waits @rack-1', 'info host-back n1', false],
 	['critical controller-fails', 'info test', false],
+	['critical controller-fails #a', 'info controller-back #a', true],
+	['critical controller-fails #a', 'info controller-back #b', false],
 	['info host-back n1', 'critical host-waits n1', false],
 ] as const) {
 	test(`"${later}" ${isResolved ? 'resolves' : 'leaves'} "${earlier}", whichever arrives first`, () => {

@@ -20,7 +20,7 @@ import { hasMovedAllVms } from '../../model/incident.ts';
 import { escapeForKey, hostIdOf } from '../../model/names.ts';
 import { isInForce, pausesInForce, type Stored, type World } from '../../model/world.ts';
 import { blockedHostFindings } from '../findings/block-findings.ts';
-import { cutOffFindings, isDownForMostHosts } from '../findings/cut-off-hosts.ts';
+import { cutOffFindings } from '../findings/cut-off-hosts.ts';
 import { finding, worstFirst } from '../findings/findings.ts';
 import { hostFindingWithoutIncident } from '../findings/host-findings.ts';
 import {
@@ -116,10 +116,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	const { stored, reads, now, digest } = world;
 	const findings: Finding[] = [];
 	for (const [network, readError] of Object.entries(view.networkErrors)) {
-		if (!readError) continue;
-		// The finding about the hosts then leads.
-		const level = isDownForMostHosts(network, world) ? 1 : 2;
-		findings.push(finding('network-unreadable', level, { network, error: readError }));
+		if (readError) findings.push(finding('network-unreadable', 2, { network, error: readError }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
 		for (const nodes of reading.ok ? reading.nameCollisions : []) {

@@ -208,10 +208,12 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 
 /**
  * Returns the findings as operators see them: one for each group, and the worst first. Within a
- * level, problems of hostmonitor itself lead, and then hosts that are down on all networks.
+ * level, the loss of a whole network leads, which also makes it unreadable. Then follow problems of
+ * hostmonitor itself, and hosts that are down on all networks.
  */
 export function withHostGroups(findings: readonly Finding[], plan: Plan): Finding[] {
 	const rankOf = (found: Finding) => {
+		if (found.code === 'host-cut-off' && found.group && found.why.unreadable) return -1;
 		if (found.code === 'vms-run-twice' || (found.host === null && !found.group)) return 0;
 		return isAboutUnreachableHost(found, plan) ? 1 : 2;
 	};

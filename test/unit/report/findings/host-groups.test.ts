@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plainText } from '#cli/cli/output.ts';
 import { composeJsonStatus, statusOutput } from '#cli/operate/status.ts';
-import type { Plan } from '#core/decide/plan.ts';
+import { reachCheckId } from '#core/decide/host/reach-checks.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
 import { checkOutput } from '#core/report/checks/check-output.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { decideTriggers } from '#core/report/events/event-triggers.ts';
@@ -40,6 +41,16 @@ const rows: readonly (readonly [string, HealthByHost, readonly string[]])[] = [
 ];
 for (const [title, hosts, expected] of rows)
 	test(title, () => assert.deepEqual(summariesOf(planAfter(40, healthyExcept(hosts))), expected));
+
+test('hosts whose reach checks fail on an unreadable network share the first finding', () => {
+	const { world } = planAfter(20, { unreadable: ['storage'] });
+	const passing = { n1: [], n2: [], n3: [reachCheckId('storage', 1)] };
+	const allReachChecks = new Map<string, readonly string[]>(Object.entries(passing));
+	assert.deepEqual(summariesOf(plan({ ...world, allReachChecks })), [
+		'2 host-cut-off n1,n2',
+		'2 network-unreadable null',
+	]);
+});
 
 test('a group has its rack if the names show one, and its hosts in natural order', () => {
 	const groupOf = (stems: readonly string[]) => {
