@@ -96,6 +96,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
+			history('cell-down', host).isTrue ||
 			world.workingControllers().every(lacksNova) ||
 			// No nova-compute is left to take a VM.
 			!hosts.some((one) => one !== host && history('heard', one).isTrue && nova.isUp(one)) ||
