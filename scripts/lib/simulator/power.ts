@@ -38,6 +38,8 @@ export class VirtualPower {
 	refusedLogins = 0;
 	/** By host, the other host whose BMC its fence agent reaches by mistake. */
 	readonly wrongBmcs = new Map<string, string>();
+	/** By host, when a check has read the identity of its BMC. */
+	readonly identifiedAt = new Map<string, number[]>();
 	/** Hosts whose BMC acknowledges a power-off, and does nothing. */
 	readonly ignoringBmcs = new Set<string>();
 	/** Hosts whose BMC has carried out a power-off, even if they were off already. */
@@ -57,6 +59,13 @@ export class VirtualPower {
 		const host = this.wrongBmcs.get(target) ?? target;
 		const reading = this.bmcReading(host, controller);
 		return reading === 'on' && this.#cloud.machine(host).state === 'off' ? 'off' : reading;
+	}
+
+	/** Returns the host whose identity the BMC in this host's entry reports. */
+	identify(target: string): string {
+		const earlier = this.identifiedAt.get(target) ?? [];
+		this.identifiedAt.set(target, [...earlier, this.#cloud.time.seconds]);
+		return this.wrongBmcs.get(target) ?? target;
 	}
 
 	#cutPower(host: string, sentAt: number): void {

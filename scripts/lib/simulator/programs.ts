@@ -227,7 +227,9 @@ export class Programs {
 				const others = [...order].filter((host) => !plain.includes(host));
 				const { readings } = await readBmcs(context, others);
 				for (const host of plain) readings.set(host, { kind: 'on' });
-				return { readings, obstacles: new Map(), warnings: [], owners: new Map() };
+				const answered = [...readings].filter(([, reading]) => reading && reading.kind !== 'error');
+				const owners = new Map(answered.map(([host]) => [host, power.identify(host)]));
+				return { readings, obstacles: new Map(), warnings: [], owners };
 			},
 		});
 	}

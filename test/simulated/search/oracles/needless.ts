@@ -5,6 +5,7 @@ import { networks } from '../story.ts';
 import type { World } from '../world/world.ts';
 import {
 	failureTimesOf,
+	isWrongBmcUnknown,
 	maxDetectionSeconds,
 	observedAt,
 	outagesOf,
@@ -28,7 +29,11 @@ export function judgeAction(
 	const { history, nova, cloud, now } = world;
 	const what = `${action} of ${host}`;
 	const delay = now - sentAt;
-	const isMistaken = action === 'power-off' && [...cloud.power.wrongBmcs.values()].includes(host);
+	const isMistaken =
+		action === 'power-off' &&
+		[...cloud.power.wrongBmcs].some(
+			([entry, owner]) => owner === host && isWrongBmcUnknown(world, entry, sentAt),
+		);
 	const always: Excuses = {
 		'wrong-bmc': () => isMistaken,
 		'operator-ran-recover': () => history('recover', host).was(900),
@@ -125,9 +130,12 @@ function hadFailedBeforeItsSwitch({ history }: World, host: string): boolean {
 }
 
 /** Whether the host's fence agent reaches another host, which is off. That passes for a proof. */
-function readsAnotherHostAsOff({ cloud, history }: World, host: string): boolean {
+function readsAnotherHostAsOff(world: World, host: string): boolean {
+	const { cloud, history, now } = world;
 	const other = cloud.power.wrongBmcs.get(host);
-	return other !== undefined && history('off', other).was(60);
+	return (
+		other !== undefined && history('off', other).was(60) && isWrongBmcUnknown(world, host, now - 60)
+	);
 }
 
 /** Whether the host has been without its disks for `block_after`, up to its last block or until now. */

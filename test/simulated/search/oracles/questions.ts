@@ -45,6 +45,17 @@ export function failureTimesOf(world: World, host: string): number[] {
 export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
 	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));
 
+/** Whether the entry of this host reaches another's BMC, and no check has stored that before this time. */
+export function isWrongBmcUnknown({ cloud, history }: World, host: string, at: number): boolean {
+	const { wrongBmcs, identifiedAt } = cloud.power;
+	// A check can take 45 s from a reading to its result.
+	const isStored = (readAt: number) =>
+		readAt > history('kv-lost').beganAt &&
+		readAt < at - 45 &&
+		history('consul-is-whole').longestBetween(readAt, readAt + 45) >= 40;
+	return wrongBmcs.has(host) && !identifiedAt.get(host)?.some(isStored);
+}
+
 /** Gossip takes up to this long to detect a failure. */
 export const maxDetectionSeconds = 13;
 

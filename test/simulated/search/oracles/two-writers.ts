@@ -8,6 +8,7 @@ import {
 	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
+	isWrongBmcUnknown,
 	wasNovaAway,
 } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
@@ -45,9 +46,10 @@ export function judgeProof(world: World, verdicts: Verdicts, action: Action, hos
 	});
 }
 
-/** A wrong BMC is noticed only if its host is up on a network, or sends heartbeats. */
+/** A wrong BMC that no check has identified is noticed only if its host is up on a network, or sends heartbeats. */
 const isWrongBmcUnnoticeable = (world: World, host: string, at: number) =>
-	hasWrongBmc(world, host) && world.history('shown-alive', host).longestBetween(at - 20, at) < 20;
+	isWrongBmcUnknown(world, host, at - maxProofSeconds) &&
+	world.history('shown-alive', host).longestBetween(at - 20, at) < 20;
 
 export function watchWriters(world: World, verdicts: Verdicts): void {
 	const { history, nova, hosts, setup } = world;
