@@ -156,11 +156,13 @@ function isKnownToServe({ history, nova }: World, host: string): boolean {
 export const vmClaims: Record<string, Claim> = {
 	'running-vms-called-down': {
 		isMadeBy: byCode('recovery-failed', 'vms-stopped', 'vms-down'),
-		wasTrue: ({ history, nova }, host, seconds, { downVms = 1 }) =>
+		wasTrue: (world, host, seconds, { code, downVms = 1 }) =>
 			downVms === 0 ||
-			history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
+			// It says only that Nova has not shown them running, which needs their host to be back.
+			(code === 'vms-down' && wasUnreachable(world, host, seconds)) ||
+			world.history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
 			// It may have been deleted after it was counted.
-			nova.vms.some(({ status }) => status === 'DELETED'),
+			world.nova.vms.some(({ status }) => status === 'DELETED'),
 	},
 	'heard-host-called-down': {
 		isMadeBy: (statement) =>
