@@ -10,6 +10,7 @@ import { dirname, join, relative } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
+import { isHeldBy, lastOutageStart } from '#core/decide/host/state.ts';
 import type { parseStored } from '#core/schema/kv/stored.ts';
 import { ensureCachedFolder } from '#dev/build/cached.ts';
 import manifest from '#package.json' with { type: 'json' };
@@ -243,4 +244,32 @@ test('no check was critical, or mentioned anything but the dead hosts and the pa
 		),
 		[],
 	);
+});
+
+// This comes last, because its checks are critical, and its hosts hold others for minutes afterwards.
+test('hosts that have failed together stay held, with their dates, through an upgrade and a rollback (I6)', async () => {
+	const rack = ['compute-2', 'compute-3', 'compute-4'];
+	const datesOfHeldRack = () =>
+		cloud.until('every controller holds the rack', ({ views }) => {
+			const states = cloud.controllers.flatMap(({ name }) =>
+				rack.map((host) => views[name]?.value.hosts.get(host)),
+			);
+			return states.every((state) => isHeldBy(state, 'together')) && states.map(lastOutageStart);
+		});
+	const postsBefore = stoppedPosts(masakari).length;
+	await Promise.all(rack.map((host) => cloud.host(host).kill()));
+	const dates = await datesOfHeldRack();
+
+	await install(current, 1);
+	await install(current, 2, 3);
+	await cloud.until('every ledger has the rack', ({ annotations }) =>
+		cloud.controllers.every(({ name }) =>
+			rack.every((host) => annotations.outages[name]?.value.hosts[host]),
+		),
+	);
+	assert.deepEqual(await datesOfHeldRack(), dates);
+
+	await install(earlier, 1, 2, 3);
+	assert.deepEqual(await datesOfHeldRack(), dates);
+	assert.equal(stoppedPosts(masakari).length, postsBefore);
 });
