@@ -30,6 +30,8 @@ const outageShape = shape.object({
 	start: shape.number,
 	/** When the host was seen alive again. */
 	end: shape.optional(shape.number),
+	/** Of a suspicion: the networks on which Consul had lost the host. */
+	networks: shape.optional(shape.listOf(shape.name)),
 	/** When all hosts were last observed before `start`, in wall ms. It is only displayed. */
 	seen_at: shape.optional(shape.time),
 });

@@ -147,7 +147,7 @@ export interface PlanContext extends World {
 	readonly states: ReadonlyMap<string, HostState>;
 	readonly ledger: Ledger;
 	/** Some entries of the ledger do not fit into KV, so their dates are lost after this cycle. */
-	readonly isLedgerFull?: boolean;
+	readonly isLedgerFull: boolean;
 }
 
 /** Returns a context for a question about one host, in which no other host has failed. */

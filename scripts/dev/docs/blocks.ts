@@ -78,7 +78,7 @@ const blocks: Readonly<Record<string, Block>> = {
 	'open-faults': () =>
 		Object.values(openFaults)
 			.map(({ sentence }) => `- ${sentence}`)
-			.join('\n'),
+			.join('\n') || 'None is known.',
 	settings: settingsTable,
 	metrics: metricsTable,
 	alerts: alertsTable,

@@ -1,7 +1,8 @@
 /**
  * Reads the dates that a ledger does not get from this observation: those that this controller has
  * stored, and those of others for an outage whose beginning it has missed. Only here does a date
- * depend on a wall clock, so a wrong one misleads no more than this controller's vote.
+ * depend on the wall clock. A peer's dates are converted by Masakari's, so a controller whose clock is
+ * wrong misleads no other.
  *
  * Times are seconds since boot, except `now` and names that end in `Ms`.
  */
@@ -12,10 +13,11 @@ import {
 	type Ledger,
 	type LedgerEntry,
 	type Outage,
+	recentOutagesOf,
 	type StoredLedger,
 } from '../../model/ledger.ts';
 import { timers, timersMs } from '../../model/timers.ts';
-import type { HostState } from '../../model/view.ts';
+import type { HostState, OutageStarts, View } from '../../model/view.ts';
 import { type HostFacts, isSameJson, type World } from '../../model/world.ts';
 import { observationGapsOn } from './observation-gaps.ts';
 import { isNewOutage, outageIndexes } from './outage.ts';
@@ -24,6 +26,7 @@ import {
 	emptyState,
 	failedAtMs,
 	isSeenAlive,
+	lastOutageStart,
 	lastState,
 	outageStartsOf,
 	ownView,
@@ -32,7 +35,6 @@ import {
 import { otherViews } from './vote.ts';
 
 type Times = Pick<World, 'now' | 'uptime'>;
-type OutageDate = Omit<Outage, 'kind'>;
 
 const bootedAtMs = ({ now, uptime }: Times) => Math.round(now - uptime * 1000);
 
@@ -46,9 +48,11 @@ export const wallTimeMs = (seconds: number, times: Times): number =>
 
 /** Returns the ledger that this controller has stored, with the dates that only its view has. */
 export function lastLedger(world: World): Ledger {
-	const ledger = storedLedger(world);
+	const { ledger, writtenAt } = storedLedger(world);
 	for (const host of world.stored.views[world.self]?.value.hosts.keys() ?? []) {
 		const state = lastState(world, host) ?? emptyState;
+		// The ledger has had this outage, and it has expired there.
+		if (isSeenAlive(state) && (lastOutageStart(state) ?? Infinity) <= writtenAt) continue;
 		const entry =
 			withDatesOfView(ledger.get(host), state, world) ?? maskedEntry(host, state, world);
 		if (entry) ledger.set(host, entry);
@@ -60,54 +64,61 @@ export function lastLedger(world: World): Ledger {
 const isFromThisBoot = (stored: StoredLedger, { bootId, uptime }: World) =>
 	stored.boot_id === bootId && stored.uptime <= uptime;
 
-function storedLedger(world: World): Map<string, LedgerEntry> {
+function storedLedger(world: World): { ledger: Map<string, LedgerEntry>; writtenAt: number } {
 	const stored = world.stored.annotations.outages[world.self]?.value;
 	const entries = Object.entries(stored?.hosts ?? {});
-	if (!stored || isFromThisBoot(stored, world)) return new Map(entries);
+	if (!stored || isFromThisBoot(stored, world))
+		return { ledger: new Map(entries), writtenAt: stored?.uptime ?? -Infinity };
 	// Whatever the wall clock says, the ledger was written before this boot.
 	const shift = Math.min(sinceBoot(stored.booted_at, world), -stored.uptime);
-	const shifted = ({ start, end, ...rest }: Outage): Outage => ({
-		...rest,
-		start: start + shift,
-		...(end !== undefined && { end: end + shift }),
-	});
-	return new Map(
-		entries.map(([host, entry]) => [host, { ...entry, outages: entry.outages.map(shifted) }]),
+	const ledger = new Map(
+		entries.map(([host, entry]) => [host, { ...entry, outages: shiftedBy(shift, entry.outages) }]),
 	);
+	return { ledger, writtenAt: stored.uptime + shift };
+}
+
+const shiftedBy = (seconds: number, outages: readonly Outage[]): Outage[] =>
+	outages.map(({ start, end, ...rest }) => ({
+		...rest,
+		start: start + seconds,
+		...(end !== undefined && { end: end + seconds }),
+	}));
+
+/** A view has copies of a host's first and latest date. */
+function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[] {
+	const { status, isPlanned } = state;
+	const backAt = returnedAt(state) ?? -Infinity;
+	const seenAtMs = status.kind === 'failed' ? status.lastSeenAtMs : null;
+	return [...new Set([first, latest])].map((start) => ({
+		kind: isPlanned ? 'planned' : 'failure',
+		start,
+		...(start <= backAt && (start < latest || isSeenAlive(state)) && { end: backAt }),
+		...(start === latest && seenAtMs !== null && { seen_at: seenAtMs }),
+	}));
 }
 
 /**
- * A view has copies of a host's first and latest date. Compat 0.5.0: that release keeps no ledger, so
- * after an upgrade the ledger is missing, and after a rollback it is stale. The copies fill both.
+ * Compat 0.5.0: that release keeps no ledger, so after an upgrade the ledger is missing, and after a
+ * rollback it is stale. The view fills both.
  */
 function withDatesOfView(entry: LedgerEntry | undefined, state: HostState, world: World) {
-	const { status, isPlanned, outages: lost } = state;
 	// After a reboot, the view has only the wall time.
 	const atMs = entry ? null : failedAtMs(state);
-	const first = outageStartsOf(state)?.first ?? (atMs === null ? null : sinceBoot(atMs, world));
-	if (first === null) return entry;
-	const latest = outageStartsOf(state)?.latest ?? first;
+	const at = atMs === null ? null : sinceBoot(atMs, world);
+	const starts = outageStartsOf(state) ?? (at === null ? null : { first: at, latest: at });
 	const known = entry?.outages ?? [];
 	const knownUntil = Math.max(...known.filter(isConfirmed).map(({ start }) => start));
-	if (latest <= knownUntil) return entry;
-
-	const backAt = returnedAt(state) ?? -Infinity;
-	const seenAtMs = status.kind === 'failed' ? status.lastSeenAtMs : null;
-	const copies = [...new Set([first, latest])].map(
-		(start): Outage => ({
-			kind: isPlanned ? 'planned' : 'failure',
-			start,
-			...(start <= backAt && (start < latest || isSeenAlive(state)) && { end: backAt }),
-			...(start === latest && seenAtMs !== null && { seen_at: seenAtMs }),
-		}),
-	);
-	return { outages: [...known, ...copies.filter(({ start }) => start > knownUntil)], lost };
+	if (starts === null || starts.latest <= knownUntil) return entry;
+	const later = datesInView(state, starts).filter(({ start }) => start > knownUntil);
+	return { outages: [...known, ...later], lost: state.outages };
 }
 
 /** Compat 0.5.0: that release has the date of a masked host only in its view, too. */
 function maskedEntry(host: string, state: HostState, world: World): LedgerEntry | null {
 	const start = maskedSince(host, state, world);
-	return start === null ? null : { outages: [{ kind: 'suspected', start }], lost: {} };
+	if (start === null) return null;
+	const networks = Object.keys(state.runsWithout);
+	return { outages: [{ kind: 'suspected', start, networks }], lost: {} };
 }
 
 // The dates of others
@@ -125,57 +136,70 @@ function unobservedSince({ last }: HostFacts, world: World): number {
 	return since < timers.stormWindow && since < world.uptime ? -Infinity : since;
 }
 
-const dateOf = (failedMs: number, seenMs: number | null | undefined, world: World): OutageDate => ({
-	start: sinceBoot(failedMs, world),
-	...(typeof seenMs === 'number' && { seen_at: seenMs }),
-});
+/** Returns a peer's dates of a host that is failed there, if it has compared its clock with Masakari's. */
+function datesOfPeer(peer: string, view: View, host: string, world: World): Outage[] {
+	const { clock, outages } = world.stored.annotations;
+	const [boot, ledger, state] = [clock[peer]?.value, outages[peer]?.value, view.hosts.get(host)];
+	const starts = outageStartsOf(state);
+	if (boot?.boot_id !== view.bootId || !state || !starts) return [];
+	const recorded = ledger?.boot_id === view.bootId ? recentOutagesOf(ledger.hosts[host]) : [];
+	// Compat 0.5.0: that release has dates only in its view.
+	const isCurrent = recorded.some(({ start }) => start >= starts.latest);
+	const dates = isCurrent ? recorded : datesInView(state, starts);
+	return shiftedBy(sinceBoot(boot.booted_at, world), dates);
+}
 
 /**
- * Returns the date of another controller that has observed this outage begin, while this one could
- * not. Otherwise all hosts that failed meanwhile would seem to have failed together. Of several dates
- * it takes the latest, because a clock that is behind would separate the host from its neighbours.
+ * Returns the dates of another controller that has observed this outage begin, while this one could
+ * not. Otherwise all hosts that failed meanwhile would seem to have failed together.
  */
-export function dateFromPeers(facts: HostFacts, world: World): OutageDate | null {
+export function datesFromPeers(facts: HostFacts, world: World): Outage[] | null {
 	const since = unobservedSince(facts, world);
 	if (world.uptime - since <= timers.detectionSkew) return null;
 	const indexes = outageIndexes(facts, world, facts.last?.outages);
-	const dates = otherViews(world).flatMap(([, { hosts, digest }]) => {
-		const { status, outages } = hosts.get(facts.host) ?? emptyState;
-		if (digest !== world.digest || status.kind !== 'failed' || !status.failedAtMs) return [];
-		if (isNewOutage(facts, indexes, outages, world)) return [];
-		return [dateOf(status.failedAtMs, status.lastSeenAtMs, world)];
-	});
-	// A date outside this span is from a wrong clock.
-	const plausible = dates.filter(
-		({ start }) => start >= since - timers.detectionSkew && start <= world.uptime,
-	);
-	return plausible.sort((a, b) => b.start - a.start)[0] ?? null;
+	for (const [peer, view] of otherViews(world)) {
+		const { status, outages } = view.hosts.get(facts.host) ?? emptyState;
+		if (view.digest !== world.digest || status.kind !== 'failed') continue;
+		if (isNewOutage(facts, indexes, outages, world)) continue;
+		const dates = datesOfPeer(peer, view, facts.host, world).filter(
+			({ end = Infinity }) => end >= since,
+		);
+		const latest = Math.max(...dates.map(({ start }) => start));
+		// Outside this span it is an earlier outage, or this controller's clock is wrong.
+		const isPlausible =
+			latest >= since - timers.detectionSkew && latest <= world.uptime + timers.clockSkew;
+		if (dates.length > 0 && isPlausible) return dates;
+	}
+	return null;
 }
 
 /**
  * Returns the date in the host's incident, unless the host has been back since. Restarted Consul
  * servers forget dead members, so a controller that is new may never observe that outage.
  */
-export function dateFromIncident(facts: HostFacts, world: World): OutageDate | null {
+export function dateFromIncident(facts: HostFacts, world: World): Outage | null {
 	const { incident, last } = facts;
 	if (!incident || (last && isSeenAlive(last))) return null;
 	const indexes = outageIndexes(facts, world, last?.outages);
 	// Our own power-off drops an incident's `outages`.
 	if (isNewOutage(facts, indexes, incident.outages ?? indexes, world)) return null;
-	return dateOf(Math.min(failureTimeMs(incident), world.now), incident.last_seen_at, world);
+	const { last_seen_at: seen_at } = incident;
+	const start = sinceBoot(Math.min(failureTimeMs(incident), world.now), world);
+	return { kind: 'failure', start, ...(seen_at !== undefined && { seen_at }) };
 }
 
 // The stored form
 
 /** Consul limits a value to 512 KiB. This is enough for some 2,500 failed hosts. */
 const maxBytes = 500 * 1024;
-/** So many entries fit however often each host has failed, so they need not be measured. */
-const fewEntries = 50;
+/** So many dates fit whatever the names of their hosts, so they need not be measured. */
+const fewDates = 100;
 
 /** Returns the oldest entries that fit into one KV value. */
 export function entriesThatFit(ledger: Ledger): [string, LedgerEntry][] {
 	const entries = [...ledger];
-	if (entries.length <= fewEntries) return entries;
+	const dateCount = entries.reduce((sum, [, { outages }]) => sum + outages.length, 0);
+	if (dateCount <= fewDates) return entries;
 	let bytes = 0;
 	return entries.filter((entry) => {
 		bytes += Buffer.byteLength(JSON.stringify(entry));

@@ -7,7 +7,7 @@
  * - Only a host that is seen alive ends its outage. While the verdict is undecided, it goes on.
  *
  * An outage is dated when this controller first observes it. If it was not observing, it takes the
- * date of a controller that was (`ledger-sources.ts`). Times are seconds since boot.
+ * dates of a controller that was (`ledger-sources.ts`). Times are seconds since boot.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
@@ -25,7 +25,7 @@ import type { HostFacts, World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { evaluateHost } from './evaluate.ts';
 import { hasRecentHeartbeat, shouldBeSilent } from './heartbeats.ts';
-import { dateFromIncident, dateFromPeers, lastLedger } from './ledger-sources.ts';
+import { dateFromIncident, datesFromPeers, lastLedger } from './ledger-sources.ts';
 import { isOutOfService } from './out-of-service.ts';
 import { isNewOutage, markAllRegained, outageIndexes, withMissingIndexesMarked } from './outage.ts';
 import { provesAlive } from './probes.ts';
@@ -85,28 +85,35 @@ function aliveEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEn
 	// The ports of a switch come back one by one, and the storm gate must not conclude that the host
 	// has never lost them.
 	const lost = markAllRegained(last.lost);
-	if (!isSuspected(facts, world)) return { outages: confirmed, lost };
-	const suspicion =
-		last.outages.find((one) => !isConfirmed(one)) ?? beginningNow('suspected', world);
+	const current = newSuspicion(facts, world);
+	if (!current) return { outages: confirmed, lost };
+	const suspicion = last.outages.find((outage) => !isConfirmed(outage)) ?? current;
 	// Reach checks pass for some seconds after their link has failed.
 	const isRefuted = uptime - suspicion.start >= timers.reachCheckTrustedAfter;
 	const kind = isRefuted ? 'masked' : suspicion.kind;
 	return { outages: [...confirmed, { ...suspicion, kind }], lost };
 }
 
-/** Whether the host would be failed, if all that Consul has lost of it were confirmed. */
-function isSuspected(facts: HostFacts, { settings, reads, probes, snapshots }: World): boolean {
+/** Returns the readable networks on which no agent of the host is known to be alive, or to have left. */
+function networksLostByConsul(facts: HostFacts, { settings, reads, probes, snapshots }: World) {
 	const { host, vector, upDespiteConsul } = facts;
 	const isMasked = (n: string) => upDespiteConsul.includes(n) && !provesAlive(probes[n]?.get(host));
-	const lost = settings.networks.filter(
+	return settings.networks.filter(
 		(n) =>
 			reads[n]?.ok && snapshots[n]?.left[host] === undefined && (vector[n] !== 'up' || isMasked(n)),
 	);
-	if (lost.length === 0) return false;
-	if (isUpNowhere(vector)) return true;
-	const down = Object.fromEntries(lost.map((network) => [network, 'down' as const]));
-	const others = settings.networks.filter((network) => !lost.includes(network));
-	return verdictIfUp(settings.matrix, down, others) === 'recovery';
+}
+
+/** Returns a date if the host would be failed, once all that Consul has lost of it is confirmed. */
+function newSuspicion(facts: HostFacts, world: World): Outage | null {
+	const { settings } = world;
+	const networks = networksLostByConsul(facts, world);
+	if (networks.length === 0) return null;
+	const down = Object.fromEntries(networks.map((network) => [network, 'down' as const]));
+	const others = settings.networks.filter((network) => !networks.includes(network));
+	const wouldFail =
+		isUpNowhere(facts.vector) || verdictIfUp(settings.matrix, down, others) === 'recovery';
+	return wouldFail ? { ...beginningNow('suspected', world), networks } : null;
 }
 
 // The verdict `undecided`
@@ -114,10 +121,15 @@ function isSuspected(facts: HostFacts, { settings, reads, probes, snapshots }: W
 function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
 	if (currentOutagesOf(last).length > 0) return { ...last, lost: lostWhileUndecided(last, facts) };
 	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
-	if (recorded) return { ...last, outages: [{ kind: 'failure', ...recorded }] };
-	const isDated = last.outages.some(({ kind }) => kind === 'suspected');
-	if (isDated || !isSuspected(facts, world)) return last;
-	return { ...last, outages: [...last.outages, beginningNow('suspected', world)] };
+	if (recorded) return { ...last, outages: [recorded] };
+	// While the verdict is undecided for another reason, the host can be seen back where it was lost.
+	const lostNow = networksLostByConsul(facts, world);
+	const isRefuted = ({ kind, networks = [] }: Outage) =>
+		kind === 'suspected' && networks.every((n) => world.reads[n]?.ok && !lostNow.includes(n));
+	const outages = last.outages.filter((outage) => !isRefuted(outage));
+	const isDated = outages.some(({ kind }) => kind === 'suspected');
+	const suspicion = isDated ? null : newSuspicion(facts, world);
+	return { ...last, outages: suspicion ? [...outages, suspicion] : outages };
 }
 
 /**
@@ -186,13 +198,14 @@ function datesOfNewOutage(
 	facts: HostFacts,
 	world: World,
 ): Outage[] {
-	const recorded =
-		dateFromPeers(facts, world) ??
-		(last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world));
-	if (recorded) return [{ kind, ...recorded }];
+	const ofPeer = datesFromPeers(facts, world);
+	if (ofPeer) return ofPeer;
+	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
+	if (recorded) return [{ ...recorded, kind }];
 	const suspicion = last.outages.find((outage) => outage.kind === 'suspected');
 	if (!suspicion) return [beginningNow(kind, world)];
 	// A late confirmation leaves open whether the host had failed when Consul lost it, or only since.
 	const isLate = world.uptime - suspicion.start >= timers.reachCheckTrustedAfter;
-	return [{ ...suspicion, kind }, ...(isLate ? [beginningNow(kind, world)] : [])];
+	const { networks: _, ...date } = suspicion;
+	return [{ ...date, kind }, ...(isLate ? [beginningNow(kind, world)] : [])];
 }

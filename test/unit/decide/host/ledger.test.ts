@@ -10,7 +10,9 @@ import {
 	closedGatesOf,
 	healthyExcept,
 	hostNames,
+	kvEntries,
 	nextPlan,
+	now,
 	planAfterTimeline,
 	planFromView,
 	uptime,
@@ -46,6 +48,11 @@ for (const [what, cycles, dates] of [
 	],
 	['the end of heartbeats adds a date', [heard(1), heard(0)], [0, 100]],
 	['a late confirmation adds a date', [withoutStorage(dead), dead], [0, 100]],
+	[
+		'a suspicion that was refuted adds none',
+		[withoutStorage(dead), withoutStorage(healthy), dead],
+		[200],
+	],
 	['all dates expire five minutes after a return', [dead, ...Array(4).fill(healthy)], undefined],
 ] as const) {
 	test(`in the ledger, ${what}`, () => {
@@ -88,16 +95,54 @@ test('a ledger that a rollback has left behind gets the later dates of the view'
 	assert.deepEqual(datesIn(nextPlan(stale, again, 2000, view)), [0, 1000]);
 });
 
-for (const [what, changes, dates] of [
-	['takes the date of a controller that was there', {}, [0]],
-	['takes none from the future', { now: worldOf({ at: 3600 }).now }, [600]],
-	['takes none from another configuration', { digest: 'other' }, [600]],
-] as const satisfies readonly (readonly [string, Partial<World>, readonly number[]])[]) {
+/** c2 has seen n1 fail, and its heartbeats end later. Its own clock is an hour behind. */
+function withPeer(
+	world: World,
+	{ isClockChecked = true, hasLedger = true, digest = 'same' },
+): World {
+	const behind = (spec: WorldSpec, at: number) => {
+		const observed = worldOf({ ...spec, at, self: 'c2', digest });
+		return { ...observed, now: observed.now - 3_600_000 };
+	};
+	const first = plan(behind(heard(1), 0));
+	const peer = plan(withLedgerOf(withViews(behind(heard(0), 100), { c2: first.view }), first));
+	const boot = {
+		version: 1,
+		boot_id: 'boot-1',
+		booted_at: now - uptime * 1000,
+		uptime: 0,
+	} as const;
+	const { stored } = withViews(world, { c2: peer.view });
+	const annotations = {
+		...stored.annotations,
+		clock: kvEntries(isClockChecked ? { c2: boot } : {}),
+		outages: hasLedger ? withLedgerOf(peer.world, peer).stored.annotations.outages : {},
+	};
+	return { ...world, stored: { ...stored, annotations } };
+}
+
+for (const [what, peer, dates] of [
+	["takes all dates of one that was there, by Masakari's clock", {}, [0, 100]],
+	['takes those in the view of an earlier release', { hasLedger: false }, [0, 100]],
+	['takes none from one whose clock is unchecked', { isClockChecked: false }, [600]],
+	['takes none from one with another configuration', { digest: 'other' }, [600]],
+] as const) {
 	test(`a controller that has missed a failure ${what}`, () => {
-		const { view } = plan({ ...worldOf({ ...dead, self: 'c2' }), ...changes });
-		assert.deepEqual(datesIn(plan(withViews(worldOf({ ...dead, at: 600 }), { c2: view }))), dates);
+		assert.deepEqual(datesIn(plan(withPeer(worldOf({ ...dead, at: 600 }), peer))), dates);
 	});
 }
+
+test('an outage that has expired does not come back from the view', () => {
+	const cycles = [
+		[0, dead],
+		[100, healthy],
+		[300, withoutStorage(healthy)],
+		[310, healthy],
+		[400, healthy],
+		[410, healthy],
+	] as const;
+	assert.equal(datesIn(planAfterTimeline(cycles)), undefined);
+});
 
 test('a malformed ledger holds hosts on its own controller (I8)', () => {
 	const gatesWith = (key: string) =>
