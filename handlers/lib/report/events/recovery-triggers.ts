@@ -97,11 +97,10 @@ function singleTriggers(found: Finding, { stored, settings }: World): EventTrigg
 	// Masakari is notified of one host at a time, so the evacuations of a rack fail one by one.
 	const delay = mayFormGroup(incident, stored) && { minDurationMs: followUpDelayMs };
 	const recovery = withRefences(host, incident, stored);
-	// A crash kernel or a block may no longer keep the VMs of a host that is back from writing.
-	const evidence = sentences(
-		found.evidence,
-		!(isBack(found) && nonPowerProofOf(incident)) && powerText(recovery),
-	);
+	// A crash kernel or a block may no longer keep the VMs of a host that runs again from writing.
+	const hasRun = isBack(found) || earlyReturnOf(host, incident, stored) !== undefined;
+	const isProofOutdated = hasRun && nonPowerProofOf(incident) !== null && !recovery.refences;
+	const evidence = sentences(found.evidence, !isProofOutdated && powerText(recovery));
 	const details = `${failureSummaryText(recovery)} ${found.details}`;
 	const parts = trigger.parts && { ...trigger.parts, evidence, details };
 	return [{ ...trigger, ...delay, parts, wasPoweredOff: wasPoweredOff(recovery) }];

@@ -1,4 +1,5 @@
 import { evaluateHost } from '../../decide/host/evaluate.ts';
+import { keepsSendingHeartbeats } from '../../decide/host/heartbeats.ts';
 import { graceStartOf } from '../../decide/host/state.ts';
 import { holdsOn, type Plan } from '../../decide/plan.ts';
 import { hasConfirmedBlock } from '../../decide/recovery/block.ts';
@@ -126,11 +127,20 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 			return finding('needs-power-off', 2, { name, uuid: incident.uuid ?? null, ill });
 		}
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
-		if (mayClose && mayAllVmsRunOn(host, incident, world.stored)) {
+		const earlyReturn = earlyReturnOf(host, incident, world.stored);
+		const hasReturnedEarly = earlyReturn !== undefined;
+		// Such a host has the alarm `vms-run-twice`, also if Consul still has it down.
+		const isHeard =
+			hasReturnedEarly && !earlyReturn.acknowledged && keepsSendingHeartbeats(host, world);
+		if ((mayClose || isHeard) && mayAllVmsRunOn(host, incident, world.stored)) {
 			const { uuid = null, masakari_status: status = 'accepted' } = incident;
-			return finding('coming-back', 1, { name, uuid, status, vms: null });
+			return finding(mayClose ? 'coming-back' : 'host-reported', 1, {
+				name,
+				uuid,
+				status,
+				vms: null,
+			});
 		}
-		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
 		const lostAt = lostAtMs(host, world);
 		return recoveryFinding(
