@@ -76,6 +76,15 @@ const hasBmcJustFailed = ({ error, round, block_round, next_try }: EarlyReturn, 
 	error !== undefined && block_round !== round && now - next_try <= timersMs.fencingProofLifetime;
 
 /**
+ * A missing answer of Masakari or Nova is an objection, which delays all controllers. So one that
+ * cannot reach them gives the others a head start, or it could take every turn.
+ */
+const handoverMs = ({ objection }: EarlyReturn, { masakari, services }: World): number =>
+	objection !== undefined && (masakari?.ok === false || services?.ok === false)
+		? timersMs.fencingHandover
+		: 0;
+
+/**
  * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
  * must have the majority's configuration.
  */
@@ -103,7 +112,8 @@ export function earlyReturnStep(
 		addressOfEarlyReturn(facts, incident, earlyReturn, world) !== null;
 	if (isLeftOn && !isBlockNext) return null;
 	if (!mayThisControllerRefence(host, world)) return null;
-	if (now < zeroIfFarAhead(earlyReturn.next_try, now)) return 'wait';
+	if (now < zeroIfFarAhead(earlyReturn.next_try, now) + handoverMs(earlyReturn, world))
+		return 'wait';
 	if (isBlockNext) return { kind: 'refence', host, incident, earlyReturn, next: 'block' };
 	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
 	return { kind: 'refence', host, incident, earlyReturn, next: isOn ? 'off' : 'read' };
