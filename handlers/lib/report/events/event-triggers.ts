@@ -214,7 +214,7 @@ function progressOf(
 		const needsOperator = mayBeFenced({ host, incident }, world.stored) && !incident?.acknowledged;
 		return (maintenance && !needsOperator) || !isListed ? 'excluded' : 'failed';
 	}
-	if (code === 'left-alone') return lacksNetwork(host, plan) ? 'failed' : 'back';
+	if (code === 'left-alone' && lacksNetwork(host, plan)) return 'failed';
 	if (phaseOf(view.hosts.get(host), world.uptime) === 'cooldown') return 'returning';
 	// Consul never had these hosts failed, so their cooldown is that of the network.
 	const isRecent = ({ ended }: ObservationGap) =>
