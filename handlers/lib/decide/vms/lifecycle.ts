@@ -28,6 +28,7 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { addressIn } from '../network/snapshot.ts';
+import { lastHubGap } from './unobserved.ts';
 
 /** The VMs of a host that has just come back are read this often. */
 const checkIntervalMs = 30_000;
@@ -65,13 +66,19 @@ function newList(facts: HostFacts, at: number, last: VmList | undefined, world: 
 	const isPlanned = isDownOnPurpose && !incident && !hasCrashedInMaintenance(facts, world);
 	const isOpen = last && mayHaveDownVms(host, world.stored);
 	const carried = isOpen ? downVmsOf(last).map((vm) => carriedOver(vm, last)) : [];
+	// The host may have booted during the gap, and Nova may have stopped its VMs already.
+	const gap = lastHubGap(world);
+	const isAfterGap = gap !== undefined && at - gap.ended < timersMs.stormWindow;
+	const stopped_after =
+		(isOpen && last.stopped_after) ||
+		(isAfterGap && Math.max(gap.stoppedAfter, last?.running_at ?? 0));
 	return {
 		version: 1,
 		name: last?.name ?? incident?.name ?? name,
 		at,
 		...(isPlanned && { is_planned: true }),
 		...(carried.length > 0 && { vms: carried, is_partial: true }),
-		...(isOpen && last.stopped_after && { stopped_after: last.stopped_after }),
+		...(stopped_after && { stopped_after }),
 		...(last?.started_at && { started_at: last.started_at }),
 	};
 }

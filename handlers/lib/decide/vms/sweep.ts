@@ -1,7 +1,7 @@
 /**
  * Finds the outages that no controller has seen, as when the whole site loses its power. After an
- * observation gap of most controllers, Nova is searched for VMs that have stopped since. A host on
- * which they all have has booted, and gets a list like any host that is back.
+ * observation gap of most controllers, or a loss of KV, Nova is searched for VMs that have stopped
+ * since. A host on which they all have has booted, and gets a list like any host that is back.
  */
 
 import type { Vm } from '../../model/openstack.ts';
@@ -10,14 +10,12 @@ import { timersMs } from '../../model/timers.ts';
 import { isUnread, type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
-import { liveViews, ownView } from '../host/state.ts';
+import { liveViews } from '../host/state.ts';
 import { isReadFrequently } from './lifecycle.ts';
+import { lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /** The annotation's name in place of a host's. */
 export const sweepKey = 'nova';
-
-/** Nova may be up, and have stopped VMs, this long before the controllers have booted. */
-const maxHeadStartMs = 900_000;
 
 export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefined =>
 	stored.annotations['vm-sweep'][sweepKey]?.value;
@@ -30,23 +28,18 @@ function sharedGap(world: World) {
 	const { hub } = world.settings;
 	const views = liveViews(world);
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
-	return 2 * withGap.length > views.length ? ownView(world)?.gaps[hub]?.at(-1) : undefined;
+	return 2 * withGap.length > views.length ? lastHubGap(world) : undefined;
 }
 
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
 export function currentSweep(world: World): VmSweep | undefined {
-	const { now, uptime } = world;
 	const last = storedSweep(world);
-	const running = last && !isSweepOver(last, now) ? last : undefined;
-	const gap = sharedGap(world);
+	const running = last && !isSweepOver(last, world.now) ? last : undefined;
+	const gap = sharedGap(world) ?? recentLossOfKv(world);
 	if (!gap) return running;
-	const wallTimeOf = (seconds: number) => Math.max(0, Math.round(now - (uptime - seconds) * 1000));
-	if (running) {
-		const { until = Infinity, ...open } = running;
-		return until - timersMs.lastPowerStateSync < wallTimeOf(gap.ended ?? uptime) ? open : running;
-	}
-	const at = wallTimeOf(gap.began);
-	return { version: 1, at, stopped_after: Math.max(0, at - (gap.began > 0 ? 0 : maxHeadStartMs)) };
+	if (!running) return { version: 1, at: gap.began, stopped_after: gap.stoppedAfter };
+	const { until = Infinity, ...open } = running;
+	return until - timersMs.lastPowerStateSync < gap.ended ? open : running;
 }
 
 /** What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. */
