@@ -158,8 +158,9 @@ export const vmClaims: Record<string, Claim> = {
 		isMadeBy: byCode('recovery-failed', 'vms-stopped', 'vms-down'),
 		wasTrue: (world, host, seconds, { code, downVms = 1 }) =>
 			downVms === 0 ||
-			// It says only that Nova has not shown them running, which needs their host to be back.
-			(code === 'vms-down' && wasUnreachable(world, host, seconds)) ||
+			// It says only that Nova has not shown them running, which needs their host's heartbeats.
+			(code === 'vms-down' &&
+				(wasUnreachable(world, host, seconds) || world.history('heard', host).age < seconds)) ||
 			world.history('vms-down', host, `${Math.min(downVms, maxCountedVms)}`).was(seconds) ||
 			// It may have been deleted after it was counted.
 			world.nova.vms.some(({ status }) => status === 'DELETED'),

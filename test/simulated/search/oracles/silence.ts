@@ -9,6 +9,7 @@ import {
 	isQuorumLossExcused,
 	maxDetectionSeconds,
 	type Outage,
+	observedAt,
 } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
@@ -90,7 +91,7 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		// The manual gives a shutdown 25 min, of which this oracle allows some anyway.
 		'clean-shutdown': () =>
-			age < 1200 &&
+			now - observedAt(world, since) < 1200 &&
 			!hasOnlyLostStorage(world, host) &&
 			(history('shut-down', host).isTrue ||
 				hasLeftAndNotRejoined(world, host) ||
