@@ -14,7 +14,10 @@ import type { Finding } from '../model/finding.ts';
 import { trustedWallTime, type World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
-import { controllerProblemTrigger } from '../report/events/controller-triggers.ts';
+import {
+	controllerAllClear,
+	controllerProblemTrigger,
+} from '../report/events/controller-triggers.ts';
 import { decideTriggers, type EventObservation } from '../report/events/event-triggers.ts';
 import { unsentEventFindings } from '../report/events/outbox.ts';
 import type { EventTrigger } from '../report/events/trigger.ts';
@@ -78,7 +81,9 @@ export async function checkEvents(machine: EventCheckMachine): Promise<CheckResu
 				await queueAndSendEvents(queueInKv(context.uninterruptibleKv), eventObservation, sender),
 			),
 		);
-		eventObservation = observationOf();
+		// Without this, the next outage of the hub would pass for a repeat of the last.
+		const controllerAllClears = [controllerAllClear('hub-unreadable', sender.now())];
+		eventObservation = { ...observationOf(), controllerAllClears };
 	} catch (error) {
 		if (error instanceof ValueError && error.key === outboxKey) {
 			// A malformed outbox is never overwritten (I8). Until it is repaired, each controller sends

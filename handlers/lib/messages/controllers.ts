@@ -56,6 +56,7 @@ const missedEntryText = (list: string): string =>
 	`If it was meant to ${list} a host, that host is ${list === 'exclude' ? 'still' : 'not'} monitored.`;
 
 const backSummaries = {
+	'hub-unreadable': "This controller can use Consul's KV again",
 	'controller-cannot-notify': 'The controllers can notify Masakari again',
 	'network-unreadable': 'The controllers can query Consul on all networks again',
 };

@@ -101,11 +101,13 @@ export const hostMessages: Templates<HostFindingFacts> = {
 		const next = 'if this lasts, fix that cause.';
 		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next };
 	},
-	'host-lost': ({ name, ill, gone }, situation) => ({
+	'host-lost': ({ name, ill, gone, heartbeats }, situation) => ({
 		summary: `${name} is up on no network: ${unreachableVmsText(situation)}`,
 		evidence: `It is ${lostNetworksText(ill)}`,
 		outlook: 'Not evacuating until Consul confirms a failure, or fencing finds it off for 5 min.',
-		next: `check the console of ${name}, and try to start it.`,
+		next: heartbeats
+			? 'it sends heartbeats to Nova: check its Consul agents, addresses and firewall.'
+			: `check the console of ${name}, and try to start it.`,
 		...onlyIf(
 			`${gone ? 'If it was retired and has no VMs, use hostmonitor forget. ' : ''}Only if it is powered off and will stay off${diskLossNote(situation)}`,
 			fixes.recover({ name }),

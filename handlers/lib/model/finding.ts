@@ -102,7 +102,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	/** `silent`: neither the host nor its BMC answers. */
 	'not-reported-yet': Omit<HeldHostFacts, 'dead'> & { progress: IncidentProgress; silent?: true };
 	/** The host is up on no network, and Consul cannot confirm that it is down. */
-	'host-lost': AboutHost<{ ill: Vector; gone: boolean }>;
+	'host-lost': AboutHost<{ ill: Vector; gone: boolean; heartbeats?: true }>;
 	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
 	/** `not_up`: the host is not up on that network now, so this is no forecast. */
 	'address-changed': AboutHost<AddressChange & { not_up?: true }>;

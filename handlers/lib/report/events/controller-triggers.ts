@@ -74,21 +74,23 @@ export function controllerTriggers(world: World): EventTrigger[] {
 	];
 }
 
-/** Returns an all-clear for each problem that no live controller has. It is sent if an alert is open. */
+/** Returns the all-clear of a problem. It is sent only if an alert about that is open. */
+export const controllerAllClear = (code: ClearedCode, now: number): EventTrigger => ({
+	kind: 'controller-back',
+	about: [code, now],
+	level: 'info',
+	code,
+	host: null,
+	...controllersBackMessage(code),
+});
+
+/** Returns an all-clear for each problem that no live controller has. */
 export function controllerAllClears(world: World): EventTrigger[] {
 	if (liveViews(world).length === 0) return [];
-	const isOver: Record<ClearedCode, boolean> = {
-		'controller-cannot-notify': notifyFault(world) === null,
-		'network-unreadable': world.settings.networks.every((n) => readFault(n, world) === null),
-	};
-	return (Object.keys(isOver) as ClearedCode[])
-		.filter((code) => isOver[code])
-		.map((code) => ({
-			kind: 'controller-back',
-			about: [code, world.now],
-			level: 'info',
-			code,
-			host: null,
-			...controllersBackMessage(code),
-		}));
+	const { settings, now } = world;
+	const readsAll = settings.networks.every((network) => readFault(network, world) === null);
+	return [
+		...(notifyFault(world) === null ? [controllerAllClear('controller-cannot-notify', now)] : []),
+		...(readsAll ? [controllerAllClear('network-unreadable', now)] : []),
+	];
 }

@@ -4,6 +4,7 @@
  */
 
 import { gates } from '../../decide/gates/gates.ts';
+import { heartbeatHold } from '../../decide/gates/nova.ts';
 import { answeringOldAddress, isForgettable } from '../../decide/host/address.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { controllersWithoutNova } from '../../decide/host/heartbeats.ts';
@@ -329,5 +330,6 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		name,
 		ill: affectedNetworks,
 		gone: isForgettable(host, world),
+		...(heartbeatHold(facts, world) && { heartbeats: true as const }),
 	});
 }

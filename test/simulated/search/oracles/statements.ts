@@ -84,7 +84,8 @@ function isAboutUnreachableHost({ code, why }: Finding): boolean {
 	if ('holds' in why && why.holds.some(({ gate }) => gate === 'heartbeat' || gate === 'alive'))
 		return false;
 	if (code === 'not-reported-yet') return why.only === undefined;
-	return code === 'host-lost' || ('dead' in why && why.dead && why.only === undefined);
+	if (code === 'host-lost') return !why.heartbeats;
+	return 'dead' in why && why.dead && why.only === undefined;
 }
 
 /** Returns how many VMs a finding counts as down, if it has a count. */
