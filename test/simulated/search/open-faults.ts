@@ -24,4 +24,10 @@ export interface OpenFault extends Signature {
 }
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
-export const openFaults: Readonly<Record<string, OpenFault>> = {};
+export const openFaults: Readonly<Record<string, OpenFault>> = {
+	'kv-is-lost-while-a-host-is-shut-down': {
+		harm: 'silent-outage/host-is-down',
+		sentence:
+			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no event.',
+	},
+};

@@ -193,13 +193,15 @@ export function trackHeartbeats(
 	const followsGap = !!hubOutage || stored.views[self]?.value.bootId !== bootId;
 	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
 	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
+	const isLostOnHub = (host: string) =>
+		[hub?.down, hub?.unknown, hub?.vanished].some((hosts) => hosts?.[host] !== undefined);
 	const last = Object.entries(storedHeartbeats(stored) ?? {});
 	const all = servicesOf(services);
 	const hosts = new Set([
 		...Object.keys(stored.incidents),
 		...unreachable,
 		...last.flatMap(([host, { is_forced_down }]) =>
-			isDownOnHub(host) || (is_forced_down && !services?.ok) ? [host] : [],
+			isLostOnHub(host) || (is_forced_down && !services?.ok) ? [host] : [],
 		),
 		...all.flatMap(([host, { isForcedDown }]) => (isForcedDown ? [host] : [])),
 	]);
