@@ -30,4 +30,9 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no event.',
 	},
+	'controllers-reboot-during-a-long-crash-dump': {
+		harm: 'silent-outage/host-is-down',
+		sentence:
+			'If most controllers reboot while a converged host writes a long crash dump, the five minutes after which that host pages begin again.',
+	},
 };

@@ -119,7 +119,10 @@ function newSuspicion(facts: HostFacts, world: World): Outage | null {
 // The verdict `undecided`
 
 function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
-	if (currentOutagesOf(last).length > 0) return { ...last, lost: lostWhileUndecided(last, facts) };
+	const lost = lostWhileUndecided(last, facts);
+	const marks = Object.values(lost);
+	const mayHaveBeenBack = marks.length > 0 && marks.every((mark) => mark === 'regained');
+	if (currentOutagesOf(last).length > 0 && !mayHaveBeenBack) return last;
 	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
 	if (recorded) return { ...last, outages: [recorded] };
 	// While the verdict is undecided for another reason, the host can be seen back where it was lost.
@@ -129,7 +132,7 @@ function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): Ledg
 	const outages = last.outages.filter((outage) => !isRefuted(outage));
 	const isDated = outages.some(({ kind }) => kind === 'suspected');
 	const suspicion = isDated ? null : newSuspicion(facts, world);
-	return { ...last, outages: suspicion ? [...outages, suspicion] : outages };
+	return { ...last, lost, outages: suspicion ? [...outages, suspicion] : outages };
 }
 
 /**
