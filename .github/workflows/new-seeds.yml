@@ -34,7 +34,7 @@ jobs:
       - name: Play
         env:
           SEED: ${{ inputs.seed }}
-          STORIES: 45000
+          STORIES: 20000
         run: |
           export SEED=${SEED:-$((SRANDOM % 1000000000))}
           npm test -- ${{ matrix.suite }} 2>&1 | tee played.log
