@@ -49,6 +49,8 @@ export const vmListShape = shape.kvValue({
 	at: shape.time,
 	/** The host was shut down, or was in maintenance and did not crash. */
 	is_planned: shape.optional(shape.boolean),
+	/** When the first of several shutdowns began, if VMs have been down ever since. */
+	planned_since: shape.optional(shape.time),
 	/** Absent until Nova has listed them. */
 	vms: shape.optional(shape.listOf(listedVmShape)),
 	/** `vms` has only those of an earlier outage so far. */

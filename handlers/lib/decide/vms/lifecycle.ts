@@ -77,6 +77,7 @@ function newList(facts: HostFacts, at: number, last: VmList | undefined, world: 
 		name: last?.name ?? incident?.name ?? name,
 		at,
 		...(isPlanned && { is_planned: true }),
+		...(carried.length > 0 && last?.is_planned && { planned_since: last.planned_since ?? last.at }),
 		...(carried.length > 0 && { vms: carried, is_partial: true }),
 		...(stopped_after && { stopped_after }),
 		...(last?.started_at && { started_at: last.started_at }),

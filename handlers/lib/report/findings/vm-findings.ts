@@ -50,7 +50,9 @@ const isMuted = ({ facts: { maintenance }, world }: Outage): boolean =>
 function isPlanned(vms: readonly ListedVm[], outage: Outage): boolean {
 	const { list, world } = outage;
 	if (vms.some((vm) => isHitByFailure(vm, list))) return false;
-	return isMuted(outage) || msSince(world, list.at) < timersMs.vmsAfterShutdown;
+	return (
+		isMuted(outage) || msSince(world, list.planned_since ?? list.at) < timersMs.vmsAfterShutdown
+	);
 }
 
 function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
