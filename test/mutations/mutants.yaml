@@ -626,7 +626,7 @@
 
 - name: simultaneous-not-correlated
   breaks: "A switch with all networks of one host, and some of the next, is taken for a crash."
-  find: "candidate.hasLostAllNetworks && !pairs.some(looksLikeOneSwitch)"
+  find: "candidate.hasLostAllNetworks && !isOneSwitch"
   replace: "candidate.hasLostAllNetworks"
   test: "an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)"
 

@@ -101,7 +101,8 @@ function correlatedOutages(
 	// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 	// all. The exception is a simultaneous failure: one switch may carry all networks of the
 	// candidate, and only some of the neighbour's.
-	const mayBeOtherFault = candidate.hasLostAllNetworks && !pairs.some(looksLikeOneSwitch);
+	const isOneSwitch = pairs.some((pair) => looksLikeOneSwitch(pair, entry));
+	const mayBeOtherFault = candidate.hasLostAllNetworks && !isOneSwitch;
 	return mayBeOtherFault && stayedUpOnSomeNetwork(neighbour, entry, context) ? [] : pairs;
 }
 
@@ -166,7 +167,11 @@ const areSimultaneous = ([a, b]: Pair): boolean =>
 const areConcurrent = ([a, b]: Pair): boolean =>
 	areSimultaneous([a, b]) || (a.start <= (b.end ?? Infinity) && b.start <= (a.end ?? Infinity));
 
-/** A flapping port can fail in the same moment by chance, but is back sooner than a switch. */
-const looksLikeOneSwitch = (pair: Pair): boolean =>
+/**
+ * A flapping port can fail in the same moment by chance. So an outage that is over counts only if it
+ * was as long as the restart of a switch, and the neighbour's first.
+ */
+const looksLikeOneSwitch = (pair: Pair, { outages: [first] }: LedgerEntry): boolean =>
 	areSimultaneous(pair) &&
-	pair.every(({ start, end = Infinity }) => end - start >= timers.minSwitchOutage);
+	pair.every(({ start, end = Infinity }) => end - start >= timers.minSwitchOutage) &&
+	(pair[1].end === undefined || pair[1].end === first?.end);
