@@ -108,7 +108,7 @@ const basicScenarios: readonly Scenario[] = [
 					cloud.put(`maintenance/${host}`, { version: 1, ...cloud.newOverride() });
 				cloud.put('paused', { version: 1, pauses: { deploy: cloud.newOverride(550) } });
 			});
-			for (const host of rack) cloud.networks.cut(host, 290);
+			for (const host of rack) cloud.networks.cut(host, 240);
 			cloud.networks.cut('n05', 300);
 		},
 	},

@@ -357,7 +357,8 @@ const disagreeingBmcs: readonly Scenario[] = [
 	).map(
 		(readings): Scenario => ({
 			name: `4 of 16 hosts lose power, and the controllers read their BMCs as ${readings.join(', ')}`,
-			until: 600,
+			// A controller that waits for a silent BMC can interrupt another's readings, which begin anew.
+			until: 900,
 			expected: reportedOnceProvenOff(rack),
 			script: failWithBmcs(rack, (_, controller) => readingFor(readings, controller)),
 			options: withFencing(16),
