@@ -26,6 +26,7 @@ import {
 } from '#core/report/checks/fencing-check.ts';
 import { finding } from '#core/report/findings/findings.ts';
 import type { Config } from '#core/schema/files/config.ts';
+import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { checkWritable } from '#core/store.ts';
 import { renderReachChecks } from '../install/reach-checks-file.ts';
 import { summarizeIdentities } from './bmc-identities.ts';
@@ -73,6 +74,7 @@ export async function checkSessionAndWrites(
 	const folders = ['controllers', 'handlers', 'notifiers', 'hosts', 'history', 'recover', 'before'];
 	const keys = [
 		'lock',
+		annotationKey('outages', self),
 		...networks.map((network) => `networks/${network}`),
 		...folders.map((folder) => `${folder}/${escapeForKey(self)}`),
 	];
