@@ -47,15 +47,22 @@ for (const healths of ['down/down/down', 'left/left/left']) {
 	});
 }
 
+/** As if the controller had been replaced, so that it no longer has the date of the failure. */
+function loseViewAndLedger({ kv }: Awaited<ReturnType<typeof sandboxWithOverdueHost>>): void {
+	kv.expire(kv.read('controllers/c1')?.Session ?? assert.fail('no view'));
+	kv.deleteCas('outages/c1/', kv.read('outages/c1/')?.ModifyIndex ?? assert.fail('no ledger'));
+}
+
 test('an overdue host stays held when all views are lost', async () => {
 	const sandbox = await sandboxWithOverdueHost();
-	sandbox.kv.expire(sandbox.kv.read('controllers/c1')?.Session ?? assert.fail('no view'));
+	loseViewAndLedger(sandbox);
 	await sandbox.runCycles(6);
 	assert.deepEqual(sandbox.requests(), []);
 });
 
 test('a host stays held if its verdict was undecided until its maintenance had ended (I4)', async () => {
 	const sandbox = await sandboxWithOverdueHost('down/down/suspect');
+	loseViewAndLedger(sandbox);
 	sandbox.hosts = { ...fourHealthyHosts, n1: 'down/down/down' };
 	await sandbox.runCycles(6);
 	assert.deepEqual(sandbox.requests(), []);
