@@ -262,7 +262,7 @@ const powerOutages: readonly Scenario[] = [
 		[
 			[1, 1, 7],
 			[1, 2, 7],
-			[2, 1, 7],
+			[2, 1, 8],
 			[2, 2, 10],
 			[2, 3, 15],
 			[1, 6, 15],
@@ -278,7 +278,7 @@ const powerOutages: readonly Scenario[] = [
 				shareOnePdu(cloud, outlets, loginSeconds);
 				cloud.time.at(99 + minutes * 60, () => assert.equal(cloud.power.refusedLogins, 0));
 			},
-			options: { ...fencingOptions, hosts: minutes === 7 ? 32 : 12 },
+			options: { ...fencingOptions, hosts: minutes <= 8 ? 32 : 12 },
 		}),
 	),
 	{
