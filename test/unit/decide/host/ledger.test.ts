@@ -152,11 +152,14 @@ test('a malformed ledger holds hosts on its own controller (I8)', () => {
 
 test('a ledger that is full still fits into KV, and holds a host whose date it cannot keep', () => {
 	const many = withSameHealth(hostNames(4000, 'w'.repeat(30)), down);
-	const { ledger, world } = plan(worldOf({ hosts: many }));
-	assert.ok(JSON.stringify(changedLedger(ledger, world)).length < 512 * 1024);
-	const later = worldOf({ hosts: { n1: down, ...many }, at: 600 });
-	const full = plan(withLedgerOf(later, plan(worldOf({ hosts: many }))));
-	assert.deepEqual(closedGatesOf(full), ['together']);
+	const first = plan(worldOf({ hosts: many }));
+	const stored = changedLedger(first.ledger, first.world);
+	assert.ok(JSON.stringify(stored).length < 512 * 1024);
+	// All others have their dates, so that no witness seems to fail with it.
+	const late = 'n'.repeat(200);
+	const hosts = withSameHealth([late, ...Object.keys(stored?.hosts ?? {})], down);
+	const full = plan(withLedgerOf(worldOf({ hosts, at: 600 }), first));
+	assert.deepEqual(closedGatesOf(full, late), ['together']);
 });
 
 test('a ledger is written only when it changes', () => {
