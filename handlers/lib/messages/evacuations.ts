@@ -66,6 +66,24 @@ function powerStep({ name, proof, vms, back }: NotifiedHostFacts): string | null
 	return vms && vms.running === vms.total ? null : `keep ${name} off until its VMs have moved.`;
 }
 
+function reportedHostWording(facts: NotifiedHostFacts, situation: Situation): Wording {
+	const { name, status, proof, heard } = facts;
+	const evidence = `${notificationText(facts)}${proof === 'block' ? '. The host is blocked in Ceph, and may still run' : ''}`;
+	if (heard)
+		return {
+			summary: `${name} was reported, but sends heartbeats: ${vmsText(situation.vms, 'probably still running')}`,
+			evidence,
+			outlook: statusTexts[status],
+			next: `check its firewall and its Consul agents. Move no VM while ${name} runs.`,
+		};
+	return {
+		summary: `${name} has failed: ${remainingVmsText(facts, situation)}`,
+		evidence,
+		outlook: statusTexts[status],
+		next: powerStep(facts) ?? `repair ${name}. This finding stays until it is back.`,
+	};
+}
+
 function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
 	const { name, vms, back, proof } = facts;
 	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
@@ -163,12 +181,7 @@ export const evacuationMessages = {
 		fix: fixes.deleteKey({ key }),
 		details: `If all its VMs run elsewhere, use hostmonitor acknowledge. Only if they are down and ${name} is powered off${lives ? ' (it is still running)' : ''}${diskLossNote(situation)}, ${clearOnMaintenanceText} and, after that, run: ${fixes.deleteKey({ key })} && ${fixes.recover({ name })}`,
 	}),
-	'host-reported': (facts, situation) => ({
-		summary: `${facts.name} has failed: ${remainingVmsText(facts, situation)}`,
-		evidence: `${notificationText(facts)}${facts.proof === 'block' ? '. The host is blocked in Ceph, and may still run' : ''}`,
-		outlook: statusTexts[facts.status],
-		next: powerStep(facts) ?? `repair ${facts.name}. This finding stays until it is back.`,
-	}),
+	'host-reported': reportedHostWording,
 	'needs-power-off': ({ name, uuid, ill }, { vms }) => ({
 		summary: `Power ${name} off now, or the evacuation of its ${typeof vms === 'number' ? countText(vms, 'VM') : 'VMs'} fails`,
 		evidence: `It is ${lostNetworksText(ill)}. Masakari's notification: ${uuid}`,

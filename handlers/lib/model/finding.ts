@@ -48,6 +48,8 @@ export type NotifiedHostFacts = AboutHost<{
 	proof?: NonPowerProof | 'power';
 	/** The host is up again. This is set only if the recovery needs an operator. */
 	back?: true;
+	/** Its evacuation is over, and Nova has its VMs ACTIVE on it and still receives its heartbeats. */
+	heard?: true;
 }>;
 
 /**

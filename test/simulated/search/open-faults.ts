@@ -35,10 +35,4 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'If most controllers reboot while a converged host writes a long crash dump, the five minutes after which that host pages begin again.',
 	},
-	'reported-host-is-heard-behind-a-firewall': {
-		harm: 'false-vms/running-vms-called-down',
-		fencing: 'none',
-		sentence:
-			'Without fencing, a running host is reported if its management link is down while a firewall hides its other agents. If only the link returns, Nova refuses the evacuation, and `recovery-failed` calls the running VMs down.',
-	},
 };

@@ -129,17 +129,17 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const earlyReturn = earlyReturnOf(host, incident, world.stored);
 		const hasReturnedEarly = earlyReturn !== undefined;
-		// Such a host has the alarm `vms-run-twice`, also if Consul still has it down.
-		const isHeard =
-			hasReturnedEarly && !earlyReturn.acknowledged && keepsSendingHeartbeats(host, world);
+		// Heartbeats show that a host runs, also if Consul still has it down. After a proof that needs
+		// an alarm, so it counts only beside `vms-run-twice`.
+		const mayRun =
+			incident.fencing?.proven_at === undefined || (hasReturnedEarly && !earlyReturn.acknowledged);
+		const isHeard = mayRun && keepsSendingHeartbeats(host, world);
 		if ((mayClose || isHeard) && mayAllVmsRunOn(host, incident, world.stored)) {
 			const { uuid = null, masakari_status: status = 'accepted' } = incident;
-			return finding(mayClose ? 'coming-back' : 'host-reported', 1, {
-				name,
-				uuid,
-				status,
-				vms: null,
-			});
+			const details = { name, uuid, status, vms: null };
+			return mayClose
+				? finding('coming-back', 1, details)
+				: finding('host-reported', 1, { ...details, ...(!hasReturnedEarly && { heard: true }) });
 		}
 		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
 		const lostAt = lostAtMs(host, world);
