@@ -409,7 +409,7 @@ test("a second run changes nothing, even with openstack-ansible's files and a ho
 	assert.match(output, /2 of 3 hosts are protected/);
 });
 
-test('the same playbook adds a compute host, and changes no other compute host', async () => {
+test('the same playbook adds a compute host, and changes no other compute host', slow, async () => {
 	writeInventory(kollaInventory([...computes, addedHost]));
 	const output = await runPlaybookOk();
 	// The first controller changes too, because it creates the new host's tokens.
@@ -417,24 +417,32 @@ test('the same playbook adds a compute host, and changes no other compute host',
 	await assertProtected(output, 4);
 });
 
-test('--check shows the effect of a changed variable: only the agents that use it are restarted', async () => {
-	const change = {
-		storm,
-		room,
-		confirm: '20s',
-		agents: { networks: { storage: { port: 9320 } } },
-	};
-	const all = await runPlaybookOk('--check', '-e', JSON.stringify({ hostmonitor_config: change }));
-	assert.deepEqual(changedHosts(all), [...controllers, ...computes, addedHost]);
-	assert.match(all, /differs: \/etc\/hostmonitor\/hostmonitor\.yaml/);
-	const serviceActions = new Set(all.match(/(start|restart|reload): [\w@]+/g));
-	assert.deepEqual([...serviceActions].sort(), [
-		'reload: consul@management',
-		'restart: consul@storage',
-	]);
-});
+test(
+	'--check shows the effect of a changed variable: only the agents that use it are restarted',
+	slow,
+	async () => {
+		const change = {
+			storm,
+			room,
+			confirm: '20s',
+			agents: { networks: { storage: { port: 9320 } } },
+		};
+		const all = await runPlaybookOk(
+			'--check',
+			'-e',
+			JSON.stringify({ hostmonitor_config: change }),
+		);
+		assert.deepEqual(changedHosts(all), [...controllers, ...computes, addedHost]);
+		assert.match(all, /differs: \/etc\/hostmonitor\/hostmonitor\.yaml/);
+		const serviceActions = new Set(all.match(/(start|restart|reload): [\w@]+/g));
+		assert.deepEqual([...serviceActions].sort(), [
+			'reload: consul@management',
+			'restart: consul@storage',
+		]);
+	},
+);
 
-test('a host that was shut down and removed from the inventory is forgotten', async () => {
+test('a host that was shut down and removed from the inventory is forgotten', slow, async () => {
 	await hosts.sh(addedHost, 'systemctl --no-block poweroff');
 	const leftLine = findingLinePattern('held-by-leaving', undefined, addedHost);
 	const hasLeft = async () => leftLine.test(await hosts.sh('h1', 'hostmonitor status'));
@@ -455,22 +463,26 @@ test('a compute host whose power is cut is reported once', async () => {
 	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4']);
 });
 
-test('a host that dies during an upgrade is reported once the pause is over, and no other host is', async () => {
-	await installCollection(nextVersion);
-	const playbookRun = runPlaybook('--limit', 'all:!h4');
-	const isPaused = async () => /ansible/.test(await hosts.sh('h2', 'hostmonitor status --json'));
-	await eventually(isPaused, { timeoutMs: 300_000, everyMs: 1000, what: 'the pause' });
-	await hosts.powerOff('h5');
-	const { exitCode, all } = await playbookRun;
-	assert.notEqual(exitCode, 0, all);
-	assert.match(all, /hostmonitor\s+resume\s+ansible/);
-	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4']);
-	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
-	await eventually(() => openStackLog.includes('STOPPED h5'), { what: 'the notification' });
-	assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4', 'STOPPED h5']);
-});
+test(
+	'a host that dies during an upgrade is reported once the pause is over, and no other host is',
+	slow,
+	async () => {
+		await installCollection(nextVersion);
+		const playbookRun = runPlaybook('--limit', 'all:!h4');
+		const isPaused = async () => /ansible/.test(await hosts.sh('h2', 'hostmonitor status --json'));
+		await eventually(isPaused, { timeoutMs: 300_000, everyMs: 1000, what: 'the pause' });
+		await hosts.powerOff('h5');
+		const { exitCode, all } = await playbookRun;
+		assert.notEqual(exitCode, 0, all);
+		assert.match(all, /hostmonitor\s+resume\s+ansible/);
+		assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4']);
+		await hosts.sh('h1', 'hostmonitor resume ansible --yes');
+		await eventually(() => openStackLog.includes('STOPPED h5'), { what: 'the notification' });
+		assert.deepEqual(openStackLog, ['listens', 'credential created', 'STOPPED h4', 'STOPPED h5']);
+	},
+);
 
-test('the same playbook rolls back to the earlier package', async () => {
+test('the same playbook rolls back to the earlier package', slow, async () => {
 	const installed = () => hosts.sh('h3', 'dpkg-query -W hostmonitor | cut -f 2');
 	assert.equal(await installed(), nextVersion);
 	const earlier = `hostmonitor_package=${join(workDir, 'hostmonitor_1.0.0_amd64.deb')}`;
@@ -479,13 +491,16 @@ test('the same playbook rolls back to the earlier package', async () => {
 	assert.equal(await installed(), '1.0.0');
 });
 
-const removal = ['--limit', 'all:!h4:!h5', '-e', 'hostmonitor_state=absent'];
+/** The slow tests leave a second dead host, and the sender for kdump. */
+const deadHosts = slow.skip ? ['h4'] : ['h4', 'h5'];
+const removal = ['--limit', ['all', ...deadHosts].join(':!'), '-e', 'hostmonitor_state=absent'];
 
 test('without a confirmation, the removal only lists what it would remove', async () => {
+	writeInventory();
 	const { exitCode, all } = await runPlaybook(...removal);
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /On h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
-	assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
+	if (!slow.skip) assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
 	assert.match(all, /Nothing was removed/);
 	assert.deepEqual(changedHosts(all), []);
 });
@@ -508,7 +523,10 @@ test('after the removal the hosts are as before, the credential is gone, and no 
 		assert.deepEqual((await hosts.sh(host, listSystemState)).split('\n'), initialState.split('\n'));
 		assert.equal(await hosts.sh(host, "systemctl list-units --plain --no-legend 'consul*'"), '');
 	}
-	assert.deepEqual(openStackLog.slice(2), ['STOPPED h4', 'STOPPED h5', 'credential deleted']);
+	assert.deepEqual(openStackLog.slice(2), [
+		...deadHosts.map((host) => `STOPPED ${host}`),
+		'credential deleted',
+	]);
 });
 
 test("the removal keeps ceph-common, and purges no other project's package", async () => {
