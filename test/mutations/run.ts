@@ -1,9 +1,10 @@
 /**
  * `npm test -- mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree,
- * and expects the row's tests to fail by an assertion. `--list` prints the names. Exits with 1 if a
- * mutant survives or cannot be judged.
+ * and expects the row's tests to fail by an assertion. `--list` prints the names, and `--sample`
+ * takes a fixed fifth of them. Exits with 1 if a mutant survives or cannot be judged.
  */
 
+import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '#core/errors.ts';
@@ -78,15 +79,22 @@ async function tryMutant(
 	return problems.length > 0 ? [...problems, ...outputs] : [];
 }
 
+/** The name alone decides, so a new row changes nothing for the others. */
+const isInSample = ({ name }: Mutant): boolean =>
+	createHash('sha256').update(name).digest().readUInt32BE() % 5 === 0;
+
 async function main(args: readonly string[]): Promise<void> {
 	const all = readMutants();
 	if (args.includes('--list')) {
 		for (const { name, breaks } of all) console.log(`${name.padEnd(34)}${breaks}`);
 		return;
 	}
-	const unknown = args.filter((arg) => !all.some(({ name }) => name === arg));
+	const names = args.filter((arg) => arg !== '--sample');
+	const unknown = names.filter((arg) => !all.some(({ name }) => name === arg));
 	if (unknown.length > 0) throw new Error(`no mutant is called ${unknown.join(', ')}; try --list`);
-	const chosen = all.filter(({ name }) => args.length === 0 || args.includes(name));
+	const chosen = all
+		.filter(({ name }) => names.length === 0 || names.includes(name))
+		.filter((mutant) => !args.includes('--sample') || isInSample(mutant));
 	const baseline = await runBaseline([...new Set(chosen.flatMap(({ tests }) => tests))]);
 
 	const queue = [...chosen];

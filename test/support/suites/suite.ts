@@ -11,6 +11,7 @@ export type Tier = (typeof tiers)[number];
 export const setups = {
 	consul: 'sh scripts/setup',
 	build: 'npm run -s build',
+	node24: 'sh test/support/setup/node 24 true',
 	prometheus: 'sh test/support/setup/prometheus',
 	receivers: 'sh test/support/setup/receivers',
 	chromium: 'sh test/support/setup/chromium',

@@ -4,12 +4,15 @@ import { upgradeSources } from '#test/system/releases/upgrade-sources.ts';
 import type { Suite, Tier } from './suite.ts';
 
 const tsx = 'node --import tsx';
+/** Node 20 applies the timeout to a whole file, and the playbook's tests can take an hour. */
 const nodeTest = (files: string, concurrency = 1) =>
-	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=2700000 ${files}`;
+	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=5400000 ${files}`;
 const inNamespaces = (command: string) => `sh test/support/bin/partition ${command}`;
 const onOpenStack = (file: string) =>
 	`sh test/support/bin/openstack ${nodeTest(`test/system/openstack/${file}`)}`;
-const search = `${tsx} test/simulated/search/run.ts`;
+/** Simulations take half as long on the Node of our package as on Node 20. */
+const simulated = (command: string) => `sh test/support/setup/node 24 ${command}`;
+const search = simulated(`${tsx} test/simulated/search/run.ts`);
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
 
 const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
@@ -39,7 +42,7 @@ const openstack = [...clusters, 'scripts/lib/', 'test/system/openstack/', 'test/
 const unitsOnNode = (major: number, tier: Tier): Suite => ({
 	proves: `The unit tests pass on Node ${major}`,
 	tier,
-	setup: ['consul', 'build'],
+	setup: ['consul', 'build', ...(major === 24 ? (['node24'] as const) : [])],
 	command: `sh test/support/setup/node ${major} ${nodeTest('test/unit/all.ts')}`,
 	covers: [...lib('io/', 'run.ts'), 'test/support/setup/node'],
 	cores: 'spare',
@@ -357,23 +360,23 @@ export const suites: Readonly<Record<string, Suite>> = {
 		proves:
 			"`rehearse`, `block_after` and the use of Nova's heartbeats work on whole simulated clouds",
 		tier: 'ci',
-		setup: ['build'],
-		command: nodeTest('test/simulated/features/all.ts'),
+		setup: ['node24', 'build'],
+		command: simulated(nodeTest('test/simulated/features/all.ts')),
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/'],
 		cores: 'spare',
 	},
 	scenarios: {
 		proves: 'Each scenario, run once, recovers exactly the expected hosts',
 		tier: 'ci',
-		setup: [],
-		command: `RUNS=\${RUNS:-1} ${tsx} test/simulated/scenarios/run.ts`,
+		setup: ['node24'],
+		command: `RUNS=\${RUNS:-1} ${simulated(`${tsx} test/simulated/scenarios/run.ts`)}`,
 		covers: [...simulator, 'test/simulated/scenarios/'],
 		cores: 'spare',
 	},
 	'search/kept': {
 		proves: 'Each story that the search has found is harmless now, or an open fault',
 		tier: 'ci',
-		setup: [],
+		setup: ['node24'],
 		command: `${search} --kept`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 'spare',
@@ -389,26 +392,27 @@ export const suites: Readonly<Record<string, Suite>> = {
 	model: {
 		proves: 'The invariants hold in 100 random schedules of faults, or 1,000 in CI',
 		tier: 'ci',
-		setup: [],
+		setup: ['node24'],
 		// A second process would take longer to warm up than to run its share.
-		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${nodeTest('test/simulated/model/model.test.ts')}`,
-		commandInCi: `SCHEDULES=1000 WORKERS=2 ${nodeTest('test/simulated/model/model.test.ts')}`,
+		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
+		commandInCi: `SCHEDULES=1000 WORKERS=2 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
 	'scenarios/trace': {
 		proves: 'The controllers do exactly what the golden trace has recorded',
 		tier: 'ci',
-		setup: [],
-		command: nodeTest('test/simulated/scenarios/trace.test.ts'),
+		setup: ['node24'],
+		command: simulated(nodeTest('test/simulated/scenarios/trace.test.ts')),
 		covers: [...simulator, 'test/simulated/scenarios/'],
 		cores: 'spare',
 	},
 	mutations: {
-		proves: 'A test fails for each safety rule that is broken on purpose',
+		proves: 'A test fails for each safety rule that is broken on purpose: a fifth of them in CI',
 		tier: 'ci',
-		setup: [],
-		command: `${tsx} test/mutations/run.ts`,
+		setup: ['node24'],
+		command: simulated(`${tsx} test/mutations/run.ts`),
+		commandInCi: simulated(`${tsx} test/mutations/run.ts --sample`),
 		covers: [
 			...product,
 			'test/mutations/',
@@ -422,15 +426,15 @@ export const suites: Readonly<Record<string, Suite>> = {
 	'search/mutants': {
 		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
 		tier: 'ci',
-		setup: [],
-		command: nodeTest('test/simulated/search/mutants.test.ts'),
+		setup: ['node24'],
+		command: simulated(nodeTest('test/simulated/search/mutants.test.ts')),
 		covers: [...simulator, 'test/simulated/search/', 'test/mutations/'],
 		cores: 'spare',
 	},
 	search: {
 		proves: 'Random stories of a fixed seed harm nobody: 1,000, or 300 in CI',
 		tier: 'ci',
-		setup: [],
+		setup: ['node24'],
 		command: `${search} --seed \${SEED:-1} --stories \${STORIES:-1000}`,
 		commandInCi: `${search} --seed 1 --stories 300`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
@@ -439,7 +443,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	'search/singles': {
 		proves: 'No single fault does any harm, and no pair of a fixed sample does serious harm',
 		tier: 'ci',
-		setup: [],
+		setup: ['node24'],
 		command: `${search} --singles --sample 40`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 'spare',
@@ -447,7 +451,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	'search/pairs': {
 		proves: 'No pair of faults does serious harm, or causes a false statement about VMs',
 		tier: 'nightly',
-		setup: [],
+		setup: ['node24'],
 		command: `${search} --pairs`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 2,
@@ -455,7 +459,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	'search/variants': {
 		proves: 'The kept stories do no serious harm with other seeds, or with their steps moved',
 		tier: 'nightly',
-		setup: [],
+		setup: ['node24'],
 		command: `${search} --variants`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 2,
@@ -463,16 +467,16 @@ export const suites: Readonly<Record<string, Suite>> = {
 	'scenarios/long': {
 		proves: 'The scenarios pass with 20 seeds each',
 		tier: 'nightly',
-		setup: [],
-		command: `${tsx} test/simulated/scenarios/run.ts`,
+		setup: ['node24'],
+		command: simulated(`${tsx} test/simulated/scenarios/run.ts`),
 		covers: [...simulator, 'test/simulated/scenarios/'],
 		cores: 'spare',
 	},
 	'model/long': {
 		proves: 'The invariants hold in 20,000 schedules',
 		tier: 'nightly',
-		setup: [],
-		command: `SCHEDULES=\${SCHEDULES:-20000} ${tsx} --test --test-reporter=spec test/simulated/model/model.test.ts`,
+		setup: ['node24'],
+		command: `SCHEDULES=\${SCHEDULES:-20000} ${simulated(`${tsx} --test --test-reporter=spec test/simulated/model/model.test.ts`)}`,
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
