@@ -136,7 +136,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const isHeard = mayRun && keepsSendingHeartbeats(host, world);
 		if ((mayClose || isHeard) && mayAllVmsRunOn(host, incident, world.stored)) {
 			const { uuid = null, masakari_status: status = 'accepted' } = incident;
-			const details = { name, uuid, status, vms: null };
+			const details: NotifiedHostFacts = { name, uuid, status, vms: null };
 			return mayClose
 				? finding('coming-back', 1, details)
 				: finding('host-reported', 1, { ...details, ...(!hasReturnedEarly && { heard: true }) });
