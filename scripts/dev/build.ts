@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { readEmbeddedFiles } from '#cli/install/embedded.ts';
-import { readAssets } from '#cli/rehearse/page/assets.ts';
+import { type PageName, pageNames, readAssets } from '#cli/page/assets.ts';
 import { root } from '#cli/repository.ts';
 import { standaloneValidators } from './build/standalone.ts';
 
@@ -95,18 +95,21 @@ function embeddedFiles(): Plugin {
 }
 
 /**
- * Embeds the files of the `rehearse` page in the bundle, in place of `assets.ts`, which needs
+ * Embeds the files of the HTML pages in the bundle, in place of `assets.ts`, which needs
  * esbuild. They are compressed, since few runs use them.
  */
 function pageAssets(): Plugin {
 	const minify = async (text: string, loader: 'css' | 'js') =>
 		(await transform(text, { loader, minify: true, format: 'esm' })).code;
+	const minified = async (page: PageName) => {
+		const { body, style, script } = readAssets(page);
+		return [page, { body, style: await minify(style, 'css'), script: await minify(script, 'js') }];
+	};
 	const load = async () => {
-		const assets = readAssets();
-		const [style, script] = [await minify(assets.style, 'css'), await minify(assets.script, 'js')];
-		const compressed = deflateSync(JSON.stringify({ ...assets, style, script })).toString('base64');
+		const assets = Object.fromEntries(await Promise.all(pageNames.map(minified)));
+		const compressed = deflateSync(JSON.stringify(assets)).toString('base64');
 		const decompress = `require('node:zlib').inflateSync(Buffer.from('${compressed}', 'base64'))`;
-		return { contents: `export const readAssets = () => JSON.parse(${decompress});` };
+		return { contents: `export const readAssets = (page) => JSON.parse(${decompress})[page];` };
 	};
 	return { name: 'page', setup: ({ onLoad }) => onLoad({ filter: /\/page\/assets\.ts$/ }, load) };
 }

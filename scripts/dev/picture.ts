@@ -1,6 +1,6 @@
 /**
- * `npm run picture`: rehearses an invented cloud, and updates the README's screenshot of the HTML
- * page and its excerpt of the text report.
+ * `npm run picture`: makes the manual's screenshots anew, from simulated clouds. It also updates the
+ * README's excerpt of the text report of `rehearse`.
  */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -8,43 +8,73 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
+import type { Locator, Page } from 'playwright-core';
 import { plainText } from '#cli/cli/output.ts';
+import { statusPageOf } from '#cli/operate/status-page/html.ts';
 import type { Report } from '#cli/rehearse/report.ts';
 import { resultTable } from '#cli/rehearse/text-report.ts';
 import { root } from '#cli/repository.ts';
-import { openBrowser } from '#test/support/page/browser.ts';
+import { openBrowser, stopClock } from '#test/support/page/browser.ts';
 import { writeInventedCloud } from '#test/support/page/invented-cloud.ts';
+import {
+	failSwitch,
+	healthyCloud,
+	placeVms,
+	statusAt,
+} from '#test/support/page/simulated-status.ts';
 
 const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const width = 1320;
-const browser = await openBrowser();
-const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
-try {
-	const [html, readme] = [join(dir, 'page.html'), join(root, 'README.md')];
+
+/** Saves the page down to the end of an element, whose height depends on its texts. */
+async function saveDownTo(page: Page, last: Locator, name: string): Promise<void> {
+	const box = await last.boundingBox();
+	if (box === null) throw new Error(`the page for ${name} does not show ${last}`);
+	const clip = { x: 0, y: 0, width, height: Math.ceil(box.y + box.height) + 8 };
+	await page.screenshot({ path: join(root, 'docs', name), fullPage: true, clip });
+}
+
+async function pictureRehearsal(page: Page, dir: string): Promise<void> {
+	const [html, readme] = [join(dir, 'rehearse.html'), join(root, 'README.md')];
 	const argv = ['rehearse', ...writeInventedCloud(dir), '--html', html, '--json'];
 	const report: Report = JSON.parse(
 		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
 	);
-	const page = await browser.newPage({ viewport: { width, height: 1110 } });
 	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
-	// The picture ends below the list of failures, whose height depends on its texts.
-	const list = await page.getByRole('navigation').boundingBox();
-	if (list === null) throw new Error('the page shows no list of failures');
-	await page.screenshot({
-		path: join(root, 'docs/rehearse.png'),
-		fullPage: true,
-		clip: { x: 0, y: 0, width, height: Math.ceil(list.y + list.height) + 8 },
-	});
-	const lines = plainText(
-		resultTable({
-			set: [],
-			failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
-		}),
-	);
+	await saveDownTo(page, page.getByRole('navigation'), 'rehearse.png');
+	const failures = report.failures.filter(({ id }) => failuresInReadme.includes(id));
+	const lines = plainText(resultTable({ set: [], failures }));
 	await writeFile(
 		readme,
 		(await readFile(readme, 'utf8')).replace(/^a host crashes {2}[^`]*/m, `${lines}\n`),
 	);
+}
+
+/** A host hangs and is evacuated, with fencing and no wait in Masakari. Later a switch fails. */
+async function pictureStatus(page: Page, dir: string): Promise<void> {
+	const cloud = healthyCloud();
+	const names = ['billing-db', 'shop-web', 'ci-runner', 'wiki', 'ldap'];
+	for (const [i, host] of cloud.hosts.entries())
+		placeVms(cloud, host, [`${names[i % names.length]}-${Math.floor(i / names.length) + 1}`]);
+	placeVms(cloud, 'r3-n4', ['mail-1', 'mail-2', 'dns-1']);
+	cloud.machine('r3-n4').fail('hung', 60);
+	failSwitch(cloud, 600);
+	const status = await statusAt(cloud, 840);
+	const html = join(dir, 'status.html');
+	await writeFile(html, statusPageOf({ ...status, refreshSeconds: 10 }));
+	await stopClock(page, status.writtenAt + 3000);
+	await page.goto(`${pathToFileURL(html)}`);
+	await saveDownTo(page, page.locator('#outages'), 'status.png');
+	await page.locator('#racks').getByRole('link', { name: 'r3-n4' }).click();
+	await page.addStyleTag({ content: '.outage { padding: 0.1rem 1rem 0.6rem }' });
+	await page.locator('.outage').screenshot({ path: join(root, 'docs/timeline.png') });
+}
+
+const browser = await openBrowser();
+const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
+try {
+	for (const picture of [pictureStatus, pictureRehearsal])
+		await picture(await browser.newPage({ viewport: { width, height: 1110 } }), dir);
 } finally {
 	await browser.close();
 	await rm(dir, { recursive: true });

@@ -34,7 +34,7 @@ import { maintenance, pause, resume } from './operate/overrides.ts';
 import { recover } from './operate/recover.ts';
 import { returnHost } from './operate/return.ts';
 import { shuttingDown } from './operate/shutting-down.ts';
-import { status } from './operate/status.ts';
+import { status } from './operate/status-command.ts';
 import { vms } from './operate/vms/list-command.ts';
 import { restartVms } from './operate/vms/restart-command.ts';
 import { rehearse } from './rehearse/rehearse.ts';

@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
@@ -65,6 +66,16 @@ describe('hostmonitor', () => {
 		watching.kill('SIGINT');
 		assert.equal((await watching).exitCode, 0);
 		assert.match(String(first), /^\S+Z {2}2 of 2 hosts are protected\.\n/);
+	});
+
+	test('status --html --watch writes the page until it is interrupted', async () => {
+		const [script, page] = [fromRoot('dist/scripts/hostmonitor.js'), `${config}.html`];
+		const argv = ['status', '--html', page, '--watch', '--config', config];
+		const watching = execa(process.execPath, [script, ...argv]);
+		await once(watching.stderr, 'data');
+		watching.kill('SIGINT');
+		assert.equal((await watching).exitCode, 0);
+		assert.match(readFileSync(page, 'utf8'), /"headline":"2 of 2 hosts are protected\."/);
 	});
 
 	test('validate --online reads every network, the KV and Masakari', async () => {

@@ -16,7 +16,7 @@ import { hasText, type Output, section, table } from '../cli/output.ts';
 import { downVmsIn, storedHostVms, withFreshReadings } from './vms/down-vms.ts';
 import { vmName, whyDownText } from './vms/vm-texts.ts';
 
-function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
+export function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): string {
 	if (incident?.state === 'notified') {
 		if (recoveryProblem(incident, plan.world.now, lostAtMs(host, plan.world)))
 			return 'waits for you';
@@ -27,18 +27,30 @@ function whatHappensNext({ host, incident, verdict }: HostFacts, plan: Plan): st
 	return hold ? `held (${hold.gate})` : verdict === 'recovery' ? 'evacuation' : 'no evacuation';
 }
 
-function hostRow(facts: HostFacts, plan: Plan): string[] {
-	const { host, name, vector, incident } = facts;
-	const { world, view } = plan;
-	const state = view.hosts.get(host);
+/** A host that is up on any network has power. Of the others, only the BMC can tell. */
+export function powerOf({ host, vector, incident }: HostFacts, { view }: Plan): 'on' | 'off' | '?' {
+	if (!isUpNowhere(vector)) return 'on';
 	const isOff = incident && standingProof(incident, false) === 'power';
-	const power = isUpNowhere(vector) ? (state?.power?.answer ?? (isOff ? 'off' : '?')) : 'on';
+	const answer = view.hosts.get(host)?.power?.answer ?? (isOff ? 'off' : 'nothing');
+	return answer === 'nothing' ? '?' : answer;
+}
+
+/** Returns how long ago the host's last outage began, or null if this controller has no date. */
+export function outageSecondsOf(host: string, { world, view }: Plan): number | null {
+	const state = view.hosts.get(host);
 	const start = lastOutageStart(state) ?? state?.undecidedSince ?? null;
-	const age = start === null ? '?' : `${Math.round((world.uptime - start) / 60)} min`;
+	return start === null ? null : world.uptime - start;
+}
+
+function hostRow(facts: HostFacts, plan: Plan): string[] {
+	const { host, name, vector } = facts;
+	const { world } = plan;
+	const seconds = outageSecondsOf(host, plan);
+	const age = seconds === null ? '?' : `${Math.round(seconds / 60)} min`;
 	const healths = world.settings.networks.map((network) => vector[network] ?? 'unknown');
 	const vms = `${vmCountOf(host, world) ?? '?'}`;
 	const next = whatHappensNext(facts, plan);
-	return [name, ...healths, power === 'nothing' ? '?' : power, vms, age, next];
+	return [name, ...healths, powerOf(facts, plan), vms, age, next];
 }
 
 /** Returns a row for each host that has a finding and has lost a network, the worst first. */

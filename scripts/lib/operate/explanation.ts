@@ -90,7 +90,7 @@ function outvotedText(
 }
 
 /** Returns all gates in their order. No `recover` is suggested for a hypothetical failure. */
-function gateStatesOf(
+export function gateStatesOf(
 	{ facts, holds, context }: WhatIf,
 	isHypothetical: boolean,
 	situation: Situation,

@@ -49,7 +49,7 @@ const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, Text>> = {
 	'evacuation-stalled': toned('critical', 'evacuation stalled'),
 };
 
-function outcomeText({ outcome, held, powered_off, end }: Outage): Text {
+export function outcomeText({ outcome, held, powered_off, end }: Outage): Text {
 	// The other controllers vote against every host that another gate holds there.
 	const gates = Object.keys(held).filter((gate, _, all) => gate !== 'outvoted' || all.length === 1);
 	const parts = [

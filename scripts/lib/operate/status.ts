@@ -1,14 +1,12 @@
 /**
- * `hostmonitor status`: shows how many hosts are protected, what is wrong, and the commands that
- * fix it, as text or as JSON.
+ * The output of `hostmonitor status`, as text or as JSON: how many hosts are protected, what is
+ * wrong, and the commands that fix it.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
 import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
-import { type Plan, plan } from '#core/decide/plan.ts';
-import { ConsulError, InputError, messageOf } from '#core/errors.ts';
+import type { Plan } from '#core/decide/plan.ts';
 import { levelNames } from '#core/messages/findings.ts';
 import { groupNamesText } from '#core/messages/groups.ts';
 import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
@@ -17,7 +15,6 @@ import type { Vector } from '#core/model/health.ts';
 import type { Override } from '#core/model/kv.ts';
 import { decideVerdict, type Verdict } from '#core/model/matrix.ts';
 import type { Stored } from '#core/model/world.ts';
-import { unmonitoredFindings } from '#core/report/findings/coverage.ts';
 import { withHostGroups } from '#core/report/findings/host-groups.ts';
 import { type Note, powerOffNotes } from '#core/report/status/notes.ts';
 import { decideOverview, type FindingGroup, groupFindings } from '#core/report/status/overview.ts';
@@ -25,15 +22,9 @@ import type { UnprotectedFinding } from '#core/report/status/protection.ts';
 import { encodeHolds, type StoredHolds } from '#core/schema/kv/codecs/holds.ts';
 import { incidentCodec, type StoredIncident } from '#core/schema/kv/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
-import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
-import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
-import type { Arguments, Options, Values } from '../cli/options.ts';
 import { findingBlock, type Output, table } from '../cli/output.ts';
-import { jsonText } from '../cli/tables.ts';
-import { textFor } from '../cli/terminal.ts';
-import { hostTable, withServices } from './affected.ts';
-import { capacityLines } from './capacity.ts';
+import { hostTable } from './affected.ts';
 
 /** One network's hosts, grouped by their state in its last snapshot. */
 type NetworkStatus = Readonly<
@@ -69,7 +60,7 @@ interface Status {
 	readonly paused: Readonly<Record<string, Override>>;
 }
 
-const blockedAddresses = ({ annotations }: Stored) =>
+export const blockedAddresses = ({ annotations }: Stored) =>
 	Object.entries(annotations.blocked).map(([host, { value }]) => [host, value.address] as const);
 
 /**
@@ -126,15 +117,20 @@ export function composeJsonStatus(
 	};
 }
 
+/** Names the others that have the same problem. Empty if there are none. */
+export function othersText({ first, others }: FindingGroup, showAll = false): string {
+	const lead =
+		first.code === 'masakari-unreadable' ? 'These cannot notify it either:' : 'The same applies to';
+	return others.length > 0 ? `${lead} ${showAll ? others.join(', ') : nameListText(others)}.` : '';
+}
+
 /** Shows a problem. `showAll` adds its details, and cuts no list of names. */
 export function problemBlock({ first, others }: FindingGroup, showAll = false): Output {
 	const names = first.group?.names.join(', ');
 	const isCut = first.group !== undefined && groupNamesText(first.group.names) !== names;
-	const lead =
-		first.code === 'masakari-unreadable' ? 'These cannot notify it either:' : 'The same applies to';
 	return findingBlock(showAll ? first : { ...first, details: '' }, [
 		showAll && isCut ? `All of these hosts: ${names}.` : '',
-		others.length > 0 ? `${lead} ${showAll ? others.join(', ') : nameListText(others)}.` : '',
+		othersText({ first, others }, showAll),
 	]);
 }
 
@@ -142,14 +138,20 @@ export function problemBlock({ first, others }: FindingGroup, showAll = false): 
 const [maxProblems, maxHostRows] = [5, 4];
 
 /** Returns the problems, the worst first. If Masakari is unreadable here, the peers join that one. */
-function problemBlocks(findings: readonly Finding[], { world }: Plan, showAll: boolean): Output {
-	const problems = groupFindings(findings);
+export function problemsOf(findings: readonly Finding[], currentPlan: Plan): FindingGroup[] {
+	const { world } = currentPlan;
+	const problems = groupFindings(withHostGroups(findings, currentPlan));
 	const own = problems.find(({ first }) => first.code === 'masakari-unreadable');
 	for (const [name] of otherViews(world))
 		if (world.stored.notifyFaults[name]?.value.faults.length) own?.others.push(name);
+	return problems;
+}
+
+function problemBlocks(problems: readonly FindingGroup[], showAll: boolean): Output {
 	if (showAll) return problems.map((problem) => problemBlock(problem, true));
+	const namesPeers = problems.some(({ first }) => first.code === 'masakari-unreadable');
 	const distinct = problems.filter(
-		({ first }) => !own || first.code !== 'controller-cannot-notify',
+		({ first }) => !namesPeers || first.code !== 'controller-cannot-notify',
 	);
 	const hidden = distinct
 		.slice(maxProblems)
@@ -195,7 +197,19 @@ function lastOutageLines({ history, held }: Stored): string[] {
 	];
 }
 
-type StatusOutput = readonly [headline: string, ...rest: Output[]];
+/** Says how many hosts are protected. */
+export function headlineOf(
+	protection: ReadonlyMap<string, Finding | null>,
+	world: Plan['world'],
+): string {
+	const total = protection.size;
+	const protectedCount = [...protection.values()].filter((reason) => reason === null).length;
+	return protectedCount === 0 && hasLessAccessThanChecks(world)
+		? 'Cannot tell which hosts are protected: this command has less access than the checks.'
+		: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`;
+}
+
+export type StatusOutput = readonly [headline: string, ...rest: Output[]];
 
 /**
  * Returns the status for people: the number of protected hosts, the problems, the hosts in trouble, and
@@ -209,15 +223,10 @@ export function statusOutput(
 	const { world } = currentPlan;
 	const { stored } = world;
 	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
-	const unprotected = [...protection.values()].filter((reason) => reason !== null);
-	const grouped = withHostGroups(findings, currentPlan);
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
-	const [protectedCount, total] = [protection.size - unprotected.length, protection.size];
 	return [
-		protectedCount === 0 && hasLessAccessThanChecks(world)
-			? 'Cannot tell which hosts are protected: this command has less access than the checks.'
-			: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`,
-		problemBlocks(grouped, currentPlan, showAll),
+		headlineOf(protection, world),
+		problemBlocks(problemsOf(findings, currentPlan), showAll),
 		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',
 		networksTable(world),
@@ -232,131 +241,3 @@ export function statusOutput(
 		),
 	];
 }
-
-/**
- * Observes the world, and collects the findings that the plan does not contain: about Masakari,
- * Nova's hosts and the events check.
- */
-async function observeWithFindings(operator: OperatorContext) {
-	const { diagnostics } = operator;
-	const [world, nova, events = []] = await Promise.all([
-		observeAsCommand(operator),
-		diagnostics?.readServices(),
-		diagnostics?.findMissingEventsCheck(),
-	]);
-	const findings = [...masakariFindings(world, operator), ...events];
-	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
-	if (world.masakari.ok) {
-		findings.push(
-			...unmonitoredFindings(world, world.masakari, nova?.services ?? []),
-			...(nova?.findings ?? []),
-		);
-	}
-	return { world, findings };
-}
-
-async function readStatusJson(operator: OperatorContext): Promise<Result> {
-	const { world, findings } = await observeWithFindings(operator);
-	const { stored } = world;
-	const { kvPrefix, vmDisks = null } = operator.config;
-	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
-	const json = {
-		...composeJsonStatus(await withServices(plan(world), operator), findings, kvPrefix),
-		room: capacity,
-		vm_disks: vmDisks,
-	};
-	const output = jsonText(json);
-	if (stored.unreadable.length === 0) return { output };
-	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
-	const message = `these KV values cannot be parsed, and were left out:\n${lines.join('\n')}`;
-	return { output, error: new InputError(message) };
-}
-
-type StatusOptions = Values<typeof options>;
-
-/**
- * Reads the status for people. If the hub cannot be read, the error says that protection is unknown,
- * because the controllers may still be working.
- */
-async function readStatus(call: Call, values: StatusOptions): Promise<StatusOutput> {
-	try {
-		const operator = await call.open(call, values);
-		const { world, findings } = await observeWithFindings(operator);
-		// The error is printed once, in its own finding. The holds that it causes come below, and refer
-		// to it.
-		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
-		const { kvPrefix, vmDisks } = operator.config;
-		const currentPlan = await withServices(plan({ ...world, masakari }), operator);
-		const report = operator.diagnostics?.readCapacityReport() ?? null;
-		// During an incident, a missing forecast would look like its cause.
-		const hasIncident =
-			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
-		const isShown = report?.outlook || values.all || !hasIncident;
-		return [
-			...statusOutput(currentPlan, findings, { showAll: values.all === true, kvPrefix }),
-			...capacityLines(isShown ? report : null, vmDisks, world.now),
-		];
-	} catch (error) {
-		if (!(error instanceof ConsulError)) throw error;
-		throw new ConsulError(
-			`Cannot tell which hosts are protected, because Consul's KV cannot be read. Other controllers may still work.\n${error.message}`,
-		);
-	}
-}
-
-/** The refresh interval of `--watch`. It equals the interval of the controllers' cycles. */
-const refreshIntervalMs = 10_000;
-
-/** Prints the status repeatedly until the command is interrupted. */
-async function watchStatus(call: Call, values: StatusOptions): Promise<Result> {
-	const { stdout } = process;
-	while (!call.signal.aborted && stdout.writable) {
-		const signal = AbortSignal.any([call.signal, AbortSignal.timeout(refreshIntervalMs * 3)]);
-		const [headline, ...rest] = await readStatus({ ...call, signal }, values).catch((error) => [
-			messageOf(error),
-		]);
-		if (call.signal.aborted) break;
-		const output = [`${timeText(Date.now())}  ${headline}`, rest];
-		const clearScreen = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
-		stdout.write(`${clearScreen}${textFor(stdout, output)}\n`);
-		await sleep(refreshIntervalMs, undefined, { signal: call.signal }).catch(() => {});
-	}
-	return { output: '' };
-}
-
-const options = {
-	all: { help: 'show all findings, their details and all hosts in trouble' },
-	watch: { help: 'refresh every 10 s' },
-	json: {
-		help: [
-			'print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
-			'blocked, room, vm_disks}. The runbook lists the keys of a finding. If a KV value cannot',
-			'be parsed, it is named on stderr, and the exit code is 65',
-		],
-	},
-} as const satisfies Options;
-
-async function run(call: Call, { values }: Arguments<typeof options>): Promise<Result> {
-	if (values.json) return readStatusJson(await call.open(call, values));
-	return values.watch ? watchStatus(call, values) : { output: await readStatus(call, values) };
-}
-
-/** Shows the controllers' shared state and their findings. */
-export const status = defineCommand({
-	summary: 'show which hosts are protected, what is wrong, and what to do',
-	options,
-	usage: ({ all, watch, json }) => [[`[${all}]`, `[${watch}]`], [json]],
-	deadlineSeconds: ({ watch }) => (watch ? 14 * 86_400 : undefined),
-	printsData: ({ json }) => json,
-	help: [
-		[
-			'A host is protected if Masakari would be notified if it alone failed now, unless Ceph',
-			'shows that its VMs could not write afterwards. The findings follow that count, the worst',
-			'first. The [code] of each is an entry of the runbook, docs/runbook.md. Hosts in trouble',
-			'have a row each. The line `capacity:` shows whether the VMs of a failed host would fit',
-			'on the other hosts, and is updated every 10 min. For one host, use `hostmonitor explain',
-			'HOST`.',
-		],
-	],
-	run,
-});

@@ -9,15 +9,10 @@ import { timeText } from '#core/messages/text.ts';
 import type { ClosedIncident } from '#core/model/incident.ts';
 import type { Entry } from '#core/model/kv.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { racksByName } from '#core/model/racks.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { isInForce, type Stored } from '#core/model/world.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
-
-export interface Rack {
-	readonly name: string;
-	readonly hosts: readonly string[];
-}
+import { compareNaturally, type Rack, racksOf } from '../cli/racks.ts';
 
 export interface RehearsalInput {
 	readonly settings: Settings;
@@ -38,37 +33,6 @@ export interface RehearsalInput {
 	readonly recentIncidents: Readonly<Record<string, ClosedIncident>>;
 	/** KV was probably read without a token, so pauses, maintenance and incidents may be missing. */
 	readonly mayLackKeys?: boolean;
-}
-
-/** Created on first use, because creating it would slow the start of every command. */
-let collator: Intl.Collator | undefined;
-
-/** Compares names in natural order: `n9` before `n10`. */
-export function compareNaturally(a: string, b: string): number {
-	collator ??= new Intl.Collator('en', { numeric: true });
-	return collator.compare(a, b);
-}
-
-const defaultRackSize = 10;
-
-/**
- * Groups hosts into racks by their names. If the names show no racks, or `size` is given,
- * consecutive hosts form a rack.
- */
-export function racksOf(
-	names: readonly string[],
-	size?: number,
-): Pick<RehearsalInput, 'racks' | 'areRacksByName'> {
-	const all = names.toSorted(compareNaturally);
-	const byRack = racksByName(all);
-	if (byRack && size === undefined) {
-		return { areRacksByName: true, racks: [...byRack].map(([name, hosts]) => ({ name, hosts })) };
-	}
-	const length = size ?? defaultRackSize;
-	const racks = Array.from({ length: Math.ceil(all.length / length) }, (_, i) => {
-		return { name: `rack ${i + 1}`, hosts: all.slice(i * length, (i + 1) * length) };
-	});
-	return { areRacksByName: false, racks };
 }
 
 function kvWithAllHostsUp(

@@ -1,7 +1,7 @@
 /** The phrases for times and hosts that all parts of the report share. */
 
 import { countText } from '#core/messages/text.ts';
-import { compareNaturally } from './input.ts';
+import { compareNaturally } from '../cli/racks.ts';
 import type { HostOutcome } from './run-failure.ts';
 
 /** Rounds a duration, because real times vary by some seconds. */

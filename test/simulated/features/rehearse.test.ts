@@ -8,8 +8,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
+import { racksOf } from '#cli/cli/racks.ts';
 import { dispatch } from '#cli/main.ts';
-import { racksOf } from '#cli/rehearse/input.ts';
 import type { Report } from '#cli/rehearse/report.ts';
 import { incident } from '#test/fixtures/samples/values.ts';
 import {

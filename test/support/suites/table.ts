@@ -341,8 +341,25 @@ export const suites: Readonly<Record<string, Suite>> = {
 		command: nodeTest('test/system/rehearse/page.test.ts'),
 		covers: [
 			'scripts/lib/rehearse/',
+			'scripts/lib/page/',
 			'scripts/dev/build',
 			'test/system/rehearse/',
+			'test/support/page/',
+		],
+		cores: 0.5,
+	},
+	'status/page': {
+		proves:
+			'The page of `status` shows simulated clouds in Chromium, follows its file, and goes stale',
+		tier: 'ci',
+		setup: ['chromium'],
+		command: nodeTest('test/system/status/page.test.ts'),
+		covers: [
+			...lib('report/', 'messages/'),
+			'scripts/lib/operate/',
+			'scripts/lib/page/',
+			'scripts/lib/simulator/',
+			'test/system/status/',
 			'test/support/page/',
 		],
 		cores: 0.5,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { returnHost } from '#cli/operate/return.ts';
-import { status } from '#cli/operate/status.ts';
+import { status } from '#cli/operate/status-command.ts';
 import { restartVms } from '#cli/operate/vms/restart-command.ts';
 import { addressOn } from '#cli/simulator/agent.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';

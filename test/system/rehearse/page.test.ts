@@ -11,7 +11,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { fromRoot } from '#cli/repository.ts';
-import { openBrowser } from '#test/support/page/browser.ts';
+import { openBrowser, openCheckedPage, visibleText } from '#test/support/page/browser.ts';
 import { hostsInRacks, writeInventedCloud } from '#test/support/page/invented-cloud.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-page-'));
@@ -37,30 +37,9 @@ after(async () => {
 	rmSync(dir, { recursive: true });
 });
 
-/** Opens a page. The test fails if the page throws, logs an error, or requests any other URL. */
-async function openPage(
-	t: TestContext,
-	name: string,
-	hash = '',
-	options: BrowserContextOptions = {},
-): Promise<Page> {
-	const page = await browser.newPage({ viewport: { width: 1400, height: 1000 }, ...options });
-	const url = pathToFileURL(join(dir, `${name}.html`)).href;
-	const problems: unknown[] = [];
-	page.setDefaultTimeout(120_000);
-	page.on('pageerror', (error) => problems.push(error));
-	page.on('console', (message) => message.type() === 'error' && problems.push(message.text()));
-	page.on('request', (request) => request.url().startsWith(url) || problems.push(request.url()));
-	t.after(async () => {
-		await page.close();
-		assert.deepEqual(problems, []);
-	});
-	await page.goto(url + hash);
-	return page;
-}
+const openPage = (t: TestContext, name: string, hash = '', options: BrowserContextOptions = {}) =>
+	openCheckedPage(t, browser, pathToFileURL(join(dir, `${name}.html`)).href + hash, options);
 
-// biome-ignore lint/performance/useDomNodeTextContent: only what is shown counts
-const visibleText = (page: Page, selector: string) => page.innerText(selector);
 const countHosts = (page: Page, state: string) =>
 	page.getByRole('img', { name: `: ${state}` }).count();
 const failureButton = (page: Page, name: string) =>

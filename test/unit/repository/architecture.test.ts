@@ -23,7 +23,7 @@ const layers: readonly (readonly string[])[] = [
 	below('scripts/lib/', 'main.ts'),
 	below('scripts/lib/', 'rehearse/', 'configure/'),
 	below('scripts/lib/', 'install/', 'operate/', 'receivers/'),
-	below('scripts/lib/', 'simulator/'),
+	below('scripts/lib/', 'simulator/', 'page/'),
 	below('scripts/lib/', 'cli/', 'repository.ts'),
 	['handlers/lib/'],
 	below('handlers/lib/', 'io/'),

@@ -26,7 +26,7 @@ import { printable, vmName, whyDownText } from './vm-texts.ts';
 const readingLimitSeconds = 120;
 
 /** One VM in `vms --json`. Other tools rely on its keys. */
-function describe(down: DownVm, world: World) {
+export function describeVm(down: DownVm, world: World) {
 	const { vm, of } = down;
 	const since = vm.since ?? of.list.at;
 	return {
@@ -65,6 +65,10 @@ export function gapsOf(hosts: readonly HostVms[], world: World): string[] {
 	].filter((text) => typeof text === 'string');
 }
 
+/** Returns the KV values that do not parse, and that may list further VMs. */
+export const unreadableVmKeys = ({ stored }: World) =>
+	stored.unreadable.filter(({ key }) => /^(must-run|vm-watch|before|hosts)\//i.test(key));
+
 export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
 	const hidden = hosts.filter(
 		({ list, isAcknowledged }) => isAcknowledged && (isUnread(list) || downVmsOf(list).length > 0),
@@ -95,7 +99,7 @@ function headline(count: number, isComplete: boolean, hasAcknowledged: boolean):
 	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
 }
 
-function vmTable(vms: readonly ReturnType<typeof describe>[]): Output {
+function vmTable(vms: readonly ReturnType<typeof describeVm>[]): Output {
 	const rows = vms.map((vm) => [
 		vmName(vm),
 		printable(vm.project ?? '-'),
@@ -131,13 +135,13 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	);
 	const { hosts, gaps } = await readHosts(stored, world, operator);
 	const vms = downVmsIn(hosts)
-		.map((down) => describe(down, world))
+		.map((down) => describeVm(down, world))
 		.filter(
 			(vm) => !names || names.includes(vm.failed_host) || names.includes(vm.host.toLowerCase()),
 		);
-	const unreadable = world.stored.unreadable
-		.filter(({ key }) => /^(must-run|vm-watch|before|hosts)\//i.test(key))
-		.map(({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`);
+	const unreadable = unreadableVmKeys(world).map(
+		({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`,
+	);
 	const isComplete = gaps.length + unreadable.length === 0;
 	const acknowledged = acknowledgedLines(hosts);
 	const hostsWhere = (matches: (one: HostVms) => boolean) =>

@@ -1,9 +1,10 @@
 /** Selects a failure, and draws its panel: result, explanation, events and the operator's steps. */
 
+import { button, buttonsIn, element, fill, listItems } from '../../../page/browser/dom.ts';
+import { badge, durationText } from '../../../page/browser/labels.ts';
 import type { FailureReport } from '../../failure-report.ts';
 import type { FailureRow } from '../../report.ts';
-import { button, buttonsIn, element, fill, listItems } from './dom.ts';
-import { badge, durationText, sourceTexts, tileTexts } from './labels.ts';
+import { sourceTexts, tileTexts } from './labels.ts';
 import { drawSliderMarks, outcomeTime, seek } from './player.ts';
 import { excludedHosts } from './racks.ts';
 import { firstFailure, report, selectedReport, selection } from './selection.ts';

@@ -1,12 +1,9 @@
 /**
  * The entry point of the page's script: it draws the report, and connects the controls. The script
  * only displays what the rehearsal recorded, and contains none of hostmonitor's rules.
- *
- * This folder runs in the browser. It has its own `tsconfig.json` with the DOM's types, and may
- * import only types from outside. `../assets.ts` bundles it.
  */
 
-import { buttonsIn, byId, jumpTo } from './dom.ts';
+import { buttonsIn, byId, jumpTo } from '../../../page/browser/dom.ts';
 import { selectFailure, selectFromUrl } from './failure-panel.ts';
 import { drawOverview } from './overview.ts';
 import {

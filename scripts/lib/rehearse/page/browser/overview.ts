@@ -1,9 +1,17 @@
 /** Draws the static parts of the page: the header, the list of failures and the footer. */
 
+import {
+	button,
+	byId,
+	type Content,
+	element,
+	fill,
+	jumpTo,
+	listItems,
+} from '../../../page/browser/dom.ts';
+import { badge } from '../../../page/browser/labels.ts';
 import type { FailureRow } from '../../report.ts';
-import { button, byId, type Content, element, fill, jumpTo, listItems } from './dom.ts';
 import { selectFailure } from './failure-panel.ts';
-import { badge } from './labels.ts';
 import { report, selection, type Variant } from './selection.ts';
 
 function drawHeader(): void {

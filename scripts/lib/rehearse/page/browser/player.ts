@@ -3,8 +3,8 @@
  * and playback. Each move of the slider redraws the parts of the page that depend on the time.
  */
 
-import { buttonsIn, byId, type Content, element, fill } from './dom.ts';
-import { badge, durationText } from './labels.ts';
+import { buttonsIn, byId, type Content, element, fill } from '../../../page/browser/dom.ts';
+import { badge, durationText } from '../../../page/browser/labels.ts';
 import { drawRacks } from './racks.ts';
 import { selectedReport, selection } from './selection.ts';
 import { maxPosition, positionOf, secondsAt, timeScaleOf } from './time-scale.ts';

@@ -1,13 +1,17 @@
 /** Draws the racks at the selected moment, with one tile for each host. Widths are in pixels. */
 
-import type { Rack } from '../../input.ts';
+import type { Rack } from '../../../cli/racks.ts';
+import { byId, element, fill } from '../../../page/browser/dom.ts';
+import {
+	hostTile,
+	type RackLayout,
+	rackBox,
+	shortName,
+	type Tile,
+} from '../../../page/browser/tiles.ts';
 import type { Change, RecoveryState } from '../../recorder.ts';
-import { byId, element, fill } from './dom.ts';
-import { symbolOf, type TileKind, tileTexts } from './labels.ts';
+import { type TileKind, tileTexts } from './labels.ts';
 import { report, selectedReport, selection } from './selection.ts';
-
-/** The CSS class of a rack's layout. A `dense` rack has small tiles without host names. */
-type RackLayout = '' | 'wide' | 'tall' | 'dense';
 
 /** What the tiles show at one moment. */
 interface Moment {
@@ -23,8 +27,6 @@ const { cloud } = report;
 
 /** Hosts that were unhealthy or in maintenance before the failure. */
 export const excludedHosts: ReadonlySet<string> = new Set([...cloud.unwell, ...cloud.maintained]);
-
-const shortName = (host: string): string => host.split('.')[0] ?? host;
 
 const maxNameLength = Math.max(
 	...cloud.racks.flatMap(({ hosts }) => hosts.map((host) => shortName(host).length)),
@@ -48,29 +50,23 @@ function tileKindOf(host: string, { lostNetworks, states, waiting }: Moment): Ti
 	return excludedHosts.has(host) ? 'excluded' : 'healthy';
 }
 
-function hostTile(host: string, layout: RackLayout, moment: Moment): HTMLElement {
+function tileOf(host: string, moment: Moment): Tile {
 	const lost = moment.lostNetworks.get(host) ?? [];
 	const kind = tileKindOf(host, moment);
 	const { short, long } = tileTexts[kind];
-	const title = `${host}: ${long}${lost.length > 0 ? `; down on ${lost.join(', ')}` : ''}`;
-	const properties = { className: `host ${kind}`, title, role: 'img' };
-	if (layout === 'dense') return element('div', properties, symbolOf(kind));
-
-	const links = cloud.networks.map((network) =>
-		element('i', {}, lost.includes(network) ? '×' : '●'),
-	);
-	return element(
-		'div',
-		properties,
-		element('span', {}, shortName(host)),
-		element('b', {}, symbolOf(kind), moment.showsTexts ? ` ${short}` : ''),
-		cloud.unwell.includes(host) ? '' : links,
-	);
+	const healths = cloud.networks.map((network) => (lost.includes(network) ? 'down' : 'up'));
+	return {
+		name: host,
+		kind,
+		label: moment.showsTexts ? short : '',
+		description: `${long}${lost.length > 0 ? `; down on ${lost.join(', ')}` : ''}`,
+		healths: cloud.unwell.includes(host) ? [] : healths,
+	};
 }
 
-function rackBox({ name, hosts }: Rack, layout: RackLayout, moment: Moment): HTMLElement {
-	const tiles = hosts.map((host) => hostTile(host, layout, moment));
-	return element('div', { className: `rack ${layout}` }, element('b', {}, name), tiles);
+function rackAt({ name, hosts }: Rack, layout: RackLayout, moment: Moment): HTMLElement {
+	const tiles = hosts.map((host) => hostTile(tileOf(host, moment), layout));
+	return rackBox(name, layout, tiles);
 }
 
 export function drawRacks(): void {
@@ -101,12 +97,12 @@ export function drawRacks(): void {
 	const othersLayout = hasTallRack || others.length > 6 ? 'wide' : '';
 	fill(
 		'racks',
-		rackBox({ name: 'controllers', hosts: controllers }, 'wide', moment),
-		detailed.map((rack) => rackBox(rack, hasTallRack ? 'tall' : '', moment)),
+		rackAt({ name: 'controllers', hosts: controllers }, 'wide', moment),
+		detailed.map((rack) => rackAt(rack, hasTallRack ? 'tall' : '', moment)),
 		element(
 			'div',
 			{ className: `rest ${othersLayout}`, hidden: others.length === 0 },
-			others.map((rack) => rackBox(rack, 'dense', moment)),
+			others.map((rack) => rackAt(rack, 'dense', moment)),
 		),
 	);
 }

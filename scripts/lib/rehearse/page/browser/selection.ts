@@ -1,8 +1,8 @@
 /** The report that is embedded in the page, and the part of it that the reader has selected. */
 
+import { byId } from '../../../page/browser/dom.ts';
 import type { FailureReport } from '../../failure-report.ts';
 import type { FailureRow, Report } from '../../report.ts';
-import { byId } from './dom.ts';
 
 export const report: Report = JSON.parse(byId('report').textContent);
 

@@ -1,4 +1,9 @@
-/** Helpers that build the page's elements. Strings always become text nodes, and never markup. */
+/**
+ * Helpers that build a page's elements. Strings always become text nodes, and never markup.
+ *
+ * Every folder `browser/` runs in the browser, and may import only types from other folders. The
+ * `tsconfig.json` here gives them the DOM's types, and `../assets.ts` bundles them.
+ */
 
 /** The content of an element. Nested lists are flattened. */
 export type Content = Node | string | readonly Content[];
@@ -39,6 +44,14 @@ export function element<Tag extends TagName>(
 /** Replaces the content of an element of `body.html`. */
 export const fill = (id: string, ...content: Content[]): void =>
 	byId(id).replaceChildren(...flatten(content));
+
+/** Like `fill`, but leaves equal content alone, so that it keeps the focus and any selected text. */
+export function fillIfChanged(id: string, ...content: Content[]): void {
+	const current = byId(id);
+	const next = current.cloneNode() as HTMLElement;
+	next.append(...flatten(content));
+	if (!next.isEqualNode(current)) current.replaceChildren(...next.childNodes);
+}
 
 export const button = (onclick: () => void, ...content: Content[]): HTMLButtonElement =>
 	element('button', { type: 'button', onclick }, content);

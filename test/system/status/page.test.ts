@@ -1,0 +1,244 @@
+/** Tests the page of `hostmonitor status --html` in Chromium, on simulated clouds. */
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { pageCloudOf } from '#cli/operate/status-page/cloud.ts';
+import type { StatusPage } from '#cli/operate/status-page/content.ts';
+import { statusPageOf } from '#cli/operate/status-page/html.ts';
+import { planAfter, withSameHealth } from '#test/support/memory/world.ts';
+import { openBrowser, openCheckedPage, visibleText } from '#test/support/page/browser.ts';
+import { hostsInRacks } from '#test/support/page/invented-cloud.ts';
+import {
+	failSwitch,
+	healthyCloud,
+	placeVms,
+	statusAt,
+} from '#test/support/page/simulated-status.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-page-'));
+const file = join(dir, 'status.html');
+const markup = '</script></noscript><img src=x>$&<!--';
+const hourMs = 3_600_000;
+/** Serves the file, or a proxy's own page. It outlasts each page, whose requests must not fail. */
+const server = createServer((_, response) => {
+	response.setHeader('content-type', 'text/html');
+	response.end(isServerBehindLogin ? 'Sign in' : readFileSync(file));
+});
+const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+let isServerBehindLogin = false;
+let browser: Browser;
+let healthy: StatusPage;
+let failedSwitch: StatusPage;
+let failedEvacuation: StatusPage;
+let large: StatusPage;
+
+/** Returns 1,000 hosts, of which the rack r3 has lost its storage network. */
+function largeStatus(): StatusPage {
+	const all = hostsInRacks(25, 40);
+	const hosts = {
+		...withSameHealth(all, 'up/up/up'),
+		...withSameHealth(all.slice(80, 120), 'up/up/down'),
+	};
+	const plan = planAfter(60, { hosts });
+	const cloud = pageCloudOf({ plan, extraFindings: [], kvPrefix: 'hostmonitor', capacity: [] });
+	return { release: '', writtenAt: plan.world.now, refreshSeconds: null, error: null, cloud };
+}
+
+before(async () => {
+	const cloud = healthyCloud();
+	placeVms(cloud, 'r2-n7', ['db', markup]);
+	healthy = await statusAt(cloud, 30);
+	failSwitch(cloud, 60);
+	failedSwitch = await statusAt(cloud, 240);
+	// No host takes a VM.
+	cloud.nova.isSchedulable = () => false;
+	cloud.machine('r2-n7').fail('hung', 400);
+	failedEvacuation = await statusAt(cloud, 800);
+	large = largeStatus();
+	await once(server.listen(0, '127.0.0.1'), 'listening');
+	browser = await openBrowser();
+});
+after(async () => {
+	await browser?.close();
+	server.close();
+	rmSync(dir, { recursive: true });
+});
+
+/** Writes the file as `--watch` does, and returns its time. */
+function write(status: StatusPage, changes: Partial<StatusPage> = {}): number {
+	const { release: _, ...content } = { ...status, refreshSeconds: 10, ...changes };
+	writeFileSync(file, statusPageOf(content));
+	return content.writtenAt;
+}
+
+type OpenOptions = BrowserContextOptions & { readonly hash?: string };
+
+/** Opens the file of a status, at the moment when it was written. */
+const open = (t: TestContext, status: StatusPage, { hash = '', ...options }: OpenOptions = {}) =>
+	openCheckedPage(t, browser, pathToFileURL(file).href + hash, { now: write(status), ...options });
+
+const tiles = (page: Page, name: string) => page.locator('#racks').getByRole('link', { name });
+const untilShown = (page: Page, selector: string, hasText: string | RegExp) =>
+	page.locator(selector, { hasText }).waitFor();
+const alarmOf = (page: Page) => visibleText(page, '#alarm');
+const focusedId = (page: Page) => page.evaluate('document.activeElement.id');
+
+test('a healthy cloud shows every host as protected, and no finding', async (t) => {
+	const page = await open(t, healthy);
+	assert.equal(await page.title(), 'OK: 40 of 40 hosts are protected. · hostmonitor');
+	const state = ': protected; management up, tenant up, storage up; power on';
+	assert.equal(await tiles(page, state).count(), 40);
+	assert.match(await visibleText(page, 'header'), /0\s+VMs down/);
+	assert.equal(await page.getByRole('article').count(), 0);
+	assert.equal(await alarmOf(page), '');
+});
+
+test('a failed switch is one finding, and a click on a host shows what holds it', async (t) => {
+	const page = await open(t, failedSwitch);
+	assert.equal(
+		await tiles(page, ': held, not evacuated; management up, tenant up, storage down').count(),
+		10,
+	);
+	assert.match(await visibleText(page, '#problems'), /CRITICAL\s+held-by-together.*Next: \w/s);
+	assert.equal(await page.getByRole('article').count(), 1);
+	await tiles(page, 'r1-n3').click();
+	await untilShown(page, '#host', /^r1-n3.*together: it failed at about the same time/);
+});
+
+test('a failed evacuation comes first, with its VMs and its timeline', async (t) => {
+	const page = await open(t, failedEvacuation);
+	assert.match(await visibleText(page, '#problems article'), /CRITICAL\s+recovery-failed/);
+	assert.match(await visibleText(page, '#vms tbody tr'), /^db\s+r2-n7\s.*ERROR/s);
+	await tiles(
+		page,
+		'r2-n7: needs an operator; management down, tenant down, storage down; power off',
+	).click();
+	await untilShown(page, '.timeline', /power-off requested.*notification accepted.*status: failed/);
+});
+
+test('without colour, a host in trouble still has a symbol and a word', async (t) => {
+	const page = await open(t, failedEvacuation, { forcedColors: 'active' });
+	assert.match(await visibleText(page, '#tile-r1-n1'), /^r1-n1\s+‖ held\s+●\s+●\s+×\s+on$/);
+	assert.match(await visibleText(page, '#tile-r2-n7'), /^r2-n7\s+! needs you\s+×\s+×\s+×\s+off$/);
+});
+
+for (const javaScriptEnabled of [true, false]) {
+	test(`a VM whose name is HTML is shown as text, ${javaScriptEnabled ? 'with' : 'without'} scripts`, async (t) => {
+		write(failedEvacuation, { refreshSeconds: null });
+		const page = await openCheckedPage(t, browser, `${pathToFileURL(file)}#host=r2-n7`, {
+			javaScriptEnabled,
+		});
+		assert.ok(
+			(await visibleText(page, javaScriptEnabled ? '#host table' : 'body')).includes(markup),
+		);
+		assert.equal(await page.locator('img').count(), 0);
+	});
+}
+
+test('the keyboard alone reaches a host, opens it, and returns to it', async (t) => {
+	const page = await open(t, healthy);
+	for (const key of ['Tab', 'Tab', 'ArrowDown', 'ArrowRight', 'Enter'])
+		await page.keyboard.press(key);
+	await untilShown(page, '#host-name:focus', 'r2-n2');
+	await page.keyboard.press('Escape');
+	await page.locator('#host').waitFor({ state: 'hidden' });
+	assert.equal(await focusedId(page), 'tile-r2-n2');
+});
+
+test('each of 1,000 hosts has a tile, and the search finds one', async (t) => {
+	const page = await open(t, large);
+	assert.equal(await page.locator('.dense a').count(), 1000);
+	assert.equal(await page.locator('.dense a', { hasText: '‖' }).count(), 40);
+	await page.keyboard.type('/r17-n3');
+	assert.equal(await page.locator('#racks a').count(), 11);
+	await page.keyboard.press('Enter');
+	await untilShown(page, '#host', /^r17-n3\W.*Protected/);
+});
+
+test('on a phone nothing overflows, and a tap scrolls to the host', async (t) => {
+	const viewport = { width: 360, height: 700 };
+	const page = await open(t, failedEvacuation, { viewport, hasTouch: true });
+	await page.locator('#tile-r2-n7').tap();
+	const { y } = (await page.locator('#host-name:focus').boundingBox()) ?? assert.fail();
+	assert.ok(y > 0 && y < viewport.height / 2, `${y}`);
+	assert.equal(await page.evaluate('document.documentElement.scrollWidth'), viewport.width);
+});
+
+test('a link to a host opens the page at that host', async (t) => {
+	const viewport = { width: 1400, height: 400 };
+	const page = await open(t, healthy, { hash: '#host=r4-n1', viewport });
+	const { y } =
+		(await page.locator('#host-name', { hasText: 'r4-n1' }).boundingBox()) ?? assert.fail();
+	assert.ok(y > 0 && y < viewport.height, `${y}`);
+});
+
+for (const source of ['a file', 'a web server']) {
+	test(`from ${source}, the page follows its file, and keeps the selection, the scroll position and the focus`, async (t) => {
+		const url = source === 'a file' ? pathToFileURL(file).href : serverUrl();
+		const options = { now: write(failedSwitch), viewport: { width: 1400, height: 500 } };
+		const page = await openCheckedPage(t, browser, `${url}#host=r1-n3`, options);
+		await page.click('#all-vms');
+		await page.evaluate('scrollTo(0, 123)');
+		write(failedEvacuation, { writtenAt: options.now + 10_000 });
+		await page.clock.fastForward(10_000);
+		await untilShown(page, '#problems', 'recovery-failed');
+		assert.equal(await visibleText(page, '#host-name'), 'r1-n3');
+		assert.equal(await page.locator('#vms tbody tr').count(), 12);
+		assert.deepEqual([await page.evaluate('scrollY'), await focusedId(page)], [123, 'all-vms']);
+	});
+}
+
+for (const [what, refreshSeconds] of [
+	['live page', 10],
+	['snapshot', null],
+] as const) {
+	test(`the stale file of a ${what} says so at the top of the screen, and in its title`, async (t) => {
+		const now = write(failedEvacuation, { refreshSeconds }) + 3 * hourMs;
+		const page = await openCheckedPage(t, browser, pathToFileURL(file).href, {
+			now,
+			viewport: { width: 1400, height: 500 },
+		});
+		await page.evaluate('scrollTo(0, 300)');
+		assert.match(await alarmOf(page), /^STALE\s.* 3 h\b/s);
+		assert.equal((await page.getByRole('alert').boundingBox())?.y, 0);
+		assert.match(await page.title(), /^STALE/);
+	});
+}
+
+for (const [clock, offsetMs, firstAlarm] of [
+	['is right', 0, /^$/],
+	['is an hour ahead', hourMs, /^STALE/],
+	['is an hour behind', -hourMs, /^AGE UNKNOWN/],
+] as const) {
+	test(`if the browser's clock ${clock}, the page is fresh once its file changes, and stale a minute after its last change`, async (t) => {
+		const writtenAt = write(healthy);
+		isServerBehindLogin = false;
+		const page = await openCheckedPage(t, browser, serverUrl(), { now: writtenAt + offsetMs });
+		assert.match(await alarmOf(page), firstAlarm);
+		write(failedSwitch, { writtenAt: writtenAt + 10_000 });
+		await page.clock.fastForward(10_000);
+		await untilShown(page, '#problems', 'held-by-together');
+		isServerBehindLogin = true;
+		await page.clock.fastForward(40_000);
+		assert.equal(await alarmOf(page), '');
+		await page.clock.fastForward(20_000);
+		assert.match(await alarmOf(page), /^STALE/);
+	});
+}
+
+test('if Consul cannot be read, the error stands above the last known state, or alone', async (t) => {
+	const page = await open(t, { ...failedSwitch, error: 'no leader' });
+	assert.match(await alarmOf(page), /^NO DATA\s+no leader\s+Below is the cloud as it was at/);
+	assert.equal(await tiles(page, ': held').count(), 10);
+	write(failedSwitch, { error: 'no leader', cloud: null });
+	await page.reload();
+	assert.match(await visibleText(page, 'body'), /^NO DATA\s+no leader\s*$/);
+});
