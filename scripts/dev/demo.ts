@@ -5,7 +5,7 @@
  * time.
  *
  * Exits with 0 only if Masakari received exactly the expected notifications. Cleans up after
- * itself, also on Ctrl-C.
+ * itself, also on Ctrl-C, and leaves only a status page in `.cache/`.
  */
 
 import { parseArgs } from 'node:util';

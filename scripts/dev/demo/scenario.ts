@@ -4,6 +4,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { fromRoot } from '#cli/repository.ts';
 import { graceStartOf, isHeldByStormGates } from '#core/decide/host/state.ts';
 import { systemClock } from '#core/io/clock.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
@@ -23,6 +25,9 @@ import {
 	untilControllersReady,
 	untilStored,
 } from './testbed.ts';
+
+/** It is outside the cloud's directory, which the demo removes. */
+const statusPageFile = fromRoot('.cache/demo-status.html');
 
 const killText = 'Its three Consul agents are killed.';
 
@@ -54,9 +59,15 @@ function printSuccess({ printer, masakari, cutOffHost }: Demo, seconds: number):
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
 		`It received none for ${cutOffHost}, which lost only one network.`,
+		`The status page of the moment before the operator acted: ${pathToFileURL(statusPageFile)}`,
 		`The scenario passed in ${seconds.toFixed(0)} s. To cause failures yourself, run: npm run demo -- --keep`,
 	];
-	const fields = { passed: true, notifications, seconds: Math.round(seconds) };
+	const fields = {
+		passed: true,
+		notifications,
+		seconds: Math.round(seconds),
+		page: statusPageFile,
+	};
 	printer.logUntimed('result', lines.join('\n'), fields);
 }
 
@@ -108,13 +119,24 @@ async function showCorrelatedFailures(demo: Demo): Promise<void> {
 	// Nothing should happen, so there is no event to wait for.
 	await sleep(Math.max(0, waitUntilUptime - systemClock.uptime()) * 1000);
 	printer.heading(`The grace period has passed, and Masakari has not been notified. A failed switch looks the same, and
-then the VMs would still be running. An operator confirms that both hosts are off, and releases them:`);
+then the VMs would still be running. This is what the operator sees:`);
+	await showStatus(demo);
+	printer.heading('The operator confirms that both hosts are off, and releases them:');
 	expectations.expect(...correlatedHosts.map((host) => `STOPPED ${host}`));
 	const reason = 'no power in their rack';
 	const output = await runHostmonitor(cloud, 'recover', ...correlatedHosts, '--reason', reason);
 	const text = `$ hostmonitor recover ${correlatedHosts.join(' ')} --reason "${reason}"\n${output}`;
 	printer.logUntimed('recover', text, { hosts: correlatedHosts, said: output });
 	await Promise.all(timelines.map((timeline) => awaitNotification(demo, timeline)));
+}
+
+/** Prints `hostmonitor status`, and writes the same moment as a page. */
+async function showStatus({ cloud, printer }: Demo): Promise<void> {
+	const [output] = await Promise.all([
+		runHostmonitor(cloud, 'status'),
+		runHostmonitor(cloud, 'status', '--html', statusPageFile),
+	]);
+	printer.logUntimed('status', `$ hostmonitor status\n${output}`, { said: output });
 }
 
 /** Waits until the storm gate holds the host. Returns the uptime at which the host failed. */
