@@ -157,8 +157,8 @@ export async function recordAttemptOutcome(
 		isSameIncident(current) ? withOutcome(current, number, outcome, now) : current,
 	);
 	if (open && isSameIncident(open)) return;
-	const { history } = await readStored({ kv });
-	const [key] = closedIncidentsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
+	const stored = await readStored({ kv });
+	const [key] = closedIncidentsOf(host, stored).find(([, closed]) => isSameIncident(closed)) ?? [];
 	if (key)
 		await updateClosedIncident(kv, key, (closed) => withLateOutcome(closed, number, outcome, now));
 }

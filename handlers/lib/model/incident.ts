@@ -273,12 +273,22 @@ export function hostOfRecord(key: string, { name }: Pick<Incident, 'name'>): str
 	return mayBeOneHost(hostInKey, hostIdOf(name)) ? hostInKey : hostIdOf(name);
 }
 
-/** Returns the keys and closed incidents of a host, given its name in Consul or in Masakari. */
-export function closedIncidentsOf(
-	host: string,
+/** By a host's name in Consul or in Masakari, the keys and records of its closed incidents. */
+export type HistoryIndex = ReadonlyMap<string, readonly (readonly [string, ClosedIncident])[]>;
+
+export function indexHistory(
 	history: Readonly<Record<string, { readonly value: ClosedIncident }>>,
-): (readonly [string, ClosedIncident])[] {
-	return Object.entries(history).flatMap(([key, { value }]) =>
-		[hostOfRecord(key, value), hostIdOf(value.name)].includes(host) ? [[key, value] as const] : [],
-	);
+): HistoryIndex {
+	const index = new Map<string, (readonly [string, ClosedIncident])[]>();
+	for (const [key, { value }] of Object.entries(history)) {
+		for (const host of new Set([hostOfRecord(key, value), hostIdOf(value.name)]))
+			index.set(host, [...(index.get(host) ?? []), [key, value]]);
+	}
+	return index;
 }
+
+/** Returns the keys and closed incidents of a host, given its name in Consul or in Masakari. */
+export const closedIncidentsOf = (
+	host: string,
+	{ historyByHost }: { readonly historyByHost: HistoryIndex },
+) => historyByHost.get(host) ?? [];

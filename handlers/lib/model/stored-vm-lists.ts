@@ -8,6 +8,7 @@
 import type { Baseline, VmWatch } from './annotations.ts';
 import {
 	type ClosedIncident,
+	closedIncidentsOf,
 	failureTimeMs,
 	hostOfRecord,
 	type Incident,
@@ -35,16 +36,16 @@ export interface Recovery {
 export function recoverySince(since: number, host: string, stored: Stored): Recovery | undefined {
 	const open = stored.incidents[host]?.value;
 	if (open) return { record: open };
-	const [last] = Object.entries(stored.history)
-		.filter(([key, { value }]) => {
+	const [last] = closedIncidentsOf(host, stored)
+		.filter(([key, value]) => {
 			const isEvacuating = value.state === 'notified' && !isEvacuationOver(value);
 			const endedAt = isEvacuating
 				? value.closed_at + timersMs.followAfterReturn
 				: Math.max(value.closed_at, value.status_at ?? 0);
 			return endedAt >= since && hostOfRecord(key, value) === host;
 		})
-		.sort(([, a], [, b]) => b.value.closed_at - a.value.closed_at);
-	return last && { key: last[0], record: last[1].value };
+		.sort(([, a], [, b]) => b.closed_at - a.closed_at);
+	return last && { key: last[0], record: last[1] };
 }
 
 /** Returns the incident that is or was to recover the VMs of a list. */

@@ -9,7 +9,7 @@
 import type { Annotations, Heartbeats } from './annotations.ts';
 import type { NetworkReadings, ReachChecks, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
-import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
+import type { ClosedIncident, HeldOutage, HistoryIndex, Incident } from './incident.ts';
 import type {
 	BmcFaults,
 	Entry,
@@ -50,6 +50,8 @@ export interface Stored {
 	readonly notifyFaults: Readonly<Record<string, Entry<NotifyFaults>>>;
 	readonly incidents: Readonly<Record<string, Entry<Incident>>>;
 	readonly history: Readonly<Record<string, Entry<ClosedIncident>>>;
+	/** The same records, so that a question about one host does not search all of them. */
+	readonly historyByHost: HistoryIndex;
 	/** The other kind of history record: outages in which gates held the host until it came back. */
 	readonly held: Readonly<Record<string, Entry<HeldOutage>>>;
 	readonly maintenance: Readonly<Record<string, Entry<HostOverride>>>;

@@ -17,7 +17,12 @@ import type {
 	NodeReading,
 	SuccessfulReading,
 } from '#core/model/health.ts';
-import type { ClosedIncident, HeldOutage, Incident } from '#core/model/incident.ts';
+import {
+	type ClosedIncident,
+	type HeldOutage,
+	type Incident,
+	indexHistory,
+} from '#core/model/incident.ts';
 import type {
 	BmcFaults,
 	Entry,
@@ -202,6 +207,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 		),
 		incidents: kvEntries(contents.incidents),
 		history: kvEntries(contents.history),
+		historyByHost: indexHistory(kvEntries(contents.history)),
 		held: kvEntries(contents.held),
 		maintenance: kvEntries(contents.maintenance),
 		recover: kvEntries(contents.recover),

@@ -78,7 +78,7 @@ export function ownNotification(
 /** Whether one of our incidents, open or closed, accounts for this notification. */
 function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
 	const open = stored.incidents[host]?.value;
-	const closed = closedIncidentsOf(host, stored.history).map(([, record]) => record);
+	const closed = closedIncidentsOf(host, stored).map(([, record]) => record);
 	return [...(open ? [open] : []), ...closed].some(
 		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
 	);

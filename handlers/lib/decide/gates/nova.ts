@@ -13,7 +13,7 @@ import {
 	storedHeartbeats,
 } from '../host/heartbeats.ts';
 import { mayHaveBeenListed } from '../host/listed-by-nova.ts';
-import { evacuatedHosts } from '../host/out-of-service.ts';
+import { isEvacuated } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, phaseOf } from '../host/state.ts';
@@ -27,7 +27,6 @@ export const unreachableHosts = (hosts: ReadonlyMap<string, HostFacts>): string[
 
 /** Whether any decision about these hosts depends on Nova's services. */
 export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: World): boolean {
-	const evacuated = hosts.size > 0 ? evacuatedHosts(world.stored) : null;
 	return [...hosts.values()].some((facts) => {
 		const { host, verdict, vector, incident } = facts;
 		// The check `masakari` watches the heartbeats of a host that stays down after its evacuation.
@@ -41,7 +40,7 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 		// Otherwise that hold would outlast the heartbeats during a maintenance.
 		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
-		return isFailed && (!isPlannedOutage(facts) || evacuated?.has(host) === true);
+		return isFailed && (!isPlannedOutage(facts) || isEvacuated(host, world.stored));
 	});
 }
 

@@ -4,33 +4,24 @@
  * another host only if both fail at the same moment.
  */
 
-import {
-	type ClosedIncident,
-	hasMovedAllVms,
-	hostOfRecord,
-	type Incident,
-} from '../../model/incident.ts';
+import { closedIncidentsOf, hasMovedAllVms, hostOfRecord } from '../../model/incident.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { downVmsOf } from '../../model/vm-list.ts';
 import type { Stored, World } from '../../model/world.ts';
 
 /**
- * Returns the hosts whose last recovery moved all VMs, and whose return to service is not recorded.
- * Its incident may still be open.
+ * Whether the host's last recovery moved all VMs, and its return to service is not recorded. Its
+ * incident may still be open.
  */
-export function evacuatedHosts({ history, incidents }: Stored): ReadonlySet<string> {
-	const lastRecoveries = new Map<string, Incident & Partial<ClosedIncident>>();
-	for (const [key, { value }] of Object.entries(history)) {
-		if (value.state !== 'notified') continue;
-		const host = hostOfRecord(key, value);
-		if (value.closed_at >= (lastRecoveries.get(host)?.closed_at ?? 0))
-			lastRecoveries.set(host, value);
-	}
-	for (const [host, { value }] of Object.entries(incidents)) lastRecoveries.set(host, value);
-	const evacuated = [...lastRecoveries].filter(
-		([, recovery]) => hasMovedAllVms(recovery) && recovery.served_at === undefined,
-	);
-	return new Set(evacuated.map(([host]) => host));
+export function isEvacuated(host: string, stored: Stored): boolean {
+	const open = stored.incidents[host]?.value;
+	if (open) return hasMovedAllVms(open);
+	const [, last] =
+		closedIncidentsOf(host, stored)
+			.filter(([key, record]) => record.state === 'notified' && hostOfRecord(key, record) === host)
+			.sort(([, a], [, b]) => a.closed_at - b.closed_at)
+			.at(-1) ?? [];
+	return last !== undefined && hasMovedAllVms(last) && last.served_at === undefined;
 }
 
 /**
@@ -42,5 +33,5 @@ export function isOutOfService(host: string, { stored, masakari, services }: Wor
 	if (services?.ok === false && services.reason !== 'refused') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
-	return downVmsOf(vmListOf(host, stored)).length === 0 && evacuatedHosts(stored).has(host);
+	return downVmsOf(vmListOf(host, stored)).length === 0 && isEvacuated(host, stored);
 }

@@ -18,7 +18,7 @@ import type { HostState } from '../../model/view.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
 import { hasVanished } from '../network/snapshot.ts';
 import { wallTimeMs } from './ledger-sources.ts';
-import { evacuatedHosts } from './out-of-service.ts';
+import { isEvacuated } from './out-of-service.ts';
 import { isNewOutage, outageIndexes, wasReachableSinceLastCycle } from './outage.ts';
 import { keptPowerSeries } from './power.ts';
 import { provesAlive } from './probes.ts';
@@ -81,7 +81,7 @@ function aliveState(facts: HostFacts, { lost }: LedgerEntry, world: World): Host
 	const since = backSince(facts, world);
 	// A host that is back from planned work does not count as flapping.
 	const isPlanned = last?.isPlanned === true;
-	const failure = isPlanned && !evacuatedHosts(world.stored).has(host) ? null : lastFailure(last);
+	const failure = isPlanned && !isEvacuated(host, world.stored) ? null : lastFailure(last);
 	if (failure === null) return { ...state, status: { kind: 'alive', since } };
 	return { ...state, status: { kind: 'cooldown', since, failure }, outages: lost, isPlanned };
 }
@@ -145,7 +145,7 @@ function failedState(facts: HostFacts, entry: LedgerEntry, world: World): HostSt
 
 /** Whether an incident of a failed host has been closed since its grace period began. */
 const wasClosedSinceFailure = (host: string, { status }: HostState, world: World): boolean =>
-	closedIncidentsOf(host, world.stored.history).some(([, { closed_at }]) => {
+	closedIncidentsOf(host, world.stored).some(([, { closed_at }]) => {
 		const closedAt = world.uptime - (world.now - closed_at) / 1000;
 		return status.kind === 'failed' && status.since < closedAt && closedAt <= world.uptime;
 	});

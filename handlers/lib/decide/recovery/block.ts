@@ -164,8 +164,8 @@ export function unrecordedBlocks(
 // Lifting
 
 /** Returns the keys and records of the closed incidents that the block has covered. */
-export const incidentsUnderBlock = (host: string, { since }: Block, { history }: Stored) =>
-	closedIncidentsOf(host, history).filter(([, { opened_at }]) => opened_at >= since);
+export const incidentsUnderBlock = (host: string, { since }: Block, stored: Stored) =>
+	closedIncidentsOf(host, stored).filter(([, { opened_at }]) => opened_at >= since);
 
 /** Whether Masakari was certainly not notified while the host was blocked. */
 export function wasMasakariNeverNotified(host: string, block: Block, stored: Stored): boolean {

@@ -81,8 +81,10 @@ export const awaitsReturnToService = ({
 	reason === 'returned' && (state === 'notified' || nova !== undefined) && served_at === undefined;
 
 /** Returns the host's most recently closed incident with its history key, or null. */
-export function lastClosedIncident(host: string, { history }: Pick<Stored, 'history'>) {
-	const [last] = closedIncidentsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
+export function lastClosedIncident(host: string, stored: Stored) {
+	const [last] = closedIncidentsOf(host, stored).toSorted(
+		([, a], [, b]) => b.closed_at - a.closed_at,
+	);
 	return last ? { key: last[0], record: last[1] } : null;
 }
 

@@ -1,6 +1,6 @@
 /** The findings of checks/masakari: whether Masakari would accept a notification for every host. */
 
-import { evacuatedHosts } from '../../decide/host/out-of-service.ts';
+import { isEvacuated } from '../../decide/host/out-of-service.ts';
 import {
 	ambiguousNames,
 	hostMatcher,
@@ -257,7 +257,6 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 	const consulHosts = hostsOfConsul({ reads, stored });
 	const similarHostsOf = hostMatcher(consulHosts);
 	const included = includedHosts(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
-	const evacuated = evacuatedHosts(stored);
 	// A network that was never read gives no information about any host.
 	const readNetworks = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
@@ -279,7 +278,7 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 				finding('segment-host-unknown', 1, {
 					name,
 					segment,
-					...(evacuated.has(host) && { evacuated: true }),
+					...(isEvacuated(host, stored) && { evacuated: true }),
 				}),
 			);
 		} else if (unseenOn.length > 0) {

@@ -4,7 +4,7 @@
  */
 
 import { evaluateHost } from '../../decide/host/evaluate.ts';
-import { evacuatedHosts } from '../../decide/host/out-of-service.ts';
+import { isEvacuated } from '../../decide/host/out-of-service.ts';
 import type { Plan } from '../../decide/plan.ts';
 import type { Finding } from '../../model/finding.ts';
 import { groupFinding, type Members, partitionFindings } from '../findings/host-groups.ts';
@@ -19,13 +19,12 @@ export const lacksNetwork = (host: string, { hosts, world }: Plan): boolean =>
 
 export function lostNetworkTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
 	const { hosts, world } = plan;
-	const evacuated = evacuatedHosts(world.stored);
 	const needsWarning = ({ code, host, why: facts }: Finding) =>
 		code === 'left-alone' &&
 		// An unreadable network says nothing about a host, and has its own event.
 		Object.keys(facts.ill).some((network) => world.reads[network]?.ok) &&
 		!hosts.get(host ?? '')?.maintenance &&
-		!evacuated.has(host ?? '');
+		!isEvacuated(host ?? '', world.stored);
 	const triggersOf = (members: Members): EventTrigger[] => {
 		const found = groupFinding(members, plan);
 		const trigger = triggerOf('host-waits', found.host ? [found.host, found.code] : [], found);

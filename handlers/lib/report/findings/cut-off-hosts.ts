@@ -4,7 +4,7 @@
  * on these checks: they would also fail if only the controllers had lost that network.
  */
 
-import { evacuatedHosts } from '../../decide/host/out-of-service.ts';
+import { isEvacuated } from '../../decide/host/out-of-service.ts';
 import {
 	networksKnownOnlyByReachChecks,
 	reachCheckPasses,
@@ -31,14 +31,12 @@ function checkedHosts(world: World) {
 /** Those of them that should run VMs, and have no incident, whose finding would say more. */
 function checkedHostsInService(world: World) {
 	const { stored, snapshots, now } = world;
-	const checked = checkedHosts(world);
-	const excluded = new Set(checked.length > 0 ? evacuatedHosts(stored) : []);
-	for (const host of Object.values(snapshots).flatMap(({ maintenance }) => maintenance))
-		excluded.add(host);
-	return checked.filter(({ host }) => {
+	const inConsulMaint = new Set(Object.values(snapshots).flatMap(({ maintenance }) => maintenance));
+	return checkedHosts(world).filter(({ host }) => {
 		const maintenance = stored.maintenance[host]?.value;
 		const isInMaintenance = maintenance !== undefined && isInForce(maintenance, now);
-		return !excluded.has(host) && !stored.incidents[host] && !isInMaintenance;
+		const isExcluded = isInMaintenance || inConsulMaint.has(host) || isEvacuated(host, stored);
+		return !isExcluded && !stored.incidents[host];
 	});
 }
 

@@ -15,7 +15,7 @@ import {
 	type AnnotationValues,
 	annotationShapes,
 } from '../../model/annotations.ts';
-import type { ClosedIncident, HeldOutage } from '../../model/incident.ts';
+import { type ClosedIncident, type HeldOutage, indexHistory } from '../../model/incident.ts';
 import {
 	type Entry,
 	handlerRunsShape,
@@ -122,6 +122,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		notifyFaults: folder('notifiers', parseNotifier),
 		incidents: folder('hosts', parseIncident),
 		history,
+		historyByHost: indexHistory(history),
 		held,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
