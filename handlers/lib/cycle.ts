@@ -120,7 +120,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
 		const cyclePlan = plan(world);
 		if (await hasConcurrentIncidentWrite(cyclePlan, context)) continue;
-		if (!(await putLedger(context, world, cyclePlan.ledger))) continue;
+		if (!(await putLedger(context, world, cyclePlan.ledgerToStore))) continue;
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		await putHeartbeats(context, world);
 		// The view has the outage now, as an observation gap.

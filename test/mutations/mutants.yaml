@@ -1468,8 +1468,8 @@
 
 - name: block-of-changed-address
   breaks: "A host is blocked at an address that it may have left."
-  find: "addressChanges(host, world).length > 0 || sharedAddresses"
-  replace: "sharedAddresses"
+  find: "addressChanges(host, world).length > 0 || world.shared.sharedAddresses"
+  replace: "world.shared.sharedAddresses"
   test: "a host is not blocked while Consul lists it at a new address"
 
 - name: block-lifted-by-check

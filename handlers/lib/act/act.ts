@@ -13,6 +13,7 @@ import { type RecoveryStep, recoveryStepIn, type StepOf, stepsOf } from '../deci
 import { MasakariError, messageOf, WriteError } from '../errors.ts';
 import { type Lock, tryTakeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
+import { batchesOf } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
 import { hasIncidentChanged, putAnnotation, recordAttemptOutcome } from '../store.ts';
 import { liftBlock } from './block.ts';
@@ -35,17 +36,14 @@ export interface ActResult {
 	readonly failures: readonly string[];
 }
 
-/** At most this many requests run at once. */
-const maxParallelRequests = 8;
-
 /**
  * Runs `each` on all items, in parallel batches. Returns the error messages: a failure does not
  * stop the other items.
  */
 async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void>) {
 	const failures: string[] = [];
-	for (let i = 0; i < items.length; i += maxParallelRequests) {
-		const results = await Promise.allSettled(items.slice(i, i + maxParallelRequests).map(each));
+	for (const batch of batchesOf(items)) {
+		const results = await Promise.allSettled(batch.map(each));
 		for (const result of results)
 			if (result.status === 'rejected') failures.push(messageOf(result.reason));
 	}
@@ -66,7 +64,7 @@ interface LockedResult extends Omit<ActResult, 'isLeftToAnotherRun'> {
  * and at most one is powered off again.
  */
 async function actLocked(
-	{ steps, world }: Pick<Plan, 'steps' | 'world'>,
+	{ steps, world }: { readonly steps: Plan['steps']; readonly world: World },
 	lock: Lock,
 	context: Context,
 ): Promise<LockedResult> {

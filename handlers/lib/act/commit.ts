@@ -43,12 +43,12 @@ export async function revalidate<S extends RecoveryStep>(
 	previous: World,
 	context: Context,
 ): Promise<ValidStep<S> | DroppedStep> {
-	const { world, steps, view, ledger, hosts } = plan(await observe(context, previous));
+	const { world, steps, view, ledgerToStore, hosts } = plan(await observe(context, previous));
 	const isSameStep = (step: RecoveryStep): step is S =>
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
-	await putLedger(context, world, ledger);
+	await putLedger(context, world, ledgerToStore);
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = noLongerFailedReason(name, world);

@@ -6,7 +6,7 @@
 import type { Context } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
 import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts';
-import { withHostPower, withStormPowerReadings } from '../decide/recovery/power-loss.ts';
+import { withHostPower, withStormPowerReading } from '../decide/recovery/power-loss.ts';
 import {
 	bmcsToReadEarly,
 	bmcsToReadInStorm,
@@ -83,18 +83,16 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 		from: runs.get(host)?.[0]?.began ?? from,
 		to: runs.get(host)?.at(-1)?.ended ?? to,
 	});
-	await updateView(context, (current) =>
-		[...readings].reduce(
-			(updated, [host, reading]) =>
-				withStormPowerReadings(
-					updated,
-					new Map([[host, reading]]),
-					timesOf(host),
-					counts.get(host),
-				),
-			current,
-		),
-	);
+	await updateView(context, (current) => {
+		const states = [...current.hosts].map(([host, state]) => {
+			const reading = readings.get(host);
+			return [
+				host,
+				withStormPowerReading(state, reading, timesOf(host), counts.get(host)),
+			] as const;
+		});
+		return { ...current, hosts: new Map(states) };
+	});
 }
 
 /** The longest time that a series of early readings takes, in seconds. */

@@ -5,6 +5,7 @@ import { currentEvacuations } from '../decide/vms/evacuations.ts';
 import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/states.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
+import { batchesOf } from '../model/selection.ts';
 import { isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe.ts';
 
@@ -22,8 +23,6 @@ type ReadContext = Pick<Context, 'clock' | 'settings' | 'latestRequestStart'> & 
 	readonly nova: Nova;
 };
 
-const maxParallelRequests = 8;
-
 /** Asks about each item, a few at a time. It ends with the first batch that has a failure. */
 async function readEach<T>(
 	keys: readonly string[],
@@ -31,13 +30,13 @@ async function readEach<T>(
 	{ clock, latestRequestStart }: ReadContext,
 ): Promise<Map<string, T>> {
 	const answers = new Map<string, T>();
-	for (let i = 0; i < keys.length && answers.size === i; i += maxParallelRequests) {
-		if (i > 0 && clock.uptime() > latestRequestStart) break;
+	for (const batch of batchesOf(keys)) {
 		const ask = async (key: string) => {
 			const answer = await read(key);
 			if (answer.ok) answers.set(key, answer.value);
 		};
-		await Promise.all(keys.slice(i, i + maxParallelRequests).map(ask));
+		await Promise.all(batch.map(ask));
+		if (!batch.every((key) => answers.has(key)) || clock.uptime() > latestRequestStart) break;
 	}
 	return answers;
 }

@@ -15,6 +15,7 @@ import {
 import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../io/openstack/nova-client.ts';
 import { hostIdOf } from '../model/names.ts';
 import { stoppedStatuses, type Vm } from '../model/openstack.ts';
+import { batchesOf } from '../model/selection.ts';
 import type { VmSweep } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { failureReasonOf } from '../observe.ts';
@@ -22,8 +23,6 @@ import { putAnnotation } from '../store.ts';
 import { updateVmList } from './update-vm-list.ts';
 
 type SweepContext = Context & { readonly nova: Nova };
-
-const maxHostsAtOnce = 8;
 
 /** Returns the monitored hosts with a stopped VM that none of our lists accounts for. */
 function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
@@ -54,9 +53,9 @@ async function listBootedHosts(
 		return list !== null;
 	};
 	let hasFound = false;
-	while (suspects.length > 0) {
+	for (const batch of batchesOf(suspects)) {
 		if (context.clock.uptime() > context.latestRequestStart) return true;
-		const found = await Promise.all(suspects.splice(0, maxHostsAtOnce).map(listIfBooted));
+		const found = await Promise.all(batch.map(listIfBooted));
 		hasFound ||= found.includes(true);
 	}
 	return hasFound;

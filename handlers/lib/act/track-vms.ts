@@ -16,6 +16,7 @@ import {
 	nonPowerProofOf,
 	wasPowerOffSent,
 } from '../model/incident.ts';
+import { rotatedIfOver } from '../model/selection.ts';
 import { recoveryOf, vmLists } from '../model/stored-vm-lists.ts';
 import { downVmsOf, hasMovingVm, isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
@@ -83,8 +84,7 @@ export async function trackVms(
 	const followed = new Set(which === 'all' ? [] : stepsOf(steps, 'follow').map(({ host }) => host));
 	const rotated = (lists: readonly ListToRead[]) => {
 		const open = lists.filter(({ facts }) => !followed.has(facts.host));
-		const first = open.length > maxHostsAtOnce ? Math.floor(clock.random() * open.length) : 0;
-		return [...open.slice(first), ...open.slice(0, first)];
+		return rotatedIfOver(maxHostsAtOnce, open, clock.random);
 	};
 	const { changed, others } = listsToRead(hosts, world, which);
 	const due = [...rotated(changed), ...rotated(others)].slice(0, maxHostsAtOnce);

@@ -17,7 +17,12 @@ import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
 import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
-import { type HostFacts, type World, withoutFailures, zeroIfFarAhead } from '../model/world.ts';
+import {
+	type HostFacts,
+	type SharedWorld,
+	withoutFailures,
+	zeroIfFarAhead,
+} from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { majorityDigest } from './host/vote.ts';
 import { blockableAddress } from './recovery/block.ts';
@@ -32,7 +37,7 @@ export function reasonNotToRefence(
 	facts: HostFacts,
 	incident: Incident,
 	earlyReturn: EarlyReturn,
-	world: World,
+	world: SharedWorld,
 	ignoredGates: readonly GateName[] = [],
 ): string | null {
 	if (incident.fencing?.proven_at === undefined) return reasons.neverProvenOff;
@@ -60,7 +65,7 @@ export function addressOfEarlyReturn(
 	facts: HostFacts,
 	incident: Incident,
 	earlyReturn: EarlyReturn,
-	world: World,
+	world: SharedWorld,
 ): string | null {
 	if (world.settings.fencing.block === undefined) return null;
 	const withoutBmc = { ...earlyReturn, doubt: false, offs: 0 };
@@ -79,7 +84,7 @@ const hasBmcJustFailed = ({ error, round, block_round, next_try }: EarlyReturn, 
  * A missing answer of Masakari or Nova is an objection, which delays all controllers. So one that
  * cannot reach them gives the others a head start, or it could take every turn.
  */
-const handoverMs = ({ objection }: EarlyReturn, { masakari, services }: World): number =>
+const handoverMs = ({ objection }: EarlyReturn, { masakari, services }: SharedWorld): number =>
 	objection !== undefined && (masakari?.ok === false || services?.ok === false)
 		? timersMs.fencingHandover
 		: 0;
@@ -88,7 +93,7 @@ const handoverMs = ({ objection }: EarlyReturn, { masakari, services }: World): 
  * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
  * must have the majority's configuration.
  */
-export const mayThisControllerRefence = (host: string, world: World): boolean =>
+export const mayThisControllerRefence = (host: string, world: SharedWorld): boolean =>
 	host !== world.self &&
 	world.reads[world.settings.hub]?.ok === true &&
 	majorityDigest(world) === world.digest;
@@ -99,7 +104,7 @@ export const mayThisControllerRefence = (host: string, world: World): boolean =>
  */
 export function earlyReturnStep(
 	facts: HostFacts,
-	world: World,
+	world: SharedWorld,
 ): StepOf<'record-return' | 'refence'> | 'wait' | null {
 	const { host, incident } = facts;
 	const { stored, now } = world;

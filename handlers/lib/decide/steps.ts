@@ -8,7 +8,7 @@ import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts'
 import type { NotificationRow } from '../model/openstack.ts';
 import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import type { HostState } from '../model/view.ts';
-import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
+import { type HostFacts, isClockInSync, type SharedWorld, type World } from '../model/world.ts';
 import { ownNotification } from './gates/masakari.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import {
@@ -98,7 +98,7 @@ function openIncidentStep(host: string, incident: Incident, world: World): Step 
 export function followUpSteps(
 	facts: HostFacts,
 	state: HostState | undefined,
-	world: World,
+	world: SharedWorld,
 ): Step[] {
 	const { host, incident } = facts;
 	if (incident === undefined) {

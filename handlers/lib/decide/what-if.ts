@@ -110,7 +110,7 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
  * Returns the world as a controller that can act would see it. If this one only observes, has a
  * wrong clock or differs from the majority's configuration, the others act without it.
  */
-export function asActingController(world: World): World {
+export function asActingController<W extends World>(world: W): W {
 	const { settings, masakari } = world;
 	const others = otherViews(world).map(([, view]) => view);
 	if (others.length === 0) return world;

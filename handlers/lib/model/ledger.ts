@@ -54,6 +54,9 @@ const entryShape = shape.object({
 /** The hosts that are down or suspected, or were within `timers.stormCooldown`. */
 export type Ledger = ReadonlyMap<string, LedgerEntry>;
 
+/** By period of `timers.stormWindow`, the entries that may be witnesses of a failure in it. */
+export type LedgerIndex = ReadonlyMap<number, Ledger>;
+
 export type StoredLedger = shape.TypeOf<typeof ledgerShape>;
 
 export const ledgerShape = shape.kvValue({

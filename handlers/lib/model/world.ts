@@ -22,10 +22,11 @@ import type {
 	Totals,
 	Unreadable,
 } from './kv.ts';
-import type { Ledger } from './ledger.ts';
+import type { Ledger, LedgerIndex } from './ledger.ts';
 import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
+import type { SharedFacts } from './shared-facts.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
 
@@ -144,19 +145,26 @@ export interface World {
 	readonly hubOutage: Period | null;
 }
 
-/** The world, plus the host states and the ledger that this controller has just computed from it. */
-export interface PlanContext extends World {
+/** The world, plus what the decisions about all its hosts have in common. */
+export interface SharedWorld extends World {
+	readonly shared: SharedFacts;
+}
+
+/** The same, plus the host states and the ledger that this controller has just computed from it. */
+export interface PlanContext extends SharedWorld {
 	readonly states: ReadonlyMap<string, HostState>;
 	readonly ledger: Ledger;
+	readonly ledgerIndex: LedgerIndex;
 	/** Some entries of the ledger do not fit into KV, so their dates are lost after this cycle. */
 	readonly isLedgerFull: boolean;
 }
 
 /** Returns a context for a question about one host, in which no other host has failed. */
-export const withoutFailures = (world: World): PlanContext => ({
+export const withoutFailures = (world: SharedWorld): PlanContext => ({
 	...world,
 	states: new Map(),
 	ledger: new Map(),
+	ledgerIndex: new Map(),
 	isLedgerFull: false,
 });
 

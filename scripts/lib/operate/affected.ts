@@ -3,6 +3,7 @@
 import { lastOutageStart } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuationOver } from '#core/model/incident.ts';
@@ -80,7 +81,7 @@ export async function withServices(plan: Plan, { nova }: OperatorContext): Promi
 	const isNeeded =
 		!world.services && incidents.some(({ value }) => recoveryProblem(value, world.now));
 	const services = nova && isNeeded ? await readServices(nova, world) : null;
-	return services?.ok ? { ...plan, world: { ...world, services } } : plan;
+	return services?.ok ? { ...plan, world: withSharedFacts({ ...world, services }) } : plan;
 }
 
 /** `explain` has 40 s for all its requests. */

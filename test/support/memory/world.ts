@@ -8,7 +8,7 @@ import { emptyState, failedSinceBoot } from '#core/decide/host/state.ts';
 import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import type { PowerReading } from '#core/decide/recovery/fencing.ts';
-import { withStormPowerReadings } from '#core/decide/recovery/power-loss.ts';
+import { withStormPowerReading } from '#core/decide/recovery/power-loss.ts';
 import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
 import type { Heartbeats } from '#core/model/annotations.ts';
 import type {
@@ -431,14 +431,18 @@ export function viewAfter({ view, world }: Plan, { powers = {} }: WorldSpec): Vi
 		const power = powers[host] ?? 'nothing';
 		return [host, power === 'nothing' ? { kind: 'error', error: 'silent' } : { kind: power }];
 	});
-	return withStormPowerReadings(view, new Map(readings), { from: world.uptime, to: world.uptime });
+	const [byHost, times] = [new Map(readings), { from: world.uptime, to: world.uptime }];
+	const states = [...view.hosts].map(
+		([host, state]) => [host, withStormPowerReading(state, byHost.get(host), times)] as const,
+	);
+	return { ...view, hosts: new Map(states) };
 }
 
 /** Adds the ledger that an earlier plan of the same controller has stored. */
 export function withLedgerOf(world: World, earlier: Plan): World {
 	const { stored, self } = world;
 	const value =
-		changedLedger(earlier.ledger, earlier.world) ??
+		changedLedger(earlier.ledgerToStore, earlier.world) ??
 		earlier.world.stored.annotations.outages[self]?.value;
 	const outages = kvEntries(value && { [self]: value });
 	return { ...world, stored: { ...stored, annotations: { ...stored.annotations, outages } } };

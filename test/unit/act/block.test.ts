@@ -6,6 +6,7 @@ import { checkCeph } from '#core/act/check-ceph.ts';
 import { returnToService } from '#core/act/return-host.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { addressToBlock } from '#core/decide/recovery/block.ts';
+import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { nonPowerProofOf } from '#core/model/incident.ts';
 import { observe } from '#core/observe.ts';
@@ -229,7 +230,10 @@ test('a host is not blocked while Consul lists it at a new address', async () =>
 	const { hosts, world } = plan(await observe(sandbox.open()));
 	const facts = hosts.get('n1') ?? assert.fail();
 	assert.equal(addressToBlock(facts, world), 'n1');
-	assert.equal(addressToBlock(facts, withNewAddress(world, 'n1', 'storage')), null);
+	assert.equal(
+		addressToBlock(facts, withSharedFacts(withNewAddress(world, 'n1', 'storage'))),
+		null,
+	);
 });
 
 test('a block that Ceph has refused raises no alert, and is forgotten when the host is back', async () => {

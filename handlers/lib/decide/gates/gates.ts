@@ -22,7 +22,6 @@ import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
 	blockingVoters,
 	collectVotes,
-	foreignBmcOwners,
 	majorityDigest,
 	otherViews,
 	type Votes,
@@ -118,11 +117,11 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	},
 	// The BMC's readings are contradicted (`doubt` describes how), so it may be another host's BMC.
 	power: {
-		check: ({ host, incident }, { settings, stored, self }) => {
+		check: ({ host, incident }, { settings, stored, self, shared }) => {
 			if (settings.fencing.mode === 'none') return null;
 			const contradiction = incident?.fencing?.doubt;
 			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
-			const owner = foreignBmcOwners(stored, self).get(host);
+			const owner = shared.foreignBmcOwners().get(host);
 			if (owner !== undefined) return { kind: 'bmc-foreign', owner };
 			return stored.bmcs[self]?.value.faults[host]?.kind === 'foreign'
 				? { kind: 'bmc-foreign' }

@@ -13,7 +13,7 @@ import { ambiguousNames } from '../network/host-match.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 
 export function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
-	const { masakari, stored, now } = context;
+	const { masakari, stored, now, shared } = context;
 	// Masakari was not read in this cycle. The plan then postpones the recovery to the next one.
 	if (masakari === null) return null;
 	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
@@ -21,7 +21,7 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 
 	const segmentHost = masakari.hosts.get(host);
 	if (segmentHost === undefined) {
-		const names = ambiguousNames(host, masakari.hosts, context.snapshots);
+		const names = ambiguousNames(host, shared.unpairedNames());
 		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
 	}
 	const { segment } = segmentHost;
@@ -29,7 +29,7 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 
 	// Masakari must get only one notification for each outage (I2).
 	if (ownNotification(context, host)) return { kind: 'told-already' };
-	const rows = stoppedNotifications(context, host);
+	const rows = shared.stoppedNotifications().get(segmentHost.uuid) ?? [];
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
 		: rows.find((row) => !isAccountedFor(stored, host, row));
@@ -60,6 +60,16 @@ export function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host
 	if (!masakari?.ok) return [];
 	const uuid = masakari.hosts.get(host)?.uuid;
 	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
+}
+
+/** The same for all hosts, by their uuids in Masakari. */
+export function stoppedNotificationsByHost({ masakari }: Pick<World, 'masakari'>) {
+	const byHost = new Map<string, NotificationRow[]>();
+	for (const row of masakari?.ok ? masakari.rows : []) {
+		const { event, source_host_uuid: uuid } = row;
+		if (event === 'STOPPED') byHost.set(uuid, [...(byHost.get(uuid) ?? []), row]);
+	}
+	return byHost;
 }
 
 /**

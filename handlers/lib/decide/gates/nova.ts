@@ -3,9 +3,8 @@
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
-import type { HostFacts, World } from '../../model/world.ts';
+import type { HostFacts, SharedWorld, World } from '../../model/world.ts';
 import {
-	controllersWithoutNova,
 	hasMissedHeartbeats,
 	hasNoOtherHostUp,
 	hasRecentHeartbeat,
@@ -68,15 +67,21 @@ export const awaitsMissedHeartbeats = (facts: HostFacts, world: World): boolean 
  * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host. One
  * that was away stays so until it answers, if only to the patient check `masakari`.
  */
-export function novaHold({ host }: HostFacts, world: World): Cause | null {
-	const { services, stored } = world;
+export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null {
+	const { services, stored, shared } = world;
 	if (services === null) return null;
 	// Without its service, the gate `heartbeat` cannot protect the host either.
-	if (services.ok && !services.byHost.has(host) && mayHaveBeenListed(host, world))
+	if (
+		services.ok &&
+		!services.byHost.has(host) &&
+		mayHaveBeenListed(host, world, shared.listedHashes())
+	)
 		return { kind: 'nova-omits-host' };
 	if (services.ok)
-		return hasNoOtherHostUp(host, services, world) ? { kind: 'nova-has-no-host' } : null;
+		return hasNoOtherHostUp(host, services.byHost, shared.nova())
+			? { kind: 'nova-has-no-host' }
+			: null;
 	const isAway =
-		controllersWithoutNova(world).includes(world.self) && storedHeartbeats(stored) !== undefined;
+		shared.controllersWithoutNova().includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;
 }

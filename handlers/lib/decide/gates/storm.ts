@@ -25,7 +25,7 @@ import {
 } from '../../model/incident.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
-import type { HostFacts, PlanContext } from '../../model/world.ts';
+import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
@@ -51,10 +51,15 @@ function isInStorm(host: string, context: PlanContext): boolean {
 
 /** Returns up to `limit` hosts that failed with this one. If the ledger is full, any of them may have. */
 function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
-	const { ledger } = context;
 	return context.isLedgerFull
-		? [...ledger.keys()].filter((other) => other !== host).slice(0, limit)
+		? firstOthers(host, limit, context.ledger.keys())
 		: witnessesOf(host, limit, context);
+}
+
+function firstOthers(host: string, limit: number, hosts: Iterable<string>): string[] {
+	const others: string[] = [];
+	for (const other of hosts) if (other !== host && others.push(other) === limit) break;
+	return others;
 }
 
 // The gate `gap`
@@ -89,12 +94,13 @@ export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 
 export function hourlyLimitHold({ host }: HostFacts, context: PlanContext): Cause | null {
 	if (isInStorm(host, context)) return null;
-	const others = hostsCountedInRateLimit(host, context);
+	const counted = context.shared.rateLimitedHosts();
+	const others = counted.includes(host) ? counted.filter((other) => other !== host) : counted;
 	return others.length >= context.settings.storm.perHour ? { kind: 'per-hour', others } : null;
 }
 
-/** Returns the other hosts that count towards `storm.per_hour`. */
-function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): string[] {
+/** Returns the hosts that count towards `storm.per_hour`. */
+export function hostsCountedInRateLimit({ stored, now }: World): string[] {
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
@@ -102,9 +108,7 @@ function hostsCountedInRateLimit(host: string, { stored, now }: PlanContext): st
 	const records = all.map(([, { value }]) => value);
 	const counted = all.filter(([name, { value }]) => {
 		const isBlocked = hasConfirmedBlock({ host: name, incident: value }, stored);
-		return (
-			name !== host && isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value, records)
-		);
+		return isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value, records);
 	});
 	return [...new Set(counted.map(([name]) => name))];
 }

@@ -13,7 +13,9 @@ import { isUpNowhere } from '../../model/health.ts';
 import { nonPowerProofOf } from '../../model/incident.ts';
 import {
 	currentOutagesOf,
+	type Ledger,
 	type LedgerEntry,
+	type LedgerIndex,
 	type Outage,
 	recentOutagesOf,
 } from '../../model/ledger.ts';
@@ -51,7 +53,7 @@ export function outagesOfFailedHost(host: string, context: PlanContext): readonl
 export function witnessesOf(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const [witnesses, earlier]: [string[], string[]] = [[], []];
-	for (const [name, entry] of context.ledger) {
+	for (const [name, entry] of entriesNear(candidate, context)) {
 		if (name === host) continue;
 		const pairs = correlatedOutages(candidate, name, entry, context);
 		if (pairs.some(areConcurrent)) witnesses.push(name);
@@ -60,6 +62,27 @@ export function witnessesOf(host: string, limit: number, context: PlanContext): 
 	}
 	// Several hosts that were back before this one failed show a switch that is unstable. One does not.
 	return [...witnesses, ...(earlier.length > 1 ? earlier : [])].slice(0, limit);
+}
+
+const periodOf = ({ start }: Outage): number => Math.floor(start / timers.stormWindow);
+
+/** Lists each entry under the periods of its outages, and their neighbours. A shutdown is no evidence. */
+export function indexLedger(ledger: Ledger): LedgerIndex {
+	const index = new Map<number, Map<string, LedgerEntry>>();
+	for (const [host, entry] of ledger) {
+		const periods = entry.outages.filter(({ kind }) => kind !== 'shutdown').map(periodOf);
+		for (const period of periods.flatMap((own) => [own - 1, own, own + 1]))
+			index.set(period, (index.get(period) ?? new Map()).set(host, entry));
+	}
+	return index;
+}
+
+/** Returns a part of the ledger that has all witnesses of the candidate, in the ledger's order. */
+function entriesNear({ outages }: Candidate, { ledger, ledgerIndex }: PlanContext): Ledger {
+	const [period, ...others] = new Set(outages.map(periodOf));
+	return period === undefined || others.length > 0
+		? ledger
+		: (ledgerIndex.get(period) ?? new Map());
 }
 
 function candidateOf(host: string, context: PlanContext): Candidate {

@@ -12,6 +12,8 @@
 import type { Heartbeats } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { ComputeService, ComputeServices, ServiceReading } from '../../model/openstack.ts';
+import { countBefore } from '../../model/selection.ts';
+import type { NovaSummary } from '../../model/shared-facts.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { isLastKnownFailed } from './state.ts';
 
@@ -84,41 +86,56 @@ type Services = readonly (readonly [host: string, service: ComputeService])[];
 export const servicesOf = (services: ComputeServices | null): Services =>
 	services?.ok ? [...services.byHost] : [];
 
-const areAllDown = (services: Services): boolean =>
-	services.length > 0 && services.every(([, { isUp }]) => !isUp);
-
-/** Whether Nova has every host down that Consul has up, as it does without its message bus. */
-export function receivesNoHeartbeats(
-	services: ComputeServices,
+/** Returns what the services say about the cloud as a whole. A failed reading says nothing. */
+export function summarizeNova(
+	services: ComputeServices | null,
 	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
-): boolean {
-	const up = stored.snapshots[settings.hub]?.value.up ?? {};
-	return areAllDown(
-		servicesOf(services).filter(
-			([host, { isForcedDown }]) => Object.hasOwn(up, host) && !isForcedDown,
-		),
+): NovaSummary {
+	const all = servicesOf(services);
+	const upInConsul = stored.snapshots[settings.hub]?.value.up ?? {};
+	const expected = all.filter(
+		([host, { isForcedDown }]) => Object.hasOwn(upInConsul, host) && !isForcedDown,
 	);
+	return {
+		upHosts: new Set(all.flatMap(([host, { isUp }]) => (isUp ? host : []))),
+		receivesNoHeartbeats: expected.length > 0 && expected.every(([, { isUp }]) => !isUp),
+	};
 }
 
-/** Whether Nova has no host up that could take the VMs of this one. */
+/** Whether Nova has other hosts, and none of them up to take the VMs of this one. */
 export function hasNoOtherHostUp(
 	host: string,
-	services: ComputeServices,
-	world: Pick<World, 'stored' | 'settings'>,
+	byHost: ReadonlyMap<string, ComputeService>,
+	{ upHosts, receivesNoHeartbeats }: NovaSummary,
 ): boolean {
-	const others = servicesOf(services).filter(([other]) => other !== host);
-	return areAllDown(others) || receivesNoHeartbeats(services, world);
+	const hasOthers = (hosts: typeof byHost | typeof upHosts) => hosts.size > Number(hosts.has(host));
+	return (hasOthers(byHost) && !hasOthers(upHosts)) || receivesNoHeartbeats;
 }
 
 // Tracking
 
+/** The hosts that can be witnesses, the oldest heartbeat first, and the position of each. */
+interface Candidates {
+	readonly oldestFirst: Services;
+	readonly positions: ReadonlyMap<string, number>;
+}
+
 /** Keeps the witnesses that Nova has up, and adds those that will show a missed heartbeat soonest. */
-function nextWitnesses(last: Heartbeats['witnesses'], own: ServiceReading, oldestFirst: Services) {
+function nextWitnesses(
+	last: Heartbeats['witnesses'],
+	own: ServiceReading,
+	{ oldestFirst, positions }: Candidates,
+) {
 	const isLater = ([, service]: Services[number]) =>
 		(service.updatedAt ?? 0) >= own.updated_at + marginMs;
-	const kept = oldestFirst.filter(([host]) => Object.hasOwn(last, host));
-	const others = oldestFirst.filter((other) => !kept.includes(other));
-	const chosen = [...kept, ...others.filter(isLater), ...others.filter((other) => !isLater(other))];
+	const kept = Object.keys(last)
+		.flatMap((host) => positions.get(host) ?? [])
+		.sort((a, b) => a - b)
+		.flatMap((position) => oldestFirst.slice(position, position + 1));
+	const firstFrom = (position: number) => oldestFirst.slice(position, position + witnessCount);
+	const chosen = [
+		...new Set([...kept, ...firstFrom(countBefore(oldestFirst, isLater)), ...firstFrom(0)]),
+	];
 	return chosen.slice(0, witnessCount).map((witness) => {
 		const [host, service] = witness;
 		const reading = readingOf(service);
@@ -138,7 +155,7 @@ function nextWitnesses(last: Heartbeats['witnesses'], own: ServiceReading, oldes
 function withReading(
 	last: Heartbeats | undefined,
 	service: ComputeService,
-	candidates: Services | null,
+	candidates: Candidates | null,
 	after: number,
 	mayBeOld: boolean,
 ): Heartbeats {
@@ -153,7 +170,7 @@ function withReading(
 	if (service.updatedAt === null) return silent;
 	// If we have not seen the silence begin, or have no witness, Nova's own timeout decides.
 	const hasTimedOut = !service.isUp && !service.isForcedDown;
-	if (hasTimedOut && (restarts || candidates.length === 0)) return silent;
+	if (hasTimedOut && (restarts || candidates.oldestFirst.length === 0)) return silent;
 	const isCounted = !restarts && last.missed >= maxMissed;
 	const witnesses = isCounted
 		? []
@@ -205,11 +222,12 @@ export function trackHeartbeats(
 		),
 		...all.flatMap(([host, { isForcedDown }]) => (isForcedDown ? [host] : [])),
 	]);
-	const others = all
+	const oldestFirst = all
 		.filter(([host, { isUp }]) => isUp && !hosts.has(host))
 		.sort(([, a], [, b]) => (a.updatedAt ?? 0) - (b.updatedAt ?? 0));
-	const candidates =
-		services && receivesNoHeartbeats(services, { stored, settings }) ? null : others;
+	const positions = new Map(oldestFirst.map(([host], position) => [host, position]));
+	const { receivesNoHeartbeats } = summarizeNova(services, world);
+	const candidates = receivesNoHeartbeats ? null : { oldestFirst, positions };
 	const ofThisOutage = new Map(
 		last.filter(([host, { is_lost }]) => is_lost !== false || !isDownOnHub(host)),
 	);
@@ -237,9 +255,10 @@ export function controllersWithoutNova(
 	const failed = [...(stored.views[self]?.value.hosts ?? [])].filter(([, state]) =>
 		isLastKnownFailed(state),
 	);
+	const nova = summarizeNova(services, world);
 	const isAway = services.ok
-		? receivesNoHeartbeats(services, world) ||
-			failed.some(([host]) => hasNoOtherHostUp(host, services, world))
+		? nova.receivesNoHeartbeats ||
+			failed.some(([host]) => hasNoOtherHostUp(host, services.byHost, nova))
 		: services.reason === 'away';
 	return isAway ? [...others, self].sort() : others;
 }

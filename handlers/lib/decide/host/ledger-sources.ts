@@ -196,22 +196,23 @@ const maxBytes = 500 * 1024;
 const fewDates = 100;
 
 /** Returns the oldest entries that fit into one KV value. */
-export function entriesThatFit(ledger: Ledger): [string, LedgerEntry][] {
+export function entriesThatFit(ledger: Ledger): Ledger {
 	const entries = [...ledger];
 	const dateCount = entries.reduce((sum, [, { outages }]) => sum + outages.length, 0);
-	if (dateCount <= fewDates) return entries;
+	if (dateCount <= fewDates) return ledger;
 	let bytes = 0;
-	return entries.filter((entry) => {
+	const fitting = entries.filter((entry) => {
 		bytes += Buffer.byteLength(JSON.stringify(entry));
 		return bytes <= maxBytes;
 	});
+	return new Map(fitting);
 }
 
-/** Returns the value that has to be stored for this ledger, or null if KV has it already. */
+/** Returns the value that has to be stored for a ledger that fits, or null if KV has it already. */
 export function changedLedger(ledger: Ledger, world: World): StoredLedger | null {
 	const { stored, self, bootId, uptime } = world;
 	const last = stored.annotations.outages[self]?.value;
-	const hosts = Object.fromEntries(entriesThatFit(ledger));
+	const hosts = Object.fromEntries(ledger);
 	const booted_at = bootedAtMs(world);
 	const hasSameBoot =
 		last !== undefined &&

@@ -9,7 +9,7 @@
 import type { AnnotationValues } from '../../model/annotations.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
-import { snapshotLists } from '../network/snapshot.ts';
+import { hostsIn } from '../network/snapshot.ts';
 import { heartbeatsKey } from './heartbeats.ts';
 
 /** The annotation's name in place of a host's. */
@@ -22,8 +22,8 @@ function hashOf(host: string): string {
 	return (hash >>> 0).toString(36);
 }
 
-const storedHashes = ({ annotations }: Stored): string[] =>
-	annotations.listed[listedKey]?.value.hashes.split(' ') ?? [];
+export const listedHashes = ({ annotations }: Stored): ReadonlySet<string> =>
+	new Set(annotations.listed[listedKey]?.value.hashes.split(' '));
 
 export const listedRecordOf = (hosts: readonly string[]): AnnotationValues['listed'] => ({
 	version: 1,
@@ -32,9 +32,9 @@ export const listedRecordOf = (hosts: readonly string[]): AnnotationValues['list
 
 /** Returns the record after a reading. A host that Nova leaves out stays while a snapshot has it. */
 export function nextListedRecord(listed: ReadonlyMap<string, unknown>, stored: Stored) {
-	const before = new Set(storedHashes(stored));
+	const before = listedHashes(stored);
 	const leftOut = Object.values(stored.snapshots)
-		.flatMap(({ value }) => snapshotLists.flatMap((list) => Object.keys(value[list])))
+		.flatMap(({ value }) => hostsIn(value))
 		.filter((host) => !listed.has(host) && before.has(hashOf(host)));
 	return listedRecordOf([...listed.keys(), ...leftOut]);
 }
@@ -43,10 +43,11 @@ export function nextListedRecord(listed: ReadonlyMap<string, unknown>, stored: S
  * Whether Nova has listed the host before. The record cannot be rebuilt while a cell is down, so for
  * a day after a loss of KV that is assumed of every host.
  */
-export function mayHaveBeenListed(host: string, { stored, now }: World): boolean {
+export function mayHaveBeenListed(
+	host: string,
+	{ stored, now }: World,
+	hashes = listedHashes(stored),
+): boolean {
 	const lostAt = stored.annotations.heartbeats[heartbeatsKey]?.value.kv_lost_at ?? -Infinity;
-	return (
-		Math.abs(now - lostAt) < timersMs.listedHostsRebuild ||
-		storedHashes(stored).includes(hashOf(host))
-	);
+	return Math.abs(now - lostAt) < timersMs.listedHostsRebuild || hashes.has(hashOf(host));
 }

@@ -9,7 +9,7 @@ import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
-import { addressIn, snapshotLists } from './snapshot.ts';
+import { addressIn, hostsIn } from './snapshot.ts';
 
 /**
  * Expands one range: `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`. Returns the text itself if it is not
@@ -87,6 +87,13 @@ export const withoutTrailingDot = (name: string): string => name.replace(/(?<=.)
 /** Returns a name without its domain. */
 export const shortName = (host: string): string => host.split('.', 1)[0] ?? '';
 
+function byShortName(hosts: Iterable<string>): Map<string, string[]> {
+	const index = new Map<string, string[]>();
+	for (const host of hosts)
+		index.set(shortName(host), [...(index.get(shortName(host)) ?? []), host]);
+	return index;
+}
+
 /**
  * Returns a function that finds the hosts that a name or a pattern matches. A name that matches
  * several is ambiguous.
@@ -95,11 +102,7 @@ export function hostMatcher(hosts: ReadonlySet<string>): (name: string) => strin
 	// Built on first use, because in most clouds all names are exact.
 	let byShort: Map<string, string[]> | undefined;
 	const sharingShortName = (name: string) => {
-		if (byShort === undefined) {
-			byShort = new Map();
-			for (const host of hosts)
-				byShort.set(shortName(host), [...(byShort.get(shortName(host)) ?? []), host]);
-		}
+		byShort ??= byShortName(hosts);
 		return byShort.get(shortName(name)) ?? [];
 	};
 	return (input) => {
@@ -151,9 +154,7 @@ export function hostsOfConsul({
 	const current = Object.values(reads).flatMap((reading) =>
 		reading.ok ? [...reading.nodes.keys(), ...reading.unmonitored] : [],
 	);
-	const listed = Object.values(stored.snapshots).flatMap(({ value }) =>
-		snapshotLists.flatMap((state) => Object.keys(value[state])),
-	);
+	const listed = Object.values(stored.snapshots).flatMap(({ value }) => hostsIn(value));
 	return new Set([...current, ...listed, ...Object.keys(stored.incidents)]);
 }
 
@@ -171,18 +172,21 @@ export function rekeyMasakariHosts(
 	return { ...facts, hosts: rekeyByHost(byMasakariName, hostsOfConsul(world)) };
 }
 
-/** Returns the hosts in Masakari that are paired with no Consul host, and may be this one. */
-export function ambiguousNames(
-	host: string,
+/** Returns, by short name, the hosts in Masakari that are paired with no Consul host. */
+export function unpairedNames(
 	masakariHosts: ReadonlyMap<string, unknown>,
 	snapshots: World['snapshots'],
-): string[] {
+): ReadonlyMap<string, readonly string[]> {
 	const isConsulHost = (name: string) =>
 		Object.values(snapshots).some((snapshot) => addressIn(snapshot, name) !== undefined);
-	return [...masakariHosts.keys()].filter(
-		(name) => mayBeOneHost(name, host) && !isConsulHost(name),
-	);
+	return byShortName([...masakariHosts.keys()].filter((name) => !isConsulHost(name)));
 }
+
+/** Returns those of the `unpairedNames` that may be this host. */
+export const ambiguousNames = (
+	host: string,
+	unpaired: ReturnType<typeof unpairedNames>,
+): string[] => (unpaired.get(shortName(host)) ?? []).filter((name) => mayBeOneHost(name, host));
 
 /** One name or pattern of a list, and the hosts that it matches. */
 export interface NameMatch {

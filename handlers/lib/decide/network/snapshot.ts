@@ -42,6 +42,10 @@ export function addressIn(snapshot: Snapshot | undefined, host: string): string 
 	return state && snapshot?.[state][host];
 }
 
+/** Returns all hosts that a snapshot lists. */
+export const hostsIn = (snapshot: Snapshot | undefined): string[] =>
+	snapshotLists.flatMap((list) => Object.keys(snapshot?.[list] ?? {}));
+
 /** Whether some network has forgotten the host, as restarted servers do with dead members. */
 export const hasVanished = (host: string, { snapshots }: Pick<World, 'snapshots'>): boolean =>
 	Object.values(snapshots).some(({ vanished }) => host in vanished);

@@ -9,10 +9,11 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
+import { countBefore } from '../../model/selection.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
-import { type HostFacts, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { hasRecentHeartbeat, receivesNoHeartbeats } from '../host/heartbeats.ts';
+import { type HostFacts, type SharedWorld, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { hasRecentHeartbeat } from '../host/heartbeats.ts';
 import {
 	graceStartOf,
 	isLastKnownFailed,
@@ -32,6 +33,13 @@ function silentSince(host: string, state: HostState, world: World): number {
 	return Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0, answeredAt);
 }
 
+/** The same for all failed hosts, in ascending order. */
+export const silenceStarts = (world: World): number[] =>
+	[...(ownView(world)?.hosts ?? [])]
+		.filter(([, state]) => isLastKnownFailed(state))
+		.map(([host, state]) => silentSince(host, state, world))
+		.sort((a, b) => a - b);
+
 /** Returns the last answers of the host's BMC, one for each controller that has read it lately. */
 const bmcAnswers = (host: string, world: World) =>
 	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
@@ -43,7 +51,7 @@ export const hasAnsweringBmc = (host: string, world: World): boolean =>
  * Returns when `block_after` ends for a host, or null if it does not apply. Hosts that failed at the
  * same moment get the same time, so that they are blocked together.
  */
-export function blockAfterEnd(facts: HostFacts, world: World): number | null {
+export function blockAfterEnd(facts: HostFacts, world: SharedWorld): number | null {
 	const { host, verdict, last, incident } = facts;
 	const { blockAfterMs } = world.settings.fencing;
 	if (blockAfterMs === undefined || verdict !== 'recovery' || !last || !isLastKnownFailed(last))
@@ -52,15 +60,13 @@ export function blockAfterEnd(facts: HostFacts, world: World): number | null {
 	if (last.isPlanned || incident?.fencing?.offs || incident?.state === 'notified') return null;
 	if (!isDownForBlock(facts, world) || hasAnsweringBmc(host, world)) return null;
 	const own = silentSince(host, last, world);
-	const starts = [...(ownView(world)?.hosts ?? [])]
-		.filter(([, state]) => isLastKnownFailed(state))
-		.map(([other, state]) => silentSince(other, state, world))
-		.filter((start) => start <= own + timers.detectionSkew);
-	return Math.max(own, ...starts) + blockAfterMs / 1000;
+	const starts = world.shared.silenceStarts();
+	const latest = starts[countBefore(starts, (start) => start > own + timers.detectionSkew) - 1];
+	return Math.max(own, latest ?? own) + blockAfterMs / 1000;
 }
 
 /** If more hosts are down, the controllers may be the ones that are cut off. */
-function tooManyHostsDown({ settings, snapshots }: World): string | null {
+export function tooManyHostsDown({ settings, snapshots }: World): string | null {
 	const { up = {}, down, left, vanished, unknown } = snapshots[settings.hub] ?? {};
 	const withCeph = snapshots[settings.fencing.block ?? '']?.up ?? {};
 	const total = Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown }).length;
@@ -68,11 +74,11 @@ function tooManyHostsDown({ settings, snapshots }: World): string | null {
 	return 3 * downCount > total ? reasons.tooManyHostsDown(downCount, total) : null;
 }
 
-function novaObjection(host: string, world: World): string | null {
+function novaObjection(host: string, world: SharedWorld): string | null {
 	const { services } = world;
 	if (!services?.ok) return reasons.novaDoesNotAnswer;
-	const hearsOthers = [...services.byHost.values()].some(({ isUp }) => isUp);
-	if (!hearsOthers || receivesNoHeartbeats(services, world)) return reasons.novaHasNoHost;
+	const { upHosts, receivesNoHeartbeats } = world.shared.nova();
+	if (upHosts.size === 0 || receivesNoHeartbeats) return reasons.novaHasNoHost;
 	const isUp = services.byHost.get(host)?.isUp !== false || hasRecentHeartbeat(host, world);
 	return isUp ? reasons.notDownInNova : null;
 }
@@ -85,17 +91,17 @@ function surveyObjection(host: string, world: World): string | null {
 }
 
 /** Returns the objections that can be known before `block_after` ends. */
-export const earlyBlockAfterObjection = (host: string, world: World): string | null =>
-	tooManyHostsDown(world) ?? addressObjection(host, world);
+export const earlyBlockAfterObjection = (host: string, world: SharedWorld): string | null =>
+	world.shared.tooManyHostsDown() ?? addressObjection(host, world);
 
 /** Returns why a host is not blocked although `block_after` has ended, or null if it is. */
-export const blockAfterObjection = (host: string, world: World): string | null =>
+export const blockAfterObjection = (host: string, world: SharedWorld): string | null =>
 	earlyBlockAfterObjection(host, world) ??
 	novaObjection(host, world) ??
 	surveyObjection(host, world) ??
 	(bmcAnswers(host, world).length === 0 ? reasons.bmcNotRead : null);
 
 /** Whether the host may be blocked and reported, although it has failed with others. */
-export const isReleasedByBlockAfter = (facts: HostFacts, world: World): boolean =>
+export const isReleasedByBlockAfter = (facts: HostFacts, world: SharedWorld): boolean =>
 	world.uptime >= (blockAfterEnd(facts, world) ?? Infinity) &&
 	blockAfterObjection(facts.host, world) === null;

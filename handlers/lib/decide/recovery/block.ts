@@ -21,9 +21,8 @@ import type { Evacuation, Vm } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import { vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { HostFacts, Stored, World } from '../../model/world.ts';
+import type { HostFacts, SharedWorld, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
-import { sharedAddresses } from '../host/crash-kernel.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { snapshotLists } from '../network/snapshot.ts';
@@ -64,7 +63,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 }
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
-function isBlockCandidate(facts: HostFacts, world: World): boolean {
+function isBlockCandidate(facts: HostFacts, world: SharedWorld): boolean {
 	if (isReleasedByBlockAfter(facts, world)) return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
@@ -76,7 +75,7 @@ function isBlockCandidate(facts: HostFacts, world: World): boolean {
  * Returns the address that may be blocked now, or null. A block that Ceph has confirmed is renewed
  * whatever the heartbeats show: the VMs have lost their disks, and only an evacuation helps them.
  */
-export function addressToBlock(facts: HostFacts, world: World): string | null {
+export function addressToBlock(facts: HostFacts, world: SharedWorld): string | null {
 	const { stored, heartbeats } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
@@ -86,11 +85,11 @@ export function addressToBlock(facts: HostFacts, world: World): string | null {
 }
 
 /** Returns the host's address on the network of the block, or null if a block of it is unsafe. */
-export function blockableAddress(host: string, world: World): string | null {
+export function blockableAddress(host: string, world: SharedWorld): string | null {
 	const { settings, snapshots, stored, now } = world;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
 	const mayBeAnothers =
-		addressChanges(host, world).length > 0 || sharedAddresses(world).has(address ?? '');
+		addressChanges(host, world).length > 0 || world.shared.sharedAddresses().has(address ?? '');
 	// The annotation holds one address. Overwriting it would leave the old entry in Ceph's blocklist.
 	const last = stored.annotations.blocked[host]?.value;
 	const conflictsWithLastBlock =
@@ -104,7 +103,7 @@ export function blockableAddress(host: string, world: World): string | null {
  * both fail, rounds alternate between the BMC and Ceph. A BMC that answers, and only fails to power
  * the host off, is tried again.
  */
-export function isNewBlockDue(facts: HostFacts, world: World): boolean {
+export function isNewBlockDue(facts: HostFacts, world: SharedWorld): boolean {
 	const { last_result, next_try = 0 } = facts.incident?.fencing ?? {};
 	// An old failure does not count: the BMC may have recovered while a gate held the host.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
@@ -112,7 +111,7 @@ export function isNewBlockDue(facts: HostFacts, world: World): boolean {
 }
 
 /** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
-export function isBlockNext(facts: HostFacts, world: World): boolean {
+export function isBlockNext(facts: HostFacts, world: SharedWorld): boolean {
 	const wasProof = nonPowerProofOf(facts.incident ?? {}) === 'block';
 	return wasProof ? addressToBlock(facts, world) !== null : isNewBlockDue(facts, world);
 }

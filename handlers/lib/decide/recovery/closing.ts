@@ -13,7 +13,13 @@ import {
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
-import { type HostFacts, type Stored, type World, zeroIfFarAhead } from '../../model/world.ts';
+import {
+	type HostFacts,
+	type SharedWorld,
+	type Stored,
+	type World,
+	zeroIfFarAhead,
+} from '../../model/world.ts';
 import { isInServiceInNova, shouldBeSilent } from '../host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
@@ -83,20 +89,25 @@ export function reasonToClose(
  */
 export function heldOutageToRecord(
 	{ name, verdict, incident, last }: HostFacts,
-	world: World,
+	world: SharedWorld,
 ): HeldOutage | null {
-	const { stored, now, uptime } = world;
+	const { shared, now, uptime } = world;
 	const since = graceStartOf(last);
 	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
 	const isLongEnough = (uptime - since) * 1000 >= world.settings.confirmMs;
 	if (!isLongEnough || last.holds.length === 0) return null;
-	const isRecorded = Object.values(stored.held).some(
-		({ value }) => value.name === name && Math.abs(now - value.closed_at) < sameReturnWindowMs,
-	);
-	if (isRecorded) return null;
+	if (shared.recordedReturns().has(name)) return null;
 	const holds = last.holds.map(describeHold);
 	return { name, reason: 'held', holds, failed_at: failedAtMs(last) ?? now, closed_at: now };
 }
+
+/** Returns the names of the hosts whose return from a held outage has just been recorded. */
+export const recordedReturns = ({ stored, now }: World): ReadonlySet<string> =>
+	new Set(
+		Object.values(stored.held).flatMap(({ value }) =>
+			Math.abs(now - value.closed_at) < sameReturnWindowMs ? value.name : [],
+		),
+	);
 
 /** Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED. */
 function withStartedPending(closed: ClosedIncident, generatedTime: string): ClosedIncident {

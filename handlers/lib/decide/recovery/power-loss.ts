@@ -32,34 +32,30 @@ export const isFailedOrUnknown = (state: HostState): boolean =>
 const passesPerGap = 4;
 
 /**
- * Returns the view with these readings, which were taken between `from` and `to`. A series restarts
+ * Returns the state with this reading, which was taken between `from` and `to`. A series restarts
  * after a gap of more than `timers.powerReadingLifetime`. If reading all `hostsOnDevice` in turn is
  * slow, a longer gap is allowed, up to `timers.maxPowerReadingGap`.
  */
-export function withStormPowerReadings(
-	view: View,
-	readings: ReadonlyMap<string, PowerReading | null>,
+export function withStormPowerReading(
+	state: HostState,
+	reading: PowerReading | null | undefined,
 	{ from, to }: { readonly from: number; readonly to: number },
 	hostsOnDevice = 1,
-): View {
+): HostState {
 	const passSeconds = hostsOnDevice > 1 ? hostsOnDevice * (to - from) : 0;
 	const maxGap = Math.min(
 		timers.maxPowerReadingGap,
 		Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds),
 	);
-	const hosts = [...view.hosts].map(([host, state]): [string, HostState] => {
-		const reading = readings.get(host);
-		const last = state.power && from - state.power.lastAt <= maxGap ? state.power : null;
-		// One missed answer does not replace a recent reading.
-		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.answer !== 'nothing';
-		if (!reading || isMissedAnswer) return [host, state];
-		const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
-		// A series starts at the end of its first reading and lasts to the start of its latest, so
-		// that its length is never overestimated.
-		const firstAt = last?.answer === answer ? last.firstAt : to;
-		return [host, { ...state, power: { answer, firstAt, lastAt: from } }];
-	});
-	return { ...view, hosts: new Map(hosts) };
+	const last = state.power && from - state.power.lastAt <= maxGap ? state.power : null;
+	// One missed answer does not replace a recent reading.
+	const isMissedAnswer = reading?.kind === 'error' && last !== null && last.answer !== 'nothing';
+	if (!reading || isMissedAnswer) return state;
+	const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
+	// A series starts at the end of its first reading and lasts to the start of its latest, so
+	// that its length is never overestimated.
+	const firstAt = last?.answer === answer ? last.firstAt : to;
+	return { ...state, power: { answer, firstAt, lastAt: from } };
 }
 
 /** Returns a controller's vote on whether a host is off, or null if it has no reading. */

@@ -3,6 +3,7 @@
 import { generatedTimeAt } from '../../decide/recovery/notification.ts';
 import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
+import { batchesOf } from '../../model/selection.ts';
 import {
 	type Page,
 	parseHosts,
@@ -85,7 +86,6 @@ export async function readAllPages<T>(
 	throw new MasakariError(`GET ${path}: the list has more than ${maxPages} pages`);
 }
 
-const parallelSegments = 8;
 const hourMs = 3_600_000;
 
 /**
@@ -136,8 +136,8 @@ export async function readMasakariFacts(
 async function readHosts(get: Get, segments: readonly Segment[]) {
 	const hosts = new Map<string, SegmentHost>();
 	const responses: HttpResponse[] = [];
-	for (let i = 0; i < segments.length; i += parallelSegments) {
-		const batch = segments.slice(i, i + parallelSegments).map(async (listed) => {
+	for (const batch of batchesOf(segments)) {
+		const lists = batch.map(async (listed) => {
 			const { uuid, name, enabled, recoveryMethod } = listed;
 			const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
 			const hasSpare = found.items.some((host) => host.reserved && !host.on_maintenance);
@@ -145,7 +145,7 @@ async function readHosts(get: Get, segments: readonly Segment[]) {
 			const segment = { segment: name, segment_enabled: enabled };
 			return { segment: { ...segment, ...(lacksSpare && { lacksSpare }) }, ...found };
 		});
-		for (const { segment, items, responses: segmentResponses } of await Promise.all(batch)) {
+		for (const { segment, items, responses: segmentResponses } of await Promise.all(lists)) {
 			responses.push(...segmentResponses);
 			for (const host of items) hosts.set(host.name.toLowerCase(), { ...host, ...segment });
 		}

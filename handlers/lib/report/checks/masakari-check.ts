@@ -6,6 +6,7 @@ import {
 	hostMatcher,
 	hostsOfConsul,
 	includedHosts,
+	unpairedNames,
 } from '../../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../../decide/network/snapshot.ts';
 import { credentialsExpireSoon } from '../../decide/recovery/notification.ts';
@@ -176,19 +177,19 @@ const unfinishedStatuses = ['new', 'running', 'error'];
 
 /** Returns the healthy hosts that are neither being recovered nor in planned maintenance. */
 function inService({ settings, stored, hosts, rows, snapshots, vectors, now }: Comparison) {
+	const beingRecovered = new Set(
+		rows
+			.filter(({ event, status }) => event === 'STOPPED' && unfinishedStatuses.includes(status))
+			.map((row) => row.source_host_uuid),
+	);
+	const inConsulMaint = new Set(Object.values(snapshots).flatMap(({ maintenance }) => maintenance));
 	return [...hosts].flatMap(([host, segmentHost]) => {
 		const vector = vectors.get(host) ?? {};
 		const isUp = Object.values(vector).includes('up');
-		const isBeingRecovered = rows.some(
-			(row) =>
-				row.source_host_uuid === segmentHost.uuid &&
-				row.event === 'STOPPED' &&
-				unfinishedStatuses.includes(row.status),
-		);
+		const isBeingRecovered = beingRecovered.has(segmentHost.uuid);
 		const override = stored.maintenance[host]?.value;
 		const isPlanned =
-			(override !== undefined && isInForce(override, now)) ||
-			Object.values(snapshots).some(({ maintenance }) => maintenance.includes(host));
+			(override !== undefined && isInForce(override, now)) || inConsulMaint.has(host);
 		const isHealthy = isUp && decideVerdict(settings.matrix, vector) === 'none';
 		return isHealthy && !stored.incidents[host] && !isBeingRecovered && !isPlanned
 			? [{ ...segmentHost, host }]
@@ -222,9 +223,12 @@ export const segmentsWithoutSpare = (hosts: ReadonlyMap<string, SegmentHost>): s
 /** Reports disabled segments. Masakari ignores notifications for their hosts. */
 function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {
 	const bySegment = new Map<string, string[]>();
+	const isMonitored = new Set(monitored);
 	for (const [host, { name, segment, segment_enabled }] of hosts) {
-		if (segment_enabled || !monitored.includes(host)) continue;
-		bySegment.set(segment, [...(bySegment.get(segment) ?? []), name]);
+		if (segment_enabled || !isMonitored.has(host)) continue;
+		const names = bySegment.get(segment) ?? [];
+		names.push(name);
+		bySegment.set(segment, names);
 	}
 	return [...bySegment].map(([segment, names]) =>
 		finding('segment-disabled', 1, { segment, names }),
@@ -243,10 +247,11 @@ function refusedNameFindings({ names, monitored }: Comparison): Finding[] {
  * Reports monitored hosts that are in no failover segment, or that match several Masakari hosts.
  */
 function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): Finding[] {
+	const unpaired = unpairedNames(hosts, snapshots);
 	return monitored.flatMap((host): Finding[] => {
 		const name = names.get(host) ?? host;
 		if (hosts.has(host) || !isValidNotificationName(name)) return [];
-		const candidates = ambiguousNames(host, hosts, snapshots);
+		const candidates = ambiguousNames(host, unpaired);
 		if (candidates.length === 0) return [finding('no-segment', 1, { name })];
 		return [finding('name-ambiguous', 1, { name, names: candidates })];
 	});

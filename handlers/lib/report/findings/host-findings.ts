@@ -7,7 +7,6 @@ import { gates } from '../../decide/gates/gates.ts';
 import { heartbeatHold } from '../../decide/gates/nova.ts';
 import { answeringOldAddress, isForgettable } from '../../decide/host/address.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
-import { controllersWithoutNova } from '../../decide/host/heartbeats.ts';
 import { isOutOfService } from '../../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../../decide/host/outage.ts';
 import { isPlannedOutage } from '../../decide/host/probes.ts';
@@ -41,7 +40,13 @@ import { decideVerdict } from '../../model/matrix.ts';
 import { downVmsOn } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
-import { type HostFacts, pausesInForce, type World, withoutFailures } from '../../model/world.ts';
+import {
+	type HostFacts,
+	pausesInForce,
+	type SharedWorld,
+	type World,
+	withoutFailures,
+} from '../../model/world.ts';
 import { finding } from './findings.ts';
 import { flappingFindingOr } from './flapping.ts';
 
@@ -55,8 +60,8 @@ const leftWithVmsSeconds = [timers.unconfirmedVms, timers.vmsAfterShutdown] as c
 const agentRejoinMs = 300_000;
 
 /** Whether a hold stops only this controller, while another can report the host (I18). */
-function isLeftToPeer({ gate }: HostState['holds'][number], world: World): boolean {
-	const withoutNova = controllersWithoutNova(world);
+function isLeftToPeer({ gate }: HostState['holds'][number], world: SharedWorld): boolean {
+	const withoutNova = world.shared.controllersWithoutNova();
 	const isOwnFault = gate === 'clock' || (gate === 'nova' && withoutNova.includes(world.self));
 	const canReport = (name: string) =>
 		!world.stored.notifyFaults[name]?.value.faults.length && !withoutNova.includes(name);
@@ -67,7 +72,7 @@ function isLeftToPeer({ gate }: HostState['holds'][number], world: World): boole
 export function failedHostLevel(
 	hostState: HostState,
 	facts: HostFacts,
-	world: World,
+	world: SharedWorld,
 	holds = hostState.holds,
 ): 0 | 1 | 2 {
 	const { host, left, vector, incident } = facts;
@@ -128,7 +133,7 @@ function networksFailingReachChecks({ host, vector }: HostFacts, world: World): 
 function undecidedHostLevel(
 	facts: HostFacts,
 	hostState: HostState | undefined,
-	world: World,
+	world: SharedWorld,
 ): 0 | 1 | 2 {
 	const { host, vector, maintenance } = facts;
 	const { reads, snapshots, probes, uptime, settings } = world;
@@ -181,7 +186,7 @@ function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }
 export const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
-function blockAfterFactsOf(facts: HostFacts, world: World): Pick<HeldHostFacts, 'dark'> {
+function blockAfterFactsOf(facts: HostFacts, world: SharedWorld): Pick<HeldHostFacts, 'dark'> {
 	const { host } = facts;
 	const end = blockAfterEnd(facts, world);
 	if (end === null) return {};
@@ -200,7 +205,7 @@ function blockAfterFactsOf(facts: HostFacts, world: World): Pick<HeldHostFacts, 
  */
 export function remedyFactsOf(
 	facts: HostFacts,
-	world: World,
+	world: SharedWorld,
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
 	// `only`: the host is partly reachable, and only these networks are affected.

@@ -16,7 +16,7 @@ import { reworded } from '../../messages/parts.ts';
 import type { Finding, GroupFacts } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Hold } from '../../model/hold.ts';
-import { rackNameOf, racksByName } from '../../model/racks.ts';
+import { rackNameOf } from '../../model/racks.ts';
 import { timers } from '../../model/timers.ts';
 import { isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
 import { problemKey } from './findings.ts';
@@ -152,9 +152,7 @@ export function lostNetworksOf(members: readonly Finding[], { hosts, world }: Pl
 
 /** Returns the racks of these hosts, if the names of all monitored hosts show racks. */
 function racksOf(members: Members, { world }: Plan): string[] {
-	const hubSnapshot = world.snapshots[world.settings.hub];
-	const { up, down, left, vanished, unknown } = hubSnapshot ?? {};
-	if (!racksByName(Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown }))) return [];
+	if (!world.shared.namesShowRacks()) return [];
 	const racks = [...new Set(members.map(({ host }) => rackNameOf(host ?? '')))];
 	// A name such as `gpu-7` shows a kind of host, and not its place.
 	return racks.every((rack) => /\d|rack/.test(rack)) ? racks : [];

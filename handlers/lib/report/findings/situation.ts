@@ -39,9 +39,21 @@ export function isDownOnlyInConsul(host: string, { hosts, world }: Plan): boolea
 	return !!facts && !facts.incident && heartbeatHold(facts, world) !== null;
 }
 
+/** Returns the hosts that could take VMs, if all of them are disabled in Nova. */
+function disabledTargets({ services, stored }: World): Pick<Situation, 'disabledHosts'> {
+	const [names, returnable]: [string[], string[]] = [[], []];
+	for (const [host, service] of services?.ok ? services.byHost : []) {
+		if (!service.isUp || stored.incidents[host]) continue;
+		if (service.isEnabled) return {};
+		names.push(host);
+		if (!disabledByOperator(service, stored.annotations.before[host]?.value)) returnable.push(host);
+	}
+	return names.length > 0 ? { disabledHosts: { names, returnable } } : {};
+}
+
 /** Returns the part of the situation that is the same for all hosts. */
 export function cloudSituation(plan: Plan): Situation {
-	const { settings, stored, services } = plan.world;
+	const { settings, stored } = plan.world;
 	const unfenced = Object.entries(stored.incidents).filter(
 		([host, { value }]) =>
 			value.state === 'notified' &&
@@ -49,18 +61,11 @@ export function cloudSituation(plan: Plan): Situation {
 			plan.hosts.get(host)?.verdict !== 'none' &&
 			!standingProof(value, isPartlyReachable(host, plan)),
 	);
-	const others = [...(services?.ok ? services.byHost : [])].filter(
-		([host, { isUp }]) => isUp && !stored.incidents[host],
-	);
-	const hasNoTarget = others.length > 0 && others.every(([, { isEnabled }]) => !isEnabled);
-	const returnable = (hasNoTarget ? others : []).flatMap(([host, service]) =>
-		disabledByOperator(service, stored.annotations.before[host]?.value) ? [] : host,
-	);
 	return {
 		powersOff: settings.fencing.mode === powerOffMode,
 		hasSharedDisks: settings.hasSharedDisks === true,
 		unfencedHosts: unfenced.map(([, { value }]) => value.name),
-		...(hasNoTarget && { disabledHosts: { names: others.map(([host]) => host), returnable } }),
+		...disabledTargets(plan.world),
 	};
 }
 

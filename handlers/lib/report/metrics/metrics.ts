@@ -86,7 +86,7 @@ function outageSamples(findings: readonly Finding[], plan: Plan): Sample[] {
 	return [...samples.values()];
 }
 
-function hostMetrics(plan: Plan): Metric[] {
+function hostMetrics(plan: Plan, allFindings: readonly Finding[]): Metric[] {
 	const { view, world } = plan;
 	const hostCounts = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
 		snapshotLists.map((state) => {
@@ -98,7 +98,7 @@ function hostMetrics(plan: Plan): Metric[] {
 		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
 		return closedGates.find((gate) => gates[gate].isIntentional) ?? closedGates.slice(0, 1);
 	});
-	const findings = decidePipelineFindings(plan).filter(isAboutUnrecoveredHost);
+	const findings = allFindings.filter(isAboutUnrecoveredHost);
 	const unrecovered = new Set(findings.flatMap(({ host, level }) => (level === 2 && host) || []));
 	const open = Object.entries(world.stored.incidents).map(([host, { value }]) => ({
 		host,
@@ -177,9 +177,13 @@ function totalMetrics({ stored }: World): Metric[] {
 }
 
 /** Returns all metrics of one cycle, except those about Masakari. */
-export const decideMetrics = (plan: Plan, version: string): Metric[] => [
+export const decideMetrics = (
+	plan: Plan,
+	version: string,
+	findings: readonly Finding[] = decidePipelineFindings(plan),
+): Metric[] => [
 	...controllerMetrics(plan, version),
-	...hostMetrics(plan),
+	...hostMetrics(plan, findings),
 	...totalMetrics(plan.world),
 ];
 

@@ -10,7 +10,7 @@ import { vectorsOf } from '../../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../../decide/plan.ts';
 import { reasonNotBlockable } from '../../decide/recovery/block-address.ts';
 import { asActingController, vectorAfterCrash, whatIf } from '../../decide/what-if.ts';
-import type { Finding } from '../../model/finding.ts';
+import type { Finding, Situation } from '../../model/finding.ts';
 import type { GateCode } from '../../model/hold.ts';
 import type { BmcFault } from '../../model/kv.ts';
 import { type PlanContext, type World, withoutFailures } from '../../model/world.ts';
@@ -18,7 +18,7 @@ import { bmcFaultFinding } from '../checks/fencing-check.ts';
 import { stuckLockFindings } from '../checks/pipeline-check.ts';
 import { finding } from '../findings/findings.ts';
 import { addressChangeFinding, remedyFactsOf } from '../findings/host-findings.ts';
-import { inSituation } from '../findings/situation.ts';
+import { cloudSituation, inSituation } from '../findings/situation.ts';
 
 /**
  * Why a host is unprotected, as the label of a metric. The last four apply to all hosts at once.
@@ -153,17 +153,17 @@ function noSpareReason(host: string, { masakari }: World): UnprotectedFinding | 
 }
 
 /** A host on which only a kernel answers has lost its VMs already, and is not being evacuated (I15). */
-function onlyKernelReason(host: string, plan: Plan): UnprotectedFinding | null {
+function onlyKernelReason(host: string, plan: Plan, cloud: Situation): UnprotectedFinding | null {
 	const { name = host, onlyKernelOn: networks = [] } = plan.hosts.get(host) ?? {};
 	if (networks.length === 0) return null;
 	return {
 		reason: 'dead',
-		...inSituation(finding('only-kernel-runs', 1, { name, networks }), plan),
+		...inSituation(finding('only-kernel-runs', 1, { name, networks }), plan, cloud),
 	};
 }
 
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
-function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
+function failedHostReason(host: string, plan: Plan, cloud: Situation): UnprotectedFinding | null {
 	const facts = plan.hosts.get(host);
 	if (facts?.verdict !== 'recovery' && !facts?.incident) return null;
 	const { name } = facts;
@@ -171,7 +171,7 @@ function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const gate = holds[0]?.gate;
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
 	const details = { ...remedyFactsOf(facts, plan.world), holds, dead: true };
-	return { reason: gate, ...inSituation(finding(`held-by-${gate}`, 1, details), plan) };
+	return { reason: gate, ...inSituation(finding(`held-by-${gate}`, 1, details), plan, cloud) };
 }
 
 /**
@@ -187,6 +187,7 @@ export function decideProtection(
 	const { world, view } = plan;
 	const { settings, snapshots } = world;
 	const cloudWide = cloudWideReason(world, faults, kvPrefix);
+	const cloud = cloudSituation(plan);
 	const context = withoutFailures(asActingController(world));
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	// A view's `networks` holds each network's read error, or null if it is readable.
@@ -196,10 +197,10 @@ export function decideProtection(
 	return new Map(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {
 			const unprotected =
-				failedHostReason(host, plan) ??
+				failedHostReason(host, plan, cloud) ??
 				cloudWide ??
 				runningHostReason(host, unreadable, context) ??
-				onlyKernelReason(host, plan) ??
+				onlyKernelReason(host, plan, cloud) ??
 				cephCapsReason(host, world) ??
 				noSpareReason(host, world);
 			return [host, unprotected];

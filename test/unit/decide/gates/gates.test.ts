@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '#core/decide/plan.ts';
 import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { whatIf } from '#core/decide/what-if.ts';
 import type { CommandRecord } from '#core/model/incident.ts';
 import { withoutFailures } from '#core/model/world.ts';
@@ -277,7 +278,7 @@ test('a host that is out of service and has lost storage is not offered return, 
 });
 test('a healthy host that is out of service is offered return', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
-	const context = withoutFailures(worldOf({ masakari }));
+	const context = withoutFailures(withSharedFacts(worldOf({ masakari })));
 	assert.deepEqual(whatIf('n1', { storage: 'down' }, context).holds, [
 		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: true },
 	]);

@@ -153,7 +153,7 @@ test('a malformed ledger holds hosts on its own controller (I8)', () => {
 test('a ledger that is full still fits into KV, and holds a host whose date it cannot keep', () => {
 	const many = withSameHealth(hostNames(4000, 'w'.repeat(30)), down);
 	const first = plan(worldOf({ hosts: many }));
-	const stored = changedLedger(first.ledger, first.world);
+	const stored = changedLedger(first.ledgerToStore, first.world);
 	assert.ok(JSON.stringify(stored).length < 512 * 1024);
 	// All others have their dates, so that no witness seems to fail with it.
 	const late = 'n'.repeat(200);

@@ -16,7 +16,7 @@ import {
 	withNewRound,
 	withRoundResult,
 } from '#core/decide/recovery/fencing.ts';
-import { withHostPower, withStormPowerReadings } from '#core/decide/recovery/power-loss.ts';
+import { withHostPower, withStormPowerReading } from '#core/decide/recovery/power-loss.ts';
 import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { Fencing, Incident } from '#core/model/incident.ts';
@@ -113,8 +113,8 @@ for (const [hostsOnDevice, readingSeconds, gap, goesOn] of [
 	test(`with ${hostsOnDevice} on a device and readings of ${readingSeconds} s, a series ${goesOn ? 'survives' : 'restarts after'} a gap of ${gap} s`, () => {
 		const { view, world } = planAfterGap(100, gap);
 		const times = { from: world.uptime, to: world.uptime + readingSeconds };
-		const off = new Map([['n1', { kind: 'off' } as const]]);
-		const { power } = withStormPowerReadings(view, off, times, hostsOnDevice).hosts.get('n1') ?? {};
+		const state = view.hosts.get('n1') ?? assert.fail();
+		const { power } = withStormPowerReading(state, { kind: 'off' }, times, hostsOnDevice);
 		assert.equal(power && power.firstAt < times.from, goesOn);
 	});
 }

@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { readBmcs } from '#core/act/read-power.ts';
 import type { PowerReading } from '#core/decide/recovery/fencing.ts';
+import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { systemClock } from '#core/io/clock.ts';
 import { type Outlet, powerControl } from '#core/io/fence/power-control.ts';
 import { reasons } from '#core/messages/reasons.ts';
@@ -212,7 +213,8 @@ test('a host is protected only once a controller has read all its outlets', () =
 		const value = { version: 1, read: { n1: read }, left: [] } as const;
 		const annotations = { ...world.stored.annotations, 'bmcs-read': { c1: { value, index: 1 } } };
 		const stored = { ...world.stored, annotations };
-		return decideProtection({ ...plan, world: { ...world, stored } }, []).get('n1')?.code;
+		return decideProtection({ ...plan, world: withSharedFacts({ ...world, stored }) }, []).get('n1')
+			?.code;
 	};
 	assert.deepEqual([reasonIf(false), reasonIf(true)], ['bmcs-unread', undefined]);
 });

@@ -1,0 +1,42 @@
+/** Derives from a world what the decisions about all its hosts share (`model/shared-facts.ts`). */
+
+import { racksByName } from '../model/racks.ts';
+import type { SharedWorld, World } from '../model/world.ts';
+import { stoppedNotificationsByHost } from './gates/masakari.ts';
+import { hostsCountedInRateLimit } from './gates/storm.ts';
+import { sharedAddresses } from './host/crash-kernel.ts';
+import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
+import { listedHashes } from './host/listed-by-nova.ts';
+import { foreignBmcOwners } from './host/vote.ts';
+import { unpairedNames } from './network/host-match.ts';
+import { hostsIn } from './network/snapshot.ts';
+import { silenceStarts, tooManyHostsDown } from './recovery/block-after.ts';
+import { recordedReturns } from './recovery/closing.ts';
+
+function once<T>(compute: () => T): () => T {
+	let result: { readonly value: T } | undefined;
+	return () => {
+		result ??= { value: compute() };
+		return result.value;
+	};
+}
+
+/** The facts are those of this very world. Call it again for a copy with other readings or records. */
+export function withSharedFacts(world: World): SharedWorld {
+	const { settings, stored, snapshots, services, masakari, self } = world;
+	const shared = {
+		nova: once(() => summarizeNova(services, world)),
+		controllersWithoutNova: once(() => controllersWithoutNova(world)),
+		listedHashes: once(() => listedHashes(stored)),
+		rateLimitedHosts: once(() => hostsCountedInRateLimit(world)),
+		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),
+		unpairedNames: once(() => unpairedNames(masakari?.ok ? masakari.hosts : new Map(), snapshots)),
+		foreignBmcOwners: once(() => foreignBmcOwners(stored, self)),
+		recordedReturns: once(() => recordedReturns(world)),
+		silenceStarts: once(() => silenceStarts(world)),
+		tooManyHostsDown: once(() => tooManyHostsDown(world)),
+		sharedAddresses: once(() => sharedAddresses(world)),
+		namesShowRacks: once(() => racksByName(hostsIn(snapshots[settings.hub])) !== null),
+	};
+	return { ...world, shared };
+}
