@@ -1,4 +1,20 @@
-/** Size limits for the files, lists and texts that operators write. All schemas share them. */
+/** Size limits that several layers share: of the cloud, and of what operators write. */
+
+// The cloud. `docs/limits.md` says what happens beyond each limit
+
+/** The largest supported cloud, in monitored hosts. */
+export const maxHosts = 5000;
+
+/** The size of one value in Consul's KV. */
+export const maxKvValueBytes = 512 * 1024;
+
+/**
+ * The probes of one observation, on all networks together. Each probe of a dead host takes an entry
+ * in the kernel's neighbour table, which has 1,024 by default.
+ */
+export const maxProbes = 400;
+
+// Files, lists and texts
 
 /**
  * The size of any file that an operator writes. The fencing file for 10,000 hosts has 1 to 2 MiB.

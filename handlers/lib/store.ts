@@ -9,6 +9,7 @@ import { changesBetweenViews } from './decide/changes.ts';
 import { controllersWithoutNova, heartbeatsKey } from './decide/host/heartbeats.ts';
 import { changedLedger } from './decide/host/ledger-sources.ts';
 import { listedKey, nextListedRecord } from './decide/host/listed-by-nova.ts';
+import { heartbeatsToStore } from './decide/host/stored-heartbeats.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { withLateOutcome } from './decide/recovery/closing.ts';
 import { addIncrements, type CounterIncrement, incrementsOf } from './decide/totals.ts';
@@ -313,9 +314,6 @@ export async function putAnnotation<Kind extends AnnotationKind>(
 	);
 }
 
-/** More are not stored. Without a record, a host counts as silent once Nova has it down. */
-const maxHostsWithHeartbeats = 100;
-
 /**
  * Stores the heartbeats that an observation has tracked, if they have changed. They are dropped if
  * another process has stored its own meanwhile, because that reading may be the later one.
@@ -325,8 +323,7 @@ export async function putHeartbeats(
 	{ stored, services, heartbeats }: Pick<World, 'stored' | 'services' | 'heartbeats'>,
 ): Promise<void> {
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value;
-	const kept = [...heartbeats].slice(0, maxHostsWithHeartbeats);
-	const hosts = Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)));
+	const hosts = Object.fromEntries(heartbeatsToStore({ stored, heartbeats }));
 	const away_for = controllersWithoutNova({ ...context, stored, services });
 	const isKvLost = last === undefined && context.novaRecord.exists();
 	const kv_lost_at = isKvLost ? context.clock.now() : last?.kv_lost_at;

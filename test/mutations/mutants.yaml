@@ -402,7 +402,7 @@
 
 - name: unprobed-is-down
   breaks: "A host that cannot be probed counts as down."
-  find: "if (probes[network]?.get(host) === 'none') return 'unknown';"
+  find: "if (isUnprobed(probes[network]?.get(host))) return 'unknown';"
   replace: ""
   test: "a host whose storage is down is not failed if the probe result is none"
   attack:
@@ -411,8 +411,8 @@
 
 - name: planned-work-first
   breaks: "Hosts in maintenance use up the limit that failed hosts need."
-  find: "Number(isPlannedOutage(a)) - Number(isPlannedOutage(b))"
-  replace: "Number(isPlannedOutage(b)) - Number(isPlannedOutage(a))"
+  find: "[hosts.filter((facts) => !canWait(facts)), hosts.filter(canWait)]"
+  replace: "[hosts.filter(canWait), hosts.filter((facts) => !canWait(facts))]"
   test: "a thousand hosts in maintenance do not crowd a failed host out of the view"
 
 - name: recover-outlives-its-outage
@@ -546,10 +546,28 @@
   test: "storage is down for a host that passes a check only in a catalog where it is down"
 
 - name: late-probe-not-correlated
-  breaks: "A host behind a large switch that is first probed after the repair counts as a single failure."
-  find: "exceedsProbeLimit(network, world);"
-  replace: "(network === '' && exceedsProbeLimit(network, world));"
-  test: "a host that is probed only once its neighbours are back does not count as a single failure (I6)"
+  breaks: "A host that could not be probed until its switch was repaired counts as a single failure."
+  find: "hasUnsentProbes(network, world);"
+  replace: "(network === '' && hasUnsentProbes(network, world));"
+  test: "a host that could not be probed for minutes does not count as a single failure (I6)"
+
+- name: skipped-host-undated
+  breaks: "Hosts beyond the limit of probes are no witnesses of their storm."
+  find: "isSkipped ? evaluateHost(host, withoutProbes) : evaluated"
+  replace: "isSkipped && !withoutProbes ? evaluateHost(host, withoutProbes) : evaluated"
+  test: "hosts that are not probed count towards their storm (I6)"
+
+- name: skipped-host-recovered
+  breaks: "An operator's recover has a host reported that was never probed."
+  find: "if (isProbeSkipped(host, world)) continue;"
+  replace: ""
+  test: "a host that is not probed is not reported, even after recover (I1)"
+
+- name: oldest-failure-first
+  breaks: "Old failures use up the probes, and a new one is never reported."
+  find: "b.index - a.index"
+  replace: "a.index - b.index"
+  test: "a crash is reported in time beside 150 hosts that were retired"
 
 - name: late-port-not-correlated
   breaks: "A port that is late after the repair of a whole network counts as a single failure."

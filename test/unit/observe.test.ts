@@ -89,14 +89,14 @@ test('a failed host is probed, and so are two healthy hosts on each network', as
 	assert.equal(addresses.filter((address) => address === 'n1').length, 1);
 	assert.equal(world.probes['storage']?.get('n1'), 'silent');
 });
-test('if thousands of hosts fail at once at most 400 are probed, and the others get no result', async () => {
+test('if thousands of hosts fail at once at most 400 are probed, and the others are skipped', async () => {
 	const names = hostNames(2000, 'm');
 	const sandbox = createSandbox({ ...healthyHosts, ...withSameHealth(names, 'up/up/down') });
 	await runOneCycle(sandbox);
 	const { world, addresses } = await observeOnce(sandbox);
 	assert.ok(addresses.length <= 400, `${addresses.length} probes`);
 	const { storage } = world.probes;
-	assert.deepEqual([storage?.get('m001'), storage?.get('m900')], ['silent', 'none']);
+	assert.deepEqual([storage?.get('m001'), storage?.get('m900')], ['silent', 'skipped']);
 });
 test('a host that gossip reports at a new address is probed at its old one for five minutes', async () => {
 	const sandbox = createSandbox(healthyHosts);

@@ -14,6 +14,7 @@ import { journalTexts } from '../messages/journal.ts';
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses } from '../model/incident.ts';
 import type { ComputeService } from '../model/openstack.ts';
+import { rotatedIfOver } from '../model/selection.ts';
 import type { Settings } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import type { Stored, World } from '../model/world.ts';
@@ -22,7 +23,7 @@ import { deleteAnnotation, putAnnotation } from '../store.ts';
 
 type Observed = Pick<World, 'stored' | 'services' | 'heartbeats' | 'masakari' | 'now'>;
 
-/** The evacuations of at most this many hosts are read in one run. */
+/** The evacuations of at most this many hosts are read in one run. Later runs take the others. */
 const maxQueriedHosts = 16;
 
 /** Any other incident knows of no evacuation, although one may have been started all the same. */
@@ -116,11 +117,12 @@ export async function findOldCopies(observed: Observed, context: Context): Promi
 	const suspects = servicesOf(services).filter(([host, service]) =>
 		mayRunOldCopies(host, service, observed, context.settings),
 	);
+	const suspected = new Set(suspects.map(([host]) => host));
 	const cleared = Object.keys(stored.annotations['old-copies']).filter(
-		(host) => notifiedIncident(host, stored) || !suspects.some(([other]) => other === host),
+		(host) => notifiedIncident(host, stored) || !suspected.has(host),
 	);
 	await Promise.all([
-		...suspects
+		...rotatedIfOver(maxQueriedHosts, suspects, context.clock.random)
 			.slice(0, maxQueriedHosts)
 			.map(([host, service]) => checkSuspect(host, service, observed, context)),
 		...cleared.map((host) => setAlarm(host, null, observed, context)),

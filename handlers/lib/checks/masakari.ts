@@ -37,9 +37,9 @@ type CheckConfig = Pick<Config, 'kvPrefix' | 'autoReturnToService'>;
 /** Reads from Masakari the status of each notification that KV records as accepted, by host. */
 async function readNotificationStatuses(
 	stored: Stored,
-	{ masakari }: Context,
+	{ masakari, clock }: Context,
 ): Promise<Map<string, NotificationLookUp>> {
-	const requests = incidentsToLookUp(stored).map(
+	const requests = incidentsToLookUp(stored, clock.random).map(
 		async ([host, { uuid }]): Promise<[string, NotificationLookUp]> => {
 			return [host, uuid ? await masakari.readNotificationStatus(uuid) : { ok: false, gone: true }];
 		},

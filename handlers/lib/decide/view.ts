@@ -20,8 +20,8 @@ const maxBytes = 480 * 1024;
 const fewStates = 10;
 
 /**
- * Returns as many states as fit into one KV value, the most important first. If some do not fit,
- * the storm gate holds all hosts anyway, so no recovery is missed.
+ * Returns as many states as fit into one KV value: those of recoveries, then those of failed hosts,
+ * then the others. Each kind keeps the order of `states`, which has the newest failures in front.
  */
 export function statesThatFit(
 	states: ReadonlyMap<string, HostState>,

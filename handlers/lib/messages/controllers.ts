@@ -1,7 +1,7 @@
 /** Message templates for findings about controllers, their Consul agents and KV. */
 
 import { maxExpandedNames } from '../limits.ts';
-import type { ControllerFindingFacts, EntryFault, Parts } from '../model/finding.ts';
+import type { ControllerFindingFacts, CycleLimit, EntryFault, Parts } from '../model/finding.ts';
 import { lineOf, onlyIf, run, type Templates } from './parts.ts';
 import {
 	capitalize,
@@ -76,6 +76,27 @@ export function controllersBackMessage(code: ClearedCode): Message & { parts: Pa
 	};
 	return { fix: null, text: lineOf(parts), parts };
 }
+
+/** For each limit: what the hosts beyond it lack, and what follows from that. */
+const limitTexts: Readonly<Record<CycleLimit, readonly [lack: string, outlook: string]>> = {
+	probes: ['no probe', 'They are not evacuated until fewer are down. New failures come first.'],
+	states: [
+		'no stored state',
+		'They are not evacuated until fewer are down. New failures come first.',
+	],
+	ledger: [
+		'no date of failure',
+		'Every host that fails is held, as in a storm, until fewer are down.',
+	],
+	heartbeats: [
+		'no heartbeat record',
+		'Their heartbeats in Nova go unnoticed. New failures come first.',
+	],
+	'vm-disks': [
+		'no check of disks',
+		'They are not evacuated until fewer wait. New failures come first.',
+	],
+};
 
 /** By finding code. */
 export const controllerMessages: Templates<ControllerFindingFacts> = {
@@ -187,6 +208,17 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		summary: 'This controller cannot write its metrics',
 		outlook: 'Evacuations go on, but Prometheus gets no current values.',
 		next: 'let the user consul write to metrics_dir.',
+	}),
+	'limit-reached': ({ limit, count }) => ({
+		summary: `Too many hosts are down: ${limitTexts[limit][0]} for ${countText(count, 'host')}`,
+		evidence: `Limit: ${limit}`,
+		outlook: limitTexts[limit][1],
+		next: 'repair the common cause, and forget retired hosts.',
+	}),
+	'cloud-near-limit': ({ hosts, supported }) => ({
+		summary: `This cloud has ${hosts} hosts, and ${supported} are supported`,
+		outlook: 'Beyond that, cycles are slower, and values may not fit into Consul.',
+		next: 'forget retired hosts, or give part of the cloud its own controllers.',
 	}),
 	'ca-ends': ({ network, days }) => ({
 		summary: `The CA certificate of the ${network} network ${expiryText(days)}`,

@@ -221,6 +221,10 @@ export interface ControllerFindingFacts {
 	'check-failed': { check: string };
 	'check-late': { check: string };
 	'no-metrics': { error: string };
+	/** The cycle has left out `count` hosts, because of this limit. */
+	'limit-reached': { limit: CycleLimit; count: number };
+	/** `supported` is the number of hosts that are supported, with names of this length. */
+	'cloud-near-limit': { hosts: number; supported: number };
 	'ca-ends': { network: string; days: number };
 	'certificate-ends': { network: string; days: number };
 	'certificate-unreadable': { network: string; error: string };
@@ -286,6 +290,9 @@ export interface OpenStackFindingFacts {
 	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
 	'vms-unlisted': { of: string; error: string };
 }
+
+/** What a cycle has for only a limited number of hosts. `docs/limits.md` has the numbers. */
+export type CycleLimit = 'probes' | 'states' | 'ledger' | 'heartbeats' | 'vm-disks';
 
 /** Why an entry of `hosts.include` or `hosts.exclude` can match no host. */
 export type EntryFault =

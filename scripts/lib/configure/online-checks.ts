@@ -37,6 +37,7 @@ import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masa
 import { unreadableKeyFindings } from '#core/report/checks/pipeline-check.ts';
 import { otherMonitorFindings, unmonitoredFindings } from '#core/report/findings/coverage.ts';
 import { finding } from '#core/report/findings/findings.ts';
+import { cloudSizeFindings } from '#core/report/findings/limit-findings.ts';
 import { decideProtection } from '#core/report/status/protection.ts';
 import type { Run } from '#core/run.ts';
 import { parseAdvertisedAddress } from '#core/schema/answers/consul-answers.ts';
@@ -299,6 +300,7 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 		checkControllerName(inspections),
 		checkAgentNetworks(reads, config.settings.networks),
 		resultWithFindings(...findBadHostEntries(config.settings.hosts, known, nova.services)),
+		resultWithFindings(...cloudSizeFindings([...known])),
 		...otherResults,
 	];
 	return {

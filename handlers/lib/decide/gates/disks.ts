@@ -6,10 +6,10 @@
 
 import type { Cause } from '../../model/hold.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { isHeldByStormGates } from '../host/state.ts';
+import { graceStartOf, isHeldByStormGates } from '../host/state.ts';
 
 /** Nova is queried for at most this many hosts per cycle. The others are held until fewer wait. */
-const maxQueriedHosts = 16;
+export const maxQueriedHosts = 16;
 
 /**
  * Returns the host's name in Nova, which is the same as in Masakari. Undefined if Masakari has not
@@ -19,14 +19,18 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
 	masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
 
 /**
- * Returns the failed hosts whose VMs must be read from Nova. Hosts in a storm or in maintenance
- * come last, because they are held anyway.
+ * Returns the failed hosts whose VMs must be read from Nova. If they are too many, the newest failures
+ * are taken. Hosts in a storm or in maintenance come last, because they are held anyway.
  */
 export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
 	const rank = ({ last, maintenance }: HostFacts) =>
 		maintenance || isHeldByStormGates(last) ? 1 : 0;
-	return [...hosts.values()]
-		.filter(({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified')
+	const failedAt = ({ last }: HostFacts) => graceStartOf(last) ?? Number.MAX_SAFE_INTEGER;
+	const failed = [...hosts.values()].filter(
+		({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified',
+	);
+	if (failed.length > maxQueriedHosts) failed.sort((a, b) => failedAt(b) - failedAt(a));
+	return failed
 		.sort((a, b) => rank(a) - rank(b))
 		.slice(0, maxQueriedHosts)
 		.map(({ host }) => host);

@@ -24,7 +24,7 @@ import type { PlanContext } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { sinceBoot } from '../host/ledger-sources.ts';
 import { hasCatalogOutageOn } from '../host/outage.ts';
-import { isPlannedOutage } from '../host/probes.ts';
+import { isPlannedOutage, isProbeSkipped } from '../host/probes.ts';
 import { hasLiveAgentWithoutReachChecks } from '../host/reach-checks.ts';
 import { hasLongRunWithoutNetwork, isLastKnownFailed, phaseOf } from '../host/state.ts';
 
@@ -174,7 +174,8 @@ function hasHeldLongEnough(
 
 /** Whether some network has had the host up through all of its recent failures. */
 function stayedUpOnSomeNetwork(host: string, { lost }: LedgerEntry, context: PlanContext): boolean {
-	if (phaseOf(context.states.get(host)) === 'unknown') return false;
+	const isUndecided = phaseOf(context.states.get(host)) === 'unknown';
+	if (isUndecided && !isProbeSkipped(host, context)) return false;
 	return Object.entries(context.reads).some(([network, read]) => {
 		const wasLost = lost[network] !== undefined;
 		return !wasLost && read.ok && read.nodes.get(host)?.health === 'up';

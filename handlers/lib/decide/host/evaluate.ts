@@ -9,12 +9,11 @@
 import { type Health, isUpNowhere } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
-import { type HostFacts, isInForce, type World } from '../../model/world.ts';
+import { type HostFacts, isInForce, isUnprobed, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges, isAddressTaken } from './address.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { hasLongBeenOff, unexpiredPowerSeries } from './power.ts';
-import { isPlannedOutage } from './probes.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import { withSignsOfLife } from './signs-of-life.ts';
 import {
@@ -25,18 +24,15 @@ import {
 	lastState,
 	liveViews,
 } from './state.ts';
+import { mostUrgentFirst } from './urgency.ts';
 
 /** A host with what KV holds about it: its open incident and this controller's last state. */
 type StoredHost = Pick<HostFacts, 'host' | 'incident' | 'last'>;
 
-/**
- * Evaluates every host that may not be healthy. Planned outages come last, because the numbers of
- * probes and of stored states are limited.
- */
+/** Evaluates every host that may not be healthy, in the order in which all limits serve them. */
 export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
 	const evaluated = [...hostsToEvaluate(world)].map((host) => evaluateHost(host, world));
-	evaluated.sort((a, b) => Number(isPlannedOutage(a)) - Number(isPlannedOutage(b)));
-	return new Map(evaluated.map((facts) => [facts.host, facts]));
+	return new Map(mostUrgentFirst(evaluated, world).map((facts) => [facts.host, facts]));
 }
 
 /**
@@ -118,9 +114,8 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	if (snapshot?.left[host] !== undefined) {
 		return hasLongRunWithoutNetwork(last, network, uptime) ? 'unknown' : 'left';
 	}
-	// The result `none` means that a probe was due, but no valid one was possible (I5). A host for
-	// which no probe was due has no result, and can be down.
-	if (probes[network]?.get(host) === 'none') return 'unknown';
+	// A host for which no probe was due has no result, and can be down (I5).
+	if (isUnprobed(probes[network]?.get(host))) return 'unknown';
 	if (node?.health === 'down') return 'down';
 
 	const isMissingFromCatalog =

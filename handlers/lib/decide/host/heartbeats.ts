@@ -72,6 +72,10 @@ export const hasWitnesses = (host: string, { heartbeats }: Tracked): boolean =>
 export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 	received > 0 && missed === 0;
 
+/** Whether the host has missed all heartbeats that are counted, and Nova has given it up. */
+export const isLongSilent = ({ received, missed }: Heartbeats): boolean =>
+	received === 0 && missed >= maxMissed;
+
 /** Whether Nova gives the host VMs: it is enabled, and has sent a heartbeat. */
 export const isInServiceInNova = (host: string, world: Tracked): boolean =>
 	hasRecentHeartbeat(host, world) &&

@@ -28,16 +28,22 @@ import { hasRecentHeartbeat, shouldBeSilent } from './heartbeats.ts';
 import { dateFromIncident, datesFromPeers, lastLedger } from './ledger-sources.ts';
 import { isOutOfService } from './out-of-service.ts';
 import { isNewOutage, markAllRegained, outageIndexes, withMissingIndexesMarked } from './outage.ts';
-import { provesAlive } from './probes.ts';
+import { isProbeSkipped, provesAlive } from './probes.ts';
 import { isShutdownMaintenance } from './shutdown.ts';
+import { mayLackHeartbeatRecord } from './stored-heartbeats.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
 /** `hosts` are those that the plan has evaluated. The entries keep their order, the oldest first. */
 export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World): Ledger {
 	const last = lastLedger(world);
+	const withoutProbes = { ...world, probes: {} };
 	const ledger = new Map<string, LedgerEntry>();
 	for (const host of new Set([...last.keys(), ...hosts.keys()])) {
-		const facts = hosts.get(host) ?? evaluateHost(host, world);
+		const evaluated = hosts.get(host) ?? evaluateHost(host, world);
+		// Consul alone dates a host that was not probed. It would otherwise be no witness of its storm,
+		// and seem to fail alone once the others are back and it gets a probe.
+		const isSkipped = evaluated.verdict === 'undecided' && isProbeSkipped(host, world);
+		const facts = isSkipped ? evaluateHost(host, withoutProbes) : evaluated;
 		if (isForgotten(facts, world)) continue;
 		const entry = nextEntry(withoutExpired(last.get(host) ?? emptyEntry, world), facts, world);
 		if (entry.outages.length > 0) ledger.set(host, entry);
@@ -151,8 +157,10 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 	const isNew =
 		currentOutagesOf(last).length === 0 || isNewOutage(facts, indexes, last.lost, world);
 	const kind = kindOfOutage(facts, world);
-	const hasHeartbeats =
-		(last.has_heartbeats || shouldBeSilent(facts, world)) && hasRecentHeartbeat(facts.host, world);
+	const hasHeartbeats = mayLackHeartbeatRecord(facts.host, world)
+		? last.has_heartbeats
+		: (last.has_heartbeats || shouldBeSilent(facts, world)) &&
+			hasRecentHeartbeat(facts.host, world);
 	// The host has run for as long as it sent heartbeats, so it fails once more when they end.
 	const hasFallenSilent = last.has_heartbeats && !hasHeartbeats;
 	const outages = isNew

@@ -48,14 +48,17 @@ function withGap(gaps: readonly ObservationGap[], added: ObservationGap | null) 
 }
 
 /**
- * Whether more hosts have failed than can be probed. The rest get the probe result `none`, and
- * count as down only once others are back.
+ * Whether this controller has failed to send probes, as for lack of file descriptors. The limit of
+ * probes is no gap: the ledger dates the hosts that it skips.
  */
-function exceedsProbeLimit(network: string, world: World): boolean {
-	return [...(world.probes[network] ?? [])].some(([host, probe]) => {
-		if (probe !== 'none' || probeAddress(host, network, world) === null) return false;
-		return !isPlannedOutage(evaluateHost(host, world));
-	});
+function hasUnsentProbes(network: string, world: World): boolean {
+	for (const [host, probe] of world.probes[network] ?? []) {
+		// All later hosts are skipped too.
+		if (probe === 'skipped') break;
+		if (probe !== 'none' || probeAddress(host, network, world) === null) continue;
+		if (!isPlannedOutage(evaluateHost(host, world))) return true;
+	}
+	return false;
 }
 
 /** Returns the network's gaps that ended within `timers.stormCooldown`, and its current one. */
@@ -66,7 +69,7 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 		({ began, ended }) => (ended ?? began) <= uptime,
 	);
 	const known = withGap(stored, gapWithoutCycles(world));
-	const isUnobservable = !reads[network]?.ok || exceedsProbeLimit(network, world);
+	const isUnobservable = !reads[network]?.ok || hasUnsentProbes(network, world);
 	const gaps = isUnobservable
 		? withGap(known, { began: Math.floor(uptime), ended: null })
 		: known.map(({ began, ended }) => ({ began, ended: ended ?? uptime }));

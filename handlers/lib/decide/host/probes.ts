@@ -34,8 +34,8 @@ export const isPlannedOutage = ({ maintenance, left }: HostFacts): boolean =>
 	maintenance !== null || left.length > 0;
 
 /**
- * Returns the hosts to probe on each network, most important first, because the number of probes
- * is limited. Unreachable hosts lead, so that a large switch failure cannot hide a crash.
+ * Returns the hosts to probe on each network. The number of probes is limited, so the reference hosts
+ * lead: without their answers a controller takes itself for isolated. The others keep their order.
  */
 export function hostsToProbe(
 	world: World,
@@ -45,18 +45,16 @@ export function hostsToProbe(
 	const candidates = [...hosts.values()].filter(
 		(facts) => facts.host !== world.self && needsProbe(facts, world),
 	);
-	const namesOf = (list: readonly HostFacts[]) => list.map(({ host }) => host);
 	const entries = Object.entries(world.reads).map(([network, reading]) => {
-		const notUp = candidates.filter(({ vector }) => vector[network] !== 'up');
-		const unplanned = notUp.filter((facts) => !isPlannedOutage(facts));
-		const unreachable = namesOf(unplanned.filter(({ vector }) => isUpNowhere(vector)));
-		const partlyReachable = namesOf(unplanned.filter(({ vector }) => !isUpNowhere(vector)));
-		const planned = namesOf(notUp.filter(isPlannedOutage));
-		const references = referenceHosts(reading, world);
-		return [network, [...unreachable, ...references, ...partlyReachable, ...planned]] as const;
+		const notUp = candidates.flatMap(({ host, vector }) => (vector[network] === 'up' ? [] : host));
+		return [network, [...new Set([...referenceHosts(reading, world), ...notUp])]] as const;
 	});
 	return Object.fromEntries(entries);
 }
+
+/** Whether the limit of probes has left the host out on any network. */
+export const isProbeSkipped = (host: string, { probes }: Pick<World, 'probes'>): boolean =>
+	Object.values(probes).some((results) => results.get(host) === 'skipped');
 
 function needsProbe({ host, verdict, vector, incident }: HostFacts, world: World): boolean {
 	if (awaitsNotification(world, host)) return true;

@@ -23,6 +23,8 @@ export interface ConsulCall {
 	/** Statuses besides 200 that are not errors, e.g. 404 for a missing key. */
 	readonly acceptedStatuses?: readonly number[];
 	readonly timeoutMs?: number;
+	/** The largest response that is accepted, if that is not the default of `http.ts`. */
+	readonly maxBytes?: number;
 	/** Aborts only this call. */
 	readonly signal?: AbortSignal;
 }
@@ -106,6 +108,7 @@ export function openConsul(address: ConsulAddress, signal: AbortSignal): Consul 
 			acceptedStatuses = [],
 			timeoutMs: callTimeoutMs = timeoutMs,
 			signal: callSignal,
+			maxBytes,
 		}) => {
 			const where = `${address.httpAddr}${path.split('?')[0]}`;
 			let response: HttpResponse;
@@ -119,6 +122,7 @@ export function openConsul(address: ConsulAddress, signal: AbortSignal): Consul 
 					socketPath,
 					connectTimeoutMs: Math.min(timeoutMs, callTimeoutMs),
 					timeoutMs: callTimeoutMs,
+					maxBytes,
 					...(body !== undefined && { body }),
 				});
 			} catch (error) {

@@ -104,6 +104,9 @@ async function createSessionWithAllowedTtl(
 	}
 }
 
+/** Each failed host adds the list of its VMs, and a controller that cannot read KV does nothing. */
+const maxStoreBytes = 128 * 1024 * 1024;
+
 /** Returns a client for the hub's KV below `prefix`, through one agent. */
 export function openKv(consul: Consul, prefix: string): Kv {
 	const fullKey = (key: string) => `${prefix}/${key}`;
@@ -140,6 +143,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			const { response, json } = await call({
 				method: 'GET',
 				path: kvPath('', '?recurse&consistent'),
+				maxBytes: maxStoreBytes,
 			});
 			return { entries: entriesOf(json()), index: consulIndexOf(response) };
 		},

@@ -4,7 +4,9 @@
 
 import { hostMatcher } from '../../decide/network/host-match.ts';
 import type { EnabledFencing, PowerReading } from '../../decide/recovery/fencing.ts';
+import { maxKvValueBytes } from '../../limits.ts';
 import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
 import type { BmcProgress } from '../../model/annotations.ts';
 import type { Finding, Level } from '../../model/finding.ts';
 import type { Vector } from '../../model/health.ts';
@@ -132,6 +134,17 @@ export function findBmcFaults(
 	return faults;
 }
 
+/** Shortens the errors if thousands of BMCs fail, so that no host is left out for lack of space. */
+function withErrorsThatFit(faults: readonly (readonly [string, BmcFault])[]) {
+	if (Buffer.byteLength(JSON.stringify(faults)) <= maxKvValueBytes) return faults;
+	// The margin is for JSON's syntax, and for characters that take several bytes.
+	const share = Math.floor((0.8 * maxKvValueBytes) / faults.length);
+	return faults.map(([host, fault]): [string, BmcFault] => {
+		if (fault.kind !== 'unusable') return [host, fault];
+		return [host, { ...fault, error: shorten(fault.error, Math.max(2, share - host.length)) }];
+	});
+}
+
 /**
  * Merges the faults of this run into the stored ones. A BMC that was not polled keeps its stored
  * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
@@ -152,7 +165,7 @@ export function mergeBmcFaults(
 	});
 	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
 	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
-	const after: BmcFaults = { faults: Object.fromEntries(sorted) };
+	const after: BmcFaults = { faults: Object.fromEntries(withErrorsThatFit(sorted)) };
 	return before && JSON.stringify(before) === JSON.stringify(after) ? before : after;
 }
 

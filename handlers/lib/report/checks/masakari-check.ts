@@ -22,6 +22,7 @@ import type {
 	NotificationRow,
 	SegmentHost,
 } from '../../model/openstack.ts';
+import { rotatedIfOver } from '../../model/selection.ts';
 import {
 	isClockOffsetAllowed,
 	isInForce,
@@ -75,19 +76,23 @@ export const withPauseApplied = (findings: readonly Finding[], cloud: ObservedCl
 			: found,
 	);
 
-/** At most this many notifications are looked up in one run. A larger outage is obvious anyway. */
+/** At most this many notifications are looked up in one run. Later runs take the others. */
 const maxLookUps = 30;
 
 /**
- * Returns the first `maxLookUps` open incidents whose notification, according to KV, Masakari has
+ * Returns up to `maxLookUps` open incidents whose notification, according to KV, Masakari has
  * accepted, each with its host.
  */
-export function incidentsToLookUp({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
+export function incidentsToLookUp(
+	{ incidents }: Pick<Stored, 'incidents'>,
+	random = () => 0,
+): [string, Incident][] {
 	const open = Object.entries(incidents).map(([host, { value }]): [string, Incident] => [
 		host,
 		value,
 	]);
-	return open.filter(([, { state }]) => state === 'notified').slice(0, maxLookUps);
+	const notified = open.filter(([, { state }]) => state === 'notified');
+	return rotatedIfOver(maxLookUps, notified, random).slice(0, maxLookUps);
 }
 
 /**

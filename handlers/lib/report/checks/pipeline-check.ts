@@ -29,6 +29,7 @@ import {
 	oldCopyFindings,
 	recoveryFinding,
 } from '../findings/incident-findings.ts';
+import { limitFindings } from '../findings/limit-findings.ts';
 import { cloudSituation, inSituation } from '../findings/situation.ts';
 import { vmFindings } from '../findings/vm-findings.ts';
 
@@ -150,6 +151,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...controllerFindings(plan, kvPrefix),
 		...hostEntryFindings(world),
 		...stuckLockFindings(world, kvPrefix),
+		...limitFindings(plan),
 		...rewrittenHealthCheckFindings(plan, kvPrefix),
 		...earlyReturnFindings(plan),
 		...oldCopyFindings(world),

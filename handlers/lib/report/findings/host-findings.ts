@@ -42,6 +42,7 @@ import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import {
 	type HostFacts,
+	isUnprobed,
 	pausesInForce,
 	type SharedWorld,
 	type World,
@@ -139,8 +140,7 @@ function undecidedHostLevel(
 	const { reads, snapshots, probes, uptime, settings } = world;
 	// Restarted Consul servers forget a host that is powered off for a repair.
 	if (maintenance) return 1;
-	// The probe result `none` means that no valid probe was possible.
-	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
+	if (Object.values(probes).some((byHost) => isUnprobed(byHost.get(host)))) return 2;
 	const isPaused = pausesInForce(world).length > 0;
 	if (hostState && isLastKnownFailed(hostState)) {
 		// Its holds are the last known, and the operator's may have ended since.
@@ -178,7 +178,7 @@ const isFailedForPeer = (host: string, world: World): boolean =>
 /** Whether the host is up somewhere, and only the probes are missing to have it down elsewhere. */
 function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }: World): boolean {
 	const isUnprobedOn = (network: string) =>
-		snapshots[network]?.down[host] !== undefined && probes[network]?.get(host) === 'none';
+		snapshots[network]?.down[host] !== undefined && isUnprobed(probes[network]?.get(host));
 	const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 	return !isUpNowhere(vector) && unknown.length > 0 && unknown.every(isUnprobedOn);
 }

@@ -8,6 +8,7 @@
  */
 
 import { mayOmitFlappingHosts } from '../../decide/host/flapping.ts';
+import { isProbeSkipped } from '../../decide/host/probes.ts';
 import { graceStartOf } from '../../decide/host/state.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { sameFindingWording, stormWording } from '../../messages/groups.ts';
@@ -16,6 +17,7 @@ import { reworded } from '../../messages/parts.ts';
 import type { Finding, GroupFacts } from '../../model/finding.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Hold } from '../../model/hold.ts';
+import { currentOutagesOf } from '../../model/ledger.ts';
 import { rackNameOf } from '../../model/racks.ts';
 import { timers } from '../../model/timers.ts';
 import { isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
@@ -64,10 +66,13 @@ function causeOf(found: Finding, plan: Plan): string | null {
  * Returns when the host failed, in seconds: wall time for findings about VMs, and otherwise since boot.
  * So only the times of findings with the same cause can be compared.
  */
-function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): number | null {
+function failureTimeOf({ code, host, why: facts }: Finding, plan: Plan): number | null {
+	const { view, ledger, world } = plan;
 	if (code === 'vms-stopped' || code === 'vms-down') return (facts.since ?? 0) / 1000;
 	const state = view.hosts.get(host ?? '');
-	// An unprobed host has no usable failure time: it counts as failed only once it is probed.
+	// The state of an unprobed host does not show when it has failed.
+	if (host !== null && isProbeSkipped(host, world))
+		return currentOutagesOf(ledger.get(host))[0]?.start ?? null;
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
 	if (code === 'host-cut-off' && facts.unreadable) return null;
 	return state?.undecidedSince ?? graceStartOf(state);

@@ -55,6 +55,7 @@ function hostsOf({ code, host, why: facts }: Finding): string[] {
 const alreadyReportedReasons: readonly UnprotectedFinding['reason'][] = [
 	'paused',
 	'unreadable',
+	'limit',
 	'lock',
 	'notifiers',
 	'networks',

@@ -4,6 +4,7 @@
  */
 
 import { addressChanges } from '../../decide/host/address.ts';
+import { isProbeSkipped } from '../../decide/host/probes.ts';
 import { liveViews } from '../../decide/host/state.ts';
 import { otherViews } from '../../decide/host/vote.ts';
 import { vectorsOf } from '../../decide/network/snapshot.ts';
@@ -17,11 +18,16 @@ import { type PlanContext, type World, withoutFailures } from '../../model/world
 import { bmcFaultFinding } from '../checks/fencing-check.ts';
 import { stuckLockFindings } from '../checks/pipeline-check.ts';
 import { finding } from '../findings/findings.ts';
-import { addressChangeFinding, remedyFactsOf } from '../findings/host-findings.ts';
+import {
+	addressChangeFinding,
+	affectedNetworksOf,
+	remedyFactsOf,
+} from '../findings/host-findings.ts';
+import { limitFindings } from '../findings/limit-findings.ts';
 import { cloudSituation, inSituation } from '../findings/situation.ts';
 
 /**
- * Why a host is unprotected, as the label of a metric. The last four apply to all hosts at once.
+ * Why a host is unprotected, as the label of a metric. The last five apply to all hosts at once.
  */
 type Reason =
 	| GateCode
@@ -32,6 +38,7 @@ type Reason =
 	| 'bmc'
 	| 'ceph'
 	| 'controllers'
+	| 'limit'
 	| 'lock'
 	| 'notifiers'
 	| 'networks';
@@ -43,16 +50,19 @@ export type UnprotectedFinding = Finding & { readonly reason: Reason };
  * controller from notifying Masakari.
  */
 function cloudWideReason(
-	world: World,
+	plan: Plan,
 	faults: readonly Finding[],
 	kvPrefix: string,
 ): UnprotectedFinding | null {
+	const { world } = plan;
 	const { stored } = world;
 	if (liveViews(world).length === 0) {
 		return { reason: 'controllers', ...finding('no-controller-works', 1, {}) };
 	}
 	const [stuck] = stuckLockFindings(world, kvPrefix);
 	if (stuck) return { reason: 'lock', ...stuck };
+	const fullLedger = limitFindings(plan).find(({ why }) => why.limit === 'ledger');
+	if (fullLedger) return { reason: 'limit', ...fullLedger };
 	const peerFaults = otherViews(world).map(
 		([name]) => stored.notifyFaults[name]?.value.faults ?? [],
 	);
@@ -174,6 +184,18 @@ function failedHostReason(host: string, plan: Plan, cloud: Situation): Unprotect
 	return { reason: gate, ...inSituation(finding(`held-by-${gate}`, 1, details), plan, cloud) };
 }
 
+/** A host that Consul has lost, and that the limit of probes has left out, is not known to run. */
+function unprobedHostReason(host: string, { hosts, world }: Plan): UnprotectedFinding | null {
+	const facts = hosts.get(host);
+	if (facts?.verdict !== 'undecided' || !isProbeSkipped(host, world)) return null;
+	const details = {
+		name: facts.name,
+		ill: affectedNetworksOf(facts.vector),
+		unprobed: true as const,
+	};
+	return { reason: 'dead', ...finding('host-undecided', 1, details) };
+}
+
 /**
  * Returns, for each monitored host, null if it is protected and otherwise the reason. `faults` are
  * the findings that keep this controller from notifying Masakari. What this controller has not read
@@ -186,7 +208,7 @@ export function decideProtection(
 ): ReadonlyMap<string, UnprotectedFinding | null> {
 	const { world, view } = plan;
 	const { settings, snapshots } = world;
-	const cloudWide = cloudWideReason(world, faults, kvPrefix);
+	const cloudWide = cloudWideReason(plan, faults, kvPrefix);
 	const cloud = cloudSituation(plan);
 	const context = withoutFailures(asActingController(world));
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
@@ -198,6 +220,7 @@ export function decideProtection(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {
 			const unprotected =
 				failedHostReason(host, plan, cloud) ??
+				unprobedHostReason(host, plan) ??
 				cloudWide ??
 				runningHostReason(host, unreadable, context) ??
 				onlyKernelReason(host, plan, cloud) ??

@@ -481,22 +481,22 @@ test('a stored observation gap is not reported as a dead watch', () => {
 	assert.deepEqual(deadWatches(view.watches, world), []);
 });
 
-/** So many hosts have lost storage that n1 is not probed. */
-const overProbeLimit: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'none' } };
+/** The controller cannot send its probe of n1. */
+const withUnsentProbe: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'none' } };
 
-test('a host that is probed only once its neighbours are back does not count as a single failure (I6)', () => {
+test('a host that could not be probed for minutes does not count as a single failure (I6)', () => {
 	const cycles = [
-		[0, overProbeLimit],
+		[0, withUnsentProbe],
 		[400, storageDown],
 	] as const;
 	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['gap']);
 });
 
-test('hosts in maintenance that exceed the probe limit hold no other host', () => {
+test('hosts in maintenance that cannot be probed hold no other host', () => {
 	const kv = { maintenance: { n1: overrideOf() } };
-	const both = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv };
+	const both = { ...withUnsentProbe, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv };
 	const cycles = [
-		[0, { ...overProbeLimit, kv }],
+		[0, { ...withUnsentProbe, kv }],
 		[20, both],
 		[80, both],
 	] as const;
