@@ -35,7 +35,7 @@ async function check(run: Run): Promise<CheckResult> {
 		now: () => Date.now(),
 		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
 		openContext: () => openContext(run, { masakariGetTimeoutMs: 4000 }),
-		localQueue: queueOnDisk(cacheDir),
+		localQueue: queueOnDisk(cacheDir, run.env),
 		deliver: async (event, vms) => {
 			const options = { ...run, timeoutMs: eventLimits.programTimeoutMs };
 			const error = await runEventProgram(eventProgram, eventInput(event, vms), options);

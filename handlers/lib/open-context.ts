@@ -107,7 +107,7 @@ export async function openContext(
 		digest,
 		self,
 		bootId,
-		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId),
+		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId, env),
 		previousObservationAt: readObservationTime(config.cacheDir),
 		novaRecord: openNovaRecord(config.cacheDir),
 		clock: steadyClock(systemClock),

@@ -349,6 +349,20 @@ export async function putListedHosts(
 		await putAnnotation(context, stored, 'listed', listedKey, next);
 }
 
+/** Stores which directory of this controller is on a full disk, or deletes the key if none is. */
+export async function putFullDisk(
+	context: Pick<Context, 'kv' | 'self'>,
+	stored: Stored,
+	directory: string | null,
+): Promise<void> {
+	const { kv, self } = context;
+	const last = stored.annotations['full-disk'][self];
+	if (directory === null) {
+		if (last) await deleteAnnotation(kv, 'full-disk', self, last.index);
+	} else if (directory !== last?.value.directory)
+		await putAnnotation(context, stored, 'full-disk', self, { version: 1, directory });
+}
+
 /** Updates an annotation as `updateKey` does. */
 export const updateAnnotation = <Kind extends AnnotationKind>(
 	kv: Kv,

@@ -12,11 +12,12 @@ import { hostsOmittedByPlacement, hostsWithMissingVms } from '../capacity/resour
 import { messageOf } from '../errors.ts';
 import { forecastFile } from '../io/forecast-file.ts';
 import { codeOf } from '../io/http/connection.ts';
+import { replaceFile } from '../io/local-files.ts';
 import { unknownReasonOf } from '../io/openstack/capacity-client.ts';
 import { type ReadCloudOptions, readCloud } from '../io/openstack/capacity-inventory.ts';
 import { loadCloud } from '../io/openstack/credentials.ts';
 import { openKeystoneSession } from '../io/openstack/keystone-client.ts';
-import { cacheDirProblem, writePrivateFile } from '../io/openstack/token-file.ts';
+import { cacheDirProblem } from '../io/openstack/token-file.ts';
 import { reportUnlessOutdated, reportWithoutForecast } from '../report/checks/capacity-check.ts';
 import type { Run } from '../run.ts';
 import {
@@ -146,7 +147,7 @@ export async function renewCapacityReport(
 ): Promise<CapacityReport> {
 	const { cacheDir } = config;
 	const writeCache = (name: string, value: unknown) =>
-		writePrivateFile(join(cacheDir, name), JSON.stringify(value));
+		replaceFile(join(cacheDir, name), JSON.stringify(value));
 	try {
 		// Fail early: without a cached inventory, every run would make Nova list all VMs.
 		mkdirSync(cacheDir, { recursive: true, mode: 0o700 });

@@ -3,11 +3,11 @@
  * are due. Only `checks/events` does this, so no recovery waits for it.
  */
 
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { successfulEvacuations } from '../decide/vms/evacuations.ts';
 import type { Kv } from '../io/consul/kv.ts';
+import { orNullOnError } from '../io/failures.ts';
+import { openStateFile } from '../io/local-files.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { Outbox, QueuedEvent } from '../model/event.ts';
@@ -44,21 +44,27 @@ export const queueInKv =
  * A controller's local outbox, for when KV cannot be used. If the file is lost, events are sent
  * again.
  */
-export const queueOnDisk =
-	(directory: string): UpdateQueue =>
-	async (update) => {
-		const file = join(directory, 'events.json');
-		const previous = await readFile(file, 'utf8')
-			.then((text) => parseOutbox(parseJson(text, file), file).events)
-			.catch(() => []);
+export function queueOnDisk(directory: string, env: NodeJS.ProcessEnv = {}): UpdateQueue {
+	const name = 'events.json';
+	const file = openStateFile(directory, name, env);
+	return async (update) => {
+		const read = () => parseOutbox(parseJson(file.read() ?? '', name), name).events;
+		const previous = orNullOnError(read) ?? [];
 		const queue = update(previous);
-		if (isSameJson(queue, previous)) return queue;
-		await mkdir(directory, { recursive: true, mode: 0o700 });
-		const text = parseOutbox.stringify({ version: 1, events: queue });
-		await writeFile(`${file}.${process.pid}`, text, { flag: 'wx' });
-		await rename(`${file}.${process.pid}`, file);
+		if (!isSameJson(queue, previous))
+			file.write(parseOutbox.stringify({ version: 1, events: queue }));
 		return queue;
 	};
+}
+
+/** An outbox that lasts for one run, for a controller that can write no file either. */
+export function queueInMemory(): UpdateQueue {
+	let queue: Queue = [];
+	return async (update) => {
+		queue = update(queue);
+		return queue;
+	};
+}
 
 /** The controller that sends events, and its means to do so. */
 export interface Sender {

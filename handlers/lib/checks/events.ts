@@ -1,6 +1,7 @@
 import {
 	queueAndSendEvents,
 	queueInKv,
+	queueInMemory,
 	readEventVms,
 	type Sender,
 	type UpdateQueue,
@@ -66,6 +67,20 @@ function senderOf(machine: EventCheckMachine, observed?: ObservedContext): Sende
 	};
 }
 
+/**
+ * Sends what cannot be queued in KV. If no file can be written either, nothing records how long a
+ * trigger has lasted or that it was sent. Each run then sends it at once: a repeat is better than none.
+ */
+async function sendLocally(queue: UpdateQueue, observation: EventObservation, sender: Sender) {
+	try {
+		return unsentEventFindings(await queueAndSendEvents(queue, observation, sender));
+	} catch (error) {
+		const triggers = observation.triggers.map((trigger) => ({ ...trigger, minDurationMs: 0 }));
+		const sent = await queueAndSendEvents(queueInMemory(), observationOf(...triggers), sender);
+		return [finding('step-failed', 1, { error: messageOf(error) }), ...unsentEventFindings(sent)];
+	}
+}
+
 export async function checkEvents(machine: EventCheckMachine): Promise<CheckResult> {
 	const { kvPrefix, localQueue } = machine;
 	const findings: Finding[] = [];
@@ -98,8 +113,6 @@ export async function checkEvents(machine: EventCheckMachine): Promise<CheckResu
 			eventObservation = observationOf(controllerProblemTrigger(failed));
 		}
 	}
-	findings.push(
-		...unsentEventFindings(await queueAndSendEvents(localQueue, eventObservation, sender)),
-	);
+	findings.push(...(await sendLocally(localQueue, eventObservation, sender)));
 	return { findings, ...checkOutput(findings, passingTexts.events, 'journalctl -t hostmonitor') };
 }

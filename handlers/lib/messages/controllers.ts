@@ -209,6 +209,15 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: 'Evacuations go on, but Prometheus gets no current values.',
 		next: 'let the user consul write to metrics_dir.',
 	}),
+	'disk-full': ({ controller, directory }) => ({
+		summary: `${whoText(controller)} has a full disk`,
+		evidence: `Directory: ${directory}`,
+		outlook: 'Its Consul servers may stop working. Events are still sent.',
+		...run(
+			`free some space. To see how much is left, on ${controller ?? 'it'}`,
+			`df -h ${shellQuotePath(directory)}`,
+		),
+	}),
 	'limit-reached': ({ limit, count }) => ({
 		summary: `Too many hosts are down: ${limitTexts[limit][0]} for ${countText(count, 'host')}`,
 		evidence: `Limit: ${limit}`,

@@ -179,6 +179,8 @@ export const annotationShapes = {
 		answered_at: shape.optional(shape.recordOf(shape.time)),
 	}),
 	'early-return': earlyReturnShape,
+	/** KV `full-disk/<controller>/`: a directory of that controller whose file system is full. */
+	'full-disk': shape.kvValue({ directory: shape.text }),
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services, also after a loss of KV. */
 	heartbeats: shape.kvValue({
 		hosts: shape.recordOf(heartbeatsShape),

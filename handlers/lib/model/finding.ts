@@ -221,6 +221,7 @@ export interface ControllerFindingFacts {
 	'check-failed': { check: string };
 	'check-late': { check: string };
 	'no-metrics': { error: string };
+	'disk-full': { controller?: string; directory: string };
 	/** The cycle has left out `count` hosts, because of this limit. */
 	'limit-reached': { limit: CycleLimit; count: number };
 	/** `supported` is the number of hosts that are supported, with names of this length. */

@@ -5,7 +5,7 @@
  * omits functions that are compiled lazily, on their first call.
  */
 
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { Script } from 'node:vm';
 
@@ -37,13 +37,15 @@ const script = new Script(wrappedSource, { filename: codeFile, ...(cachedData &&
 if (cacheFile && (!cachedData || script.cachedDataRejected)) {
 	// Save the cache at exit, because functions are compiled on their first call.
 	process.once('exit', () => {
+		const temporary = `${cacheFile}.${process.pid}`;
 		try {
 			const cacheContent = Buffer.concat([hash, script.createCachedData()]);
 			// A damaged cache would crash V8, so flush it to disk before renaming it into place.
-			writeFileSync(`${cacheFile}.${process.pid}`, cacheContent, { flush: true });
-			renameSync(`${cacheFile}.${process.pid}`, cacheFile);
+			writeFileSync(temporary, cacheContent, { flush: true });
+			renameSync(temporary, cacheFile);
 		} catch {
-			// The next run tries again.
+			// The disk may be full. The next run tries again.
+			if (existsSync(temporary)) rmSync(temporary);
 		}
 	});
 }

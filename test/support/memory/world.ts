@@ -222,6 +222,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			'crash-kernel': {},
 			'dark-hosts': {},
 			'early-return': {},
+			'full-disk': {},
 			heartbeats: {},
 			'must-run': {},
 			listed: {},

@@ -5,11 +5,10 @@
  * can only delay a recovery, and errors are ignored: `validate` checks the directory.
  */
 
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { escapeForKey } from '../../model/names.ts';
 import type { HubOutage } from '../../model/world.ts';
 import { orNullOnError } from '../failures.ts';
+import { openStateFile } from '../local-files.ts';
 
 export interface HubOutageRecord {
 	/** Returns null if nothing was recorded since the boot. */
@@ -22,22 +21,19 @@ export function openHubOutageRecord(
 	directory: string,
 	self: string,
 	bootId: string,
+	env: NodeJS.ProcessEnv = {},
 ): HubOutageRecord {
-	const path = join(directory, `hub-outage-${escapeForKey(self)}`);
+	const file = openStateFile(directory, `hub-outage-${escapeForKey(self)}`, env);
 	return {
 		read() {
-			const text = orNullOnError(() => readFileSync(path, 'latin1')) ?? '';
+			const text = file.read() ?? '';
 			const [, boot, began, ended, stored] = /^(\S+) (\d+) (\d+)( stored)?\n$/.exec(text) ?? [];
 			if (boot !== bootId) return null;
 			return { began: Number(began), ended: Number(ended), ...(stored && { isStored: true }) };
 		},
 		write({ began, ended, isStored }) {
-			const temporary = `${path}.${process.pid}`;
 			const line = `${bootId} ${Math.floor(began)} ${Math.floor(ended)}${isStored ? ' stored' : ''}\n`;
-			orNullOnError(() => {
-				writeFileSync(temporary, line, { flag: 'wx', mode: 0o600 });
-				renameSync(temporary, path);
-			});
+			orNullOnError(() => file.write(line));
 		},
 	};
 }

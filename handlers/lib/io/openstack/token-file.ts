@@ -6,6 +6,7 @@ import { type CachedToken, validateCachedToken } from '../../schema/answers/keys
 import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { digest } from '../../schema/files/config.ts';
 import { fileErrorText, orNullOnError } from '../failures.ts';
+import { replaceFile } from '../local-files.ts';
 
 /** A cached token. The cache only saves time, so any problem with it is treated as a cache miss. */
 export interface TokenFile {
@@ -16,7 +17,7 @@ export interface TokenFile {
 	drop(token: string): void;
 }
 
-const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_TRUNC, O_WRONLY } = fs.constants;
+const { O_NOFOLLOW, O_RDONLY } = fs.constants;
 const maxBytes = 128 * 1024;
 
 /**
@@ -57,24 +58,6 @@ function readPrivateToken(path: string): CachedToken | null {
 	}
 }
 
-/** Atomically writes a file that only its owner may read. */
-export function writePrivateFile(path: string, content: string): void {
-	const temporary = `${path}.${process.pid}.tmp`;
-	try {
-		const file = fs.openSync(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0o600);
-		try {
-			fs.fchmodSync(file, 0o600); // a killed run may have left this file with another mode
-			fs.writeFileSync(file, content);
-		} finally {
-			fs.closeSync(file);
-		}
-		fs.renameSync(temporary, path);
-	} catch (error) {
-		fs.rmSync(temporary, { force: true });
-		throw error;
-	}
-}
-
 /**
  * Returns the token cache for this cloud. The directory is created on the first write. A failure
  * costs only one more Keystone request in the next run, and `validate` reports it.
@@ -87,7 +70,7 @@ export function openTokenFile(directory: string, cloud: CloudConfig): TokenFile 
 		write: (cached) => {
 			orNullOnError(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
 			if (cacheDirProblem(directory) === null)
-				orNullOnError(() => writePrivateFile(path, JSON.stringify(cached)));
+				orNullOnError(() => replaceFile(path, JSON.stringify(cached)));
 		},
 		drop: (token) => {
 			if (read()?.token === token) orNullOnError(() => fs.unlinkSync(path));

@@ -9,6 +9,7 @@ import type { View } from '../../model/view.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
 import { isDownForMostHosts } from '../findings/cut-off-hosts.ts';
 import { finding } from '../findings/findings.ts';
+import { fullDiskFindings } from '../findings/limit-findings.ts';
 import { type EventTrigger, triggerOf } from './trigger.ts';
 
 /** How long a controller's restart and an outage of Masakari may last without an alert. */
@@ -59,6 +60,9 @@ export function controllerTriggers(world: World): EventTrigger[] {
 	return [
 		...controllersWithoutView(world).map((controller) =>
 			controllerProblemTrigger(finding('controller-silent', 1, { controller }), controller),
+		),
+		...fullDiskFindings(world).map((found) =>
+			controllerProblemTrigger(found, found.why.controller ?? ''),
 		),
 		...(cannotNotify ? [cannotNotify] : []).map((facts) =>
 			controllerProblemTrigger(finding('controller-cannot-notify', levelOf(facts), facts)),

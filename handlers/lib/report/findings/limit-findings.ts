@@ -1,4 +1,4 @@
-/** Reports the limits that a cycle has reached, and a cloud that is about to outgrow them. */
+/** Reports the limits that a cycle or a disk has reached, and a cloud that is about to outgrow them. */
 
 import { maxQueriedHosts } from '../../decide/gates/disks.ts';
 import { isProbeSkipped } from '../../decide/host/probes.ts';
@@ -6,6 +6,7 @@ import { maxHostsWithHeartbeats, neededHeartbeats } from '../../decide/host/stor
 import type { Plan } from '../../decide/plan.ts';
 import { maxHosts, maxKvValueBytes } from '../../limits.ts';
 import type { CycleLimit, Finding } from '../../model/finding.ts';
+import type { World } from '../../model/world.ts';
 import { finding } from './findings.ts';
 
 /** Returns for each limit how many hosts it has left out, or less than one if none. */
@@ -26,6 +27,14 @@ function countLeftOut({ hosts, holds, view, ledger, ledgerToStore, world }: Plan
 export const limitFindings = (plan: Plan): Finding<'limit-reached'>[] =>
 	Object.entries(countLeftOut(plan)).flatMap(([limit, count]) =>
 		count > 0 ? [finding('limit-reached', 1, { limit: limit as CycleLimit, count })] : [],
+	);
+
+/** Reports the controllers that have stored that their disk is full, while they have a view. */
+export const fullDiskFindings = ({ stored }: World): Finding<'disk-full'>[] =>
+	Object.entries(stored.annotations['full-disk']).flatMap(([controller, { value }]) =>
+		stored.views[controller]
+			? [finding('disk-full', 1, { controller, directory: value.directory })]
+			: [],
 	);
 
 /** The warning begins at this share of the supported size. */

@@ -9,6 +9,7 @@ import { hostIdOf } from '../../model/names.ts';
 import { notifierFaults } from '../checks/masakari-check.ts';
 import { decidePipelineFindings } from '../checks/pipeline-check.ts';
 import { finding, problemKey, worstFirst } from '../findings/findings.ts';
+import { fullDiskFindings } from '../findings/limit-findings.ts';
 import { decideProtection, type UnprotectedFinding } from './protection.ts';
 
 /** Which hosts are protected, and all findings, worst first. */
@@ -72,7 +73,11 @@ export function decideOverview(
 ): Overview {
 	const faults = notifierFaults(masakariFindings);
 	const protection = decideProtection(plan, faults, kvPrefix);
-	const clusterFindings = [...decidePipelineFindings(plan, kvPrefix), ...peerFindings(plan)];
+	const clusterFindings = [
+		...decidePipelineFindings(plan, kvPrefix),
+		...peerFindings(plan),
+		...fullDiskFindings(plan.world),
+	];
 	const findings = [
 		...masakariFindings,
 		...clusterFindings.filter(
