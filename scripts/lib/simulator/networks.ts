@@ -38,6 +38,8 @@ export class Networks {
 	readonly #hosts: readonly string[];
 	readonly #clusters = new Map<string, Cluster>();
 	readonly #fixedProbeResults = new Map<string, ProbeResult | null>();
+	/** Until a host changes its address, a probe need not search all hosts for the owner of one. */
+	#hasMovedHosts = false;
 
 	constructor(
 		time: Timeline,
@@ -132,6 +134,7 @@ export class Networks {
 	changeAddress(host: string, at: number, address: string, on = this.names): void {
 		for (const network of on) {
 			this.#time.at(at, () => {
+				this.#hasMovedHosts = true;
 				this.#cluster(network).addresses.set(host, address);
 				this.#cluster(network).gossipStatus.set(host, alive);
 				this.#cluster(network).spreadStatus(host, alive, [0, 1]);
@@ -227,7 +230,7 @@ export class Networks {
 	probe(name: string, target: string): ProbeResult {
 		const dot = target.lastIndexOf('.');
 		const [address, network] = [target.slice(0, dot), target.slice(dot + 1)];
-		const { addresses, agents, links } = this.#cluster(network);
+		const { addresses, links } = this.#cluster(network);
 		// A machine reaches its own address without a cable.
 		if (address === (addresses.get(name) ?? name)) return 'answered';
 		const isIsolated =
@@ -240,7 +243,7 @@ export class Networks {
 		const node =
 			addresses.has(address) && isLinkedThere(address)
 				? address
-				: [...this.#hosts, ...agents.map(({ controller }) => controller)].find(isLinkedThere);
+				: [...(this.#hasMovedHosts ? this.#hosts : []), ...this.servers].find(isLinkedThere);
 		if (node === undefined) return 'silent';
 		return this.#isCut(node, network) ? 'accepted' : 'answered';
 	}

@@ -42,6 +42,11 @@ export function createVirtualKv(
 ): VirtualKv {
 	const keys = new Map<string, KvEntry>();
 	const sessions = new Map<string, Session>();
+	/** By session, the keys that it has ever held. */
+	const heldKeys = new Map<string, Set<string>>();
+	const noteHolder = (key: string, session: string | undefined) => {
+		if (session) heldKeys.set(session, (heldKeys.get(session) ?? new Set<string>()).add(key));
+	};
 	const folderIndexes = new Map<string, number>();
 	let index = 1;
 	let cachedListing: ReturnType<SyncKv['readAll']> | null = null;
@@ -53,6 +58,7 @@ export function createVirtualKv(
 	};
 	const set = (key: string, value: string, session: string | undefined) => {
 		touch(key);
+		noteHolder(key, session);
 		const Value = value === '' ? null : Buffer.from(value).toString('base64');
 		const holder = session === undefined ? {} : { Session: session };
 		keys.set(key, { Key: key, Value, ModifyIndex: index, Flags: 0, ...holder });
@@ -65,8 +71,11 @@ export function createVirtualKv(
 	const endSession = (id: string) => {
 		const session = sessions.get(id);
 		if (!sessions.delete(id)) return;
-		for (const [key, entry] of [...keys]) {
-			if (entry.Session !== id) continue;
+		const held = heldKeys.get(id) ?? [];
+		heldKeys.delete(id);
+		for (const key of held) {
+			const entry = keys.get(key);
+			if (entry?.Session !== id) continue;
 			if (session?.behavior === 'delete') remove(key);
 			else set(key, Buffer.from(entry.Value ?? '', 'base64').toString(), undefined);
 		}
@@ -156,7 +165,10 @@ export function createVirtualKv(
 			return () => {
 				keys.clear();
 				sessions.clear();
-				for (const [key, entry] of savedKeys) keys.set(key, entry);
+				for (const [key, entry] of savedKeys) {
+					keys.set(key, entry);
+					noteHolder(key, entry.Session);
+				}
 				for (const [id, session] of savedSessions) {
 					sessions.set(id, session);
 					onCreateOrRenew(id, session);
