@@ -215,7 +215,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: 'Its Consul servers may stop working. Events are still sent.',
 		...run(
 			`free some space. To see how much is left, on ${controller ?? 'it'}`,
-			`df -h ${shellQuotePath(directory)}`,
+			`df -h ${shellQuote(directory)}`,
 		),
 	}),
 	'limit-reached': ({ limit, count }) => ({
