@@ -32,7 +32,12 @@ const { view } = planAfter(30, dead);
 
 test('the same world always gives the same plan, and is not modified', () => {
 	const world = deepFreeze(withViews(worldOf(dead), { c1: view, c2: viewOf(dead) }));
-	assert.deepEqual(plan(world), plan(world));
+	const planAsData = () => {
+		const result = plan(world);
+		const shared = Object.values(result.world.shared).map((fact) => fact());
+		return { ...result, world: { ...result.world, shared } };
+	};
+	assert.deepEqual(planAsData(), planAsData());
 });
 test('the plan has the time of a recovery, and no step before the grace period is over', () => {
 	const first = plan(worldOf(dead));
