@@ -373,6 +373,15 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [''],
 		cores: 'spare',
 	},
+	scale: {
+		proves:
+			'A large cloud in a large outage is counted rightly, recovers a crash, and costs no more than its size',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/system/scale/*.test.ts')),
+		covers: [...clusters, 'scripts/lib/operate/', 'test/system/scale/'],
+		cores: 0.5,
+	},
 	features: {
 		proves:
 			"`rehearse`, `block_after` and the use of Nova's heartbeats work on whole simulated clouds",
