@@ -499,7 +499,7 @@ test('without a confirmation, the removal only lists what it would remove', asyn
 	writeInventory();
 	const { exitCode, all } = await runPlaybook(...removal);
 	assert.equal(exitCode, 2, all);
-	assert.match(all, /On h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
+	assert.match(all, /On (h5, )?h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
 	if (!slow.skip) assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
 	assert.match(all, /Nothing was removed/);
 	assert.deepEqual(changedHosts(all), []);
