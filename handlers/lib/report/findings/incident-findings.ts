@@ -129,10 +129,12 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
 		const earlyReturn = earlyReturnOf(host, incident, world.stored);
 		const hasReturnedEarly = earlyReturn !== undefined;
-		// Heartbeats show that a host runs, also if Consul still has it down. After a proof that needs
-		// an alarm, so it counts only beside `vms-run-twice`.
-		const mayRun =
-			incident.fencing?.proven_at === undefined || (hasReturnedEarly && !earlyReturn.acknowledged);
+		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
+		// Heartbeats refute only a failure on all networks: a host without storage sends them, too.
+		// After a proof they need an alarm, so they count only beside `vms-run-twice`.
+		const mayRun = hasReturnedEarly
+			? !earlyReturn.acknowledged
+			: !isUp && incident.fencing?.proven_at === undefined;
 		const isHeard = mayRun && keepsSendingHeartbeats(host, world);
 		if ((mayClose || isHeard) && mayAllVmsRunOn(host, incident, world.stored)) {
 			const { uuid = null, masakari_status: status = 'accepted' } = incident;
@@ -141,7 +143,6 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 				? finding('coming-back', 1, details)
 				: finding('host-reported', 1, { ...details, ...(!hasReturnedEarly && { heard: true }) });
 		}
-		const isUp = facts !== undefined && !isUpNowhere(facts.vector);
 		const lostAt = lostAtMs(host, world);
 		return recoveryFinding(
 			incident,
