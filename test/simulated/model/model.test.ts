@@ -7,9 +7,9 @@
 
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import { execa } from 'execa';
-import { type Bundled, bundleRunner } from '#test/support/simulator/bundle.ts';
+import { bundleRunner } from '#test/support/simulator/bundle.ts';
 import { type Coverage, isCoverageEvent, minCoveragePerThousand } from './schedule.ts';
 
 const replay = process.env['REPLAY'];
@@ -31,22 +31,12 @@ interface WorkerResult {
 	} | null;
 }
 
-let bundled: Bundled;
-before(async () => {
-	bundled = await bundleRunner('test/simulated/model/run-schedules.ts');
-});
-after(() => bundled.remove());
-
 /** Runs a share of the schedules in a worker process. */
-async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
+async function runWorker(bundle: string, count: number, firstSeed: number): Promise<Coverage> {
 	const stackTraceOption = replay === undefined ? '--stack-trace-limit=0' : '--enable-source-maps';
-	const { stdout } = await execa(
-		'node',
-		[stackTraceOption, '--max-semi-space-size=32', bundled.file],
-		{
-			env: { SCHEDULES: String(count), SEED: String(firstSeed) },
-		},
-	);
+	const { stdout } = await execa('node', [stackTraceOption, '--max-semi-space-size=32', bundle], {
+		env: { SCHEDULES: String(count), SEED: String(firstSeed) },
+	});
 	const lines = stdout.split('\n');
 	const { coverage, failure }: WorkerResult = JSON.parse(lines.pop() ?? '');
 	if (lines.length > 0) console.log(lines.join('\n'));
@@ -58,10 +48,12 @@ async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
 }
 
 test(`notifications keep their invariants in ${schedules} schedules, seed ${seed}`, async (t) => {
+	const { file, remove } = await bundleRunner('test/simulated/model/run-schedules.ts');
+	t.after(remove);
 	const startedAt = performance.now();
 	const share = Math.ceil(schedules / workers);
 	const coverages = await Promise.all(
-		Array.from({ length: workers }, (_, i) => runWorker(share, seed + i)),
+		Array.from({ length: workers }, (_, i) => runWorker(file, share, seed + i)),
 	);
 	const seconds = (performance.now() - startedAt) / 1000;
 	t.diagnostic(`${(schedules / seconds).toFixed(0)} schedules a second`);
