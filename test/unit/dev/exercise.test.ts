@@ -1,23 +1,23 @@
 /** Tests the pager texts and the `openstack` command of the on-call exercises (`npm run night`). */
 
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { nights, pagerText } from '#dev/exercise/nights.ts';
 import { runOpenstackCommand } from '#dev/exercise/openstack-command.ts';
-import { type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
+import { startStandIn } from '#test/support/stand-in/openstack.ts';
 
 const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);
-let openstack: StandIn;
-before(async () => {
-	openstack = await startStandIn({
+
+/** Starts a stand-in for one test, and returns the `openstack` command for it. */
+async function startOpenstack(t: TestContext) {
+	const openstack = await startStandIn({
 		hosts: [...poweredHosts],
 		sendsHeartbeats: (host) => poweredHosts.has(host),
 	});
-});
-after(() => openstack?.close());
-
-const runOpenstack = (line: string, password: string | null = null) =>
-	runOpenstackCommand(openstack, line.split(' '), password);
+	t.after(() => openstack.close());
+	return (line: string, password: string | null = null) =>
+		runOpenstackCommand(openstack, line.split(' '), password);
+}
 
 for (const [name, { alert }] of Object.entries(nights)) {
 	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {
@@ -26,14 +26,16 @@ for (const [name, { alert }] of Object.entries(nights)) {
 	});
 }
 
-test("hostmonitor's user needs its current password, which an administrator can change", () => {
+test("hostmonitor's user needs its current password, which an administrator can change", async (t) => {
+	const runOpenstack = await startOpenstack(t);
 	assert.match(runOpenstack('segment list', 'spring'), /rack-1/);
 	runOpenstack('user set --password autumn hostmonitor');
 	assert.throws(() => runOpenstack('segment list', 'spring'), /expired.*HTTP 401/);
 	assert.match(runOpenstack('segment list', 'autumn'), /rack-1/);
 });
 
-test('Nova evacuates a VM only from a dead host, and only if another host is enabled', () => {
+test('Nova evacuates a VM only from a dead host, and only if another host is enabled', async (t) => {
+	const runOpenstack = await startOpenstack(t);
 	assert.throws(() => runOpenstack('server evacuate vm-1'), /compute-1 is still in use/);
 	poweredHosts.delete('compute-1');
 	for (const host of ['compute-2', 'compute-3']) {
