@@ -124,7 +124,8 @@ test('hosts that are not probed count towards their storm (I6)', async () => {
 
 test('a host that is not probed is not reported, even after recover (I1)', () => {
 	const reportedWith = (probe: 'silent' | 'skipped') => {
-		const probes = { 'n1/storage': probe };
+		// The matrix recovers it whatever the tenant network says.
+		const probes = { 'n1/tenant': probe };
 		const spec = {
 			...healthyExcept({ n1: dead }),
 			probes,
