@@ -3,6 +3,7 @@
  * are due. Only `checks/events` does this, so no recovery waits for it.
  */
 
+import { mkdirSync } from 'node:fs';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { successfulEvacuations } from '../decide/vms/evacuations.ts';
 import type { Kv } from '../io/consul/kv.ts';
@@ -51,8 +52,10 @@ export function queueOnDisk(directory: string, env: NodeJS.ProcessEnv = {}): Upd
 		const read = () => parseOutbox(parseJson(file.read() ?? '', name), name).events;
 		const previous = orNullOnError(read) ?? [];
 		const queue = update(previous);
-		if (!isSameJson(queue, previous))
-			file.write(parseOutbox.stringify({ version: 1, events: queue }));
+		if (isSameJson(queue, previous)) return queue;
+		// If this fails, the file is written to its spare place, or its own error names the cause.
+		orNullOnError(() => mkdirSync(directory, { recursive: true, mode: 0o700 }));
+		file.write(parseOutbox.stringify({ version: 1, events: queue }));
 		return queue;
 	};
 }

@@ -1,7 +1,7 @@
 /** Writes the controller's own files. Its disk may be full, and that must lose no alarm. */
 
 import * as fs from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { orNullOnError } from './failures.ts';
 
 const { O_CREAT, O_NOFOLLOW, O_TRUNC, O_WRONLY } = fs.constants;
@@ -47,7 +47,6 @@ export function openStateFile(directory: string, name: string, env: NodeJS.Proce
 		read: () => (spare ? read(spare) : null) ?? read(path),
 		write(text) {
 			try {
-				fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
 				replaceFile(path, text);
 				if (spare) fs.rmSync(spare, { force: true });
 			} catch (error) {
