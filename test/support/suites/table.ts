@@ -10,7 +10,7 @@ const nodeTest = (files: string, concurrency = 1) =>
 const inNamespaces = (command: string) => `sh test/support/bin/partition ${command}`;
 const onOpenStack = (file: string) =>
 	`sh test/support/bin/openstack ${nodeTest(`test/system/openstack/${file}`)}`;
-/** Simulations take half as long on the Node of our package as on Node 20. */
+/** Simulations take about half as long on the Node of our package as on Node 20. */
 const simulated = (command: string) => `sh test/support/setup/node 24 ${command}`;
 const search = simulated(`${tsx} test/simulated/search/run.ts`);
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
