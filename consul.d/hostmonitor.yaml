@@ -71,6 +71,10 @@ mode: observe
 # would answer in the host's place.
 # agent_probe: true
 
+# Whether controllers ping the hosts with fping, to find links that are up but lose packets. That
+# never causes an evacuation. See docs/links.md.
+# measure_links: true
+
 # The network whose Consul cluster stores hostmonitor's state (by default the first one), and the
 # prefix of its KV keys.
 # hub: management

@@ -21,6 +21,14 @@ groups:
           count by (host, networks, rack) (hostmonitor_outage_hosts and on (instance) hostmonitor:works)
             >= scalar(count(hostmonitor:works)) / 2
 
+      # The degraded links, if half of the controllers report them. Several on one network have no host.
+      - record: hostmonitor:links
+        expr: |
+          max by (host, network, level) (hostmonitor_links_degraded and on (instance) hostmonitor:works)
+          and
+          count by (host, network, level) (hostmonitor_links_degraded and on (instance) hostmonitor:works)
+            >= scalar(count(hostmonitor:works)) / 2
+
       # Critical alerts, which should page.
       - alert: HostmonitorNobodyWorks
         expr: |
@@ -135,7 +143,33 @@ groups:
             Next: to see which key, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#ceph-caps-missing
 
+      - alert: HostmonitorLinkUnusable
+        expr: max by (host, network) (hostmonitor:links{level="critical"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The {{ $labels.network }} network is unusable for
+            {{ with $labels.host }}{{ . }}{{ else }}{{ $value }} hosts{{ end }}
+          description: >-
+            The VMs there may hang. They are not evacuated while the link still counts as up.
+            Next: on a controller, run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#link-degraded
+
       # Warnings, which can wait until the morning.
+      - alert: HostmonitorLinkDegraded
+        expr: max by (host, network) (hostmonitor:links{level="warning"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            The {{ $labels.network }} network loses packets for
+            {{ with $labels.host }}{{ . }}{{ else }}{{ $value }} hosts{{ end }}
+          description: >-
+            Any VMs there may be slow or cut off. They are not evacuated for this.
+            Next: on a controller, run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#link-degraded
+
       - alert: HostmonitorHostRecovered
         expr: |
           max by (host) (

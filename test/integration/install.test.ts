@@ -244,6 +244,7 @@ describe('an installation by hostmonitor render', () => {
 		assert.equal(await put('paused', ''), 403);
 		assert.equal(await put('controllers/controller-2', controllerToken), 403);
 		assert.equal(await put('outages/controller-2/', controllerToken), 403);
+		assert.equal(await put('links/controller-2/', controllerToken), 403);
 		assert.equal(await put('maintenance/n1', controllerToken), 200);
 	});
 

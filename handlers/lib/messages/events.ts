@@ -3,6 +3,7 @@
  */
 
 import type { QueuedEvent } from '../model/event.ts';
+import { linkRepairedText } from './links.ts';
 import { bodyLines } from './parts.ts';
 import { sampleVms, testMessage } from './test-event.ts';
 import { countText, escapeBidiControls, fixes, type Message, shorten } from './text.ts';
@@ -33,7 +34,8 @@ export const eventMessages = {
 };
 
 /** Summarises an event that has no parts: it is no finding, or another release has queued it. */
-function subjectText({ kind, level, code, host, sender, group }: QueuedEvent): string {
+function subjectText({ kind, level, code, host, sender, group, link }: QueuedEvent): string {
+	if (link && level === 'info') return linkRepairedText(link.network, link.owner);
 	const hosts = group ? countText(group.count, 'host') : host;
 	if (group?.ends) return `the alert about ${hosts} is over`;
 	if (kind === 'test') return `test event from ${sender}`;
@@ -70,6 +72,8 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 	// A group's event and its all-clear have the same `group`.
 	const { group } = event;
 	const groupKeys = group && { group: group.ends ?? id, hosts: [...group.hosts, ...group.ended] };
+	// So have a link's event and its all-clear the same `link`.
+	const link = event.link && [event.link.network, event.link.owner ?? []].flat().join('/');
 	const vmLines = (vms ?? []).map(
 		(vm) => `VM ${vm.name} (${vm.id}) of project ${vm.project ?? '?'}: ${vm.status} on ${vm.host}`,
 	);
@@ -85,7 +89,7 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...parts, powered_off, failed_at, ...groupKeys }, escapeStrings)}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...parts, powered_off, failed_at, link, ...groupKeys }, escapeStrings)}\n`,
 		env: {
 			HOSTMONITOR_SUBJECT: oneLine(
 				`hostmonitor ${level}: ${parts?.summary ?? subjectText(event)} [${kind}]`,

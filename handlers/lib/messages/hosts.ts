@@ -5,6 +5,7 @@ import { type GateCode, gateCodes } from '../model/hold.ts';
 import { evacuationMessages, proofTexts } from './evacuations.ts';
 import { causeText } from './hold-causes.ts';
 import { heldWording } from './holds.ts';
+import { linkMessages } from './links.ts';
 import {
 	cutOffText,
 	diskLossNote,
@@ -64,6 +65,7 @@ export const hostMessages: Templates<HostFindingFacts> = {
 	...heldTemplates,
 	...evacuationMessages,
 	...vmMessages,
+	...linkMessages,
 	'maintenance-ends': ({ name, until }) => ({
 		summary: `${name} is not back, and its maintenance ends at ${timeText(until)}`,
 		outlook: 'Any VMs left there stay down: it will not be evacuated.',

@@ -7,6 +7,7 @@ import * as shape from '../shape.ts';
 import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 import { ledgerShape } from './ledger.ts';
+import { linkReportShape } from './links.ts';
 import { serviceReadingShape } from './openstack.ts';
 import { vmListShape, vmSweepShape } from './vm-list.ts';
 
@@ -189,6 +190,7 @@ export const annotationShapes = {
 		/** When this value was written anew after a loss of KV, in wall ms. */
 		kv_lost_at: shape.optional(shape.time),
 	}),
+	links: linkReportShape,
 	'must-run': vmListShape,
 	/** KV `listed/nova/`: a hash of each host that Nova has listed, with spaces between them. */
 	listed: shape.kvValue({ hashes: shape.string }),

@@ -45,6 +45,8 @@ export interface QueuedEvent {
 	/** In `host-recovered` for one host: when it failed. */
 	readonly failed_at?: number;
 	readonly group?: EventGroup;
+	/** In an event about a link: the host or controller that has it. Several links have no `owner`. */
+	readonly link?: { readonly network: string; readonly owner?: string };
 }
 
 /** The hosts of an event that is about several. `report/events/group-events.ts` maintains the lists. */

@@ -10,6 +10,7 @@ import type { AddressChange, Vector } from './health.ts';
 import type { GateCode, ShownHold } from './hold.ts';
 import type { Attempt, Fencing, NonPowerProof, NotificationStatus, VmCount } from './incident.ts';
 import type { Override } from './kv.ts';
+import type { LinkFault } from './links.ts';
 import type { Refusal } from './openstack.ts';
 
 /**
@@ -63,6 +64,16 @@ export interface EarlyReturnFacts {
 	offs: number;
 	reason: string | null;
 }
+
+/**
+ * A link that is up, but loses packets, as `controllers` have measured it. It is a host's, which is
+ * `planned` to be out of use if it is in maintenance or evacuated. Or it is that of a controller, which
+ * alone loses packets to so many `hosts`.
+ */
+export type LinkFacts = LinkFault & { network: string; controllers: readonly string[] } & (
+		| AboutHost<{ vms: number | null; planned?: true }>
+		| { controller: string; hosts: number }
+	);
 
 /** Why hostmonitor does not start the VMs of a host, although `start_vms` is `auto`. */
 export type StartObjection =
@@ -171,6 +182,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	/** The host is not up on some networks, and the matrix does not recover it for that. */
 	'left-alone': AboutHost<{ ill: Vector }>;
 	'never-recovered': AboutHost;
+	'link-degraded': LinkFacts;
 	/** Two Consul nodes map to the same host. */
 	'twin-nodes': { network: string; nodes: readonly string[] };
 	'bmc-foreign': AboutHost & { owner?: string | undefined };

@@ -16,6 +16,8 @@ const eventShape = shape.object({
 	host: shape.orNull(shape.string),
 	/** Only in an event about several hosts. Its all-clear has the same `group`. */
 	group: shape.optional(shape.string),
+	/** Only in an event about links. Its all-clear has the same `link`. */
+	link: shape.optional(shape.string),
 	hosts: shape.optional(shape.orNull(shape.listOf(shape.string))),
 	vms: shape.orNull(shape.listOf(shape.object({ name: shape.string }))),
 	code: shape.orNull(shape.string),

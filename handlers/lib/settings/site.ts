@@ -234,6 +234,11 @@ export const siteSettings = section({
 		description:
 			"Where the checks write [metrics](metrics.md) for node_exporter's textfile collector. Without it, none are written.",
 	}),
+	measure_links: setting(boolean, {
+		default: true,
+		description:
+			'Whether controllers ping the hosts with `fping`, to find [links that are up but lose packets](../links.md). That causes findings, and never an evacuation.',
+	}),
 	events,
 	agents,
 });

@@ -21,6 +21,8 @@ import { type Consul, openConsul, readJson, readNodeName } from '#core/io/consul
 import { readNetwork, readReachChecks } from '#core/io/consul/consul-networks.ts';
 import { openKv } from '#core/io/consul/kv.ts';
 import { probe } from '#core/io/consul/probe.ts';
+import { openLinkCache } from '#core/io/links/link-cache.ts';
+import { openLinkTools } from '#core/io/links/link-tools.ts';
 import {
 	loadMasakariIdentity,
 	openConfiguredAuthorize,
@@ -50,6 +52,7 @@ import type { Call } from '../cli/command.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
 import { type ChecklistFacts, decideChecklist } from './checklist.ts';
+import { checkLinkMeasuring, type LinkCheckResult } from './link-checks.ts';
 import { checkNova } from './nova-checks.ts';
 import {
 	type CheckResult,
@@ -246,7 +249,9 @@ async function checkMasakari(
 const criticalOnError = (code: `${'hub' | 'masakari' | 'nova'}-unreadable`) => (error: unknown) =>
 	resultWithFindings(finding(code, 2, { error: messageOf(error) }));
 
-type ServicesResult = CheckResult & Pick<ChecklistFacts, 'identities'>;
+type ServicesResult = CheckResult &
+	Pick<ChecklistFacts, 'identities'> &
+	Partial<Pick<LinkCheckResult, 'notes'>>;
 
 /** Runs all online checks and merges their results. */
 async function checkServices(config: Config, run: Run): Promise<ServicesResult> {
@@ -291,6 +296,14 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 		),
 		observed.then((world) => checkBmcs(config, world, { kv, self: self ?? 'validate', signal })),
 		observed.then((world) => checkKdumpPort(config, world)),
+		stored
+			.then(async (kvState) => {
+				if (!config.measureLinks || !self) return emptyResult;
+				const world = { settings: config.settings, stored: kvState, self: hostIdOf(self) };
+				const machine = { tools: openLinkTools(run), cache: openLinkCache(config.cacheDir) };
+				return { ...emptyResult, ...(await checkLinkMeasuring(world, agent, machine)) };
+			})
+			.catch(() => emptyResult),
 		checkCephBlocklist(config, kv, signal).catch(() => emptyResult),
 		checkNova(config, nova.services, run).catch(criticalOnError('nova-unreadable')),
 	]);
@@ -305,6 +318,7 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 	];
 	return {
 		...mergeResults(results),
+		notes: results.flatMap(({ notes = [] }) => notes),
 		identities: results.find(({ identities }) => identities)?.identities,
 	};
 }

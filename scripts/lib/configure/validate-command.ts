@@ -180,11 +180,16 @@ async function validateFile(
 	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
-	const lines = [...online.passed, ...onlineWarnings.map(findingParagraph)];
+	const { notes: onlineNotes = [] } = online;
+	const lines = [
+		...online.passed,
+		...onlineNotes.map(({ text }) => `note: ${text}`),
+		...onlineWarnings.map(findingParagraph),
+	];
 	const onlineSection = section('online', indented('  ', lines));
 	return {
 		output: values.json
-			? validConfigJson(config, { warnings, notes }, online)
+			? validConfigJson(config, { warnings, notes: [...notes, ...onlineNotes] }, online)
 			: spaced([...offline, onlineSection, checklistSection(online.checklist)]),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
@@ -245,6 +250,7 @@ export const validate = defineCommand({
 					"their addresses, and their VMs' keys may add to its blocklist",
 				],
 				disks: "with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
+				links: 'fping works, and the hosts answer pings. If not, that is only a note',
 				coverage: 'no compute host is unmonitored, and no other monitor sends notifications',
 			},
 		},

@@ -32,8 +32,8 @@ ${reachCheckRules}`;
 export const serviceRules = 'service "hostmonitor" { policy = "write" }';
 
 /**
- * Allows a controller to write the shared keys, and its own view, ledger and sessions, but not those
- * of other controllers.
+ * Allows a controller to write the shared keys, and its own view, ledger, link report and sessions,
+ * but not those of other controllers.
  */
 export const controllerRules = (
 	kvPrefix: string,
@@ -48,6 +48,8 @@ key_prefix "${kvPrefix}/handlers/" { policy = "read" }
 key "${kvPrefix}/handlers/${ownKey}" { policy = "write" }
 key_prefix "${kvPrefix}/outages/" { policy = "read" }
 key "${kvPrefix}/outages/${ownKey}/" { policy = "write" }
+key_prefix "${kvPrefix}/links/" { policy = "read" }
+key "${kvPrefix}/links/${ownKey}/" { policy = "write" }
 session "${node}" { policy = "write" }`;
 };
 

@@ -29,6 +29,8 @@ export interface WatchesAndChecksInput {
 	readonly hasEventsCheck?: boolean;
 	/** True if Nova can be found through Keystone. In Consul this check is called `Room`. */
 	readonly hasCapacityCheck?: boolean;
+	/** True unless `measure_links` is false. */
+	readonly hasLinksCheck?: boolean;
 	/** The directory in which `dist/` is installed. */
 	readonly prefix?: string;
 	readonly node?: string;
@@ -76,11 +78,12 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 			check('Masakari', '60s', '50s'),
 			...(input.hasFencingCheck ? [check('Fencing', '5m', '2m')] : []),
 			...(input.hasEventsCheck ? [check('Events', '10s', '90s')] : []),
-			// Starts as passing. Otherwise it would be critical until its first run has ended, which
-			// can take minutes in a large cloud.
+			// These two start as passing. Otherwise they would be critical until their first run has
+			// ended, which can take minutes.
 			...(input.hasCapacityCheck
 				? [{ ...check('Room', '40s', '30m', 'if-due'), status: 'passing' }]
 				: []),
+			...(input.hasLinksCheck ? [{ ...check('Links', '15s', '10m'), status: 'passing' }] : []),
 		],
 	};
 	return jsonFile('hostmonitor.json', {

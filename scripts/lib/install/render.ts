@@ -87,6 +87,7 @@ async function watchesAndChecksFile(
 		hasFencingCheck: fencing.mode !== 'none',
 		hasEventsCheck: config.eventProgram !== undefined,
 		hasCapacityCheck: config.masakari.auth === 'keystone',
+		hasLinksCheck: config.measureLinks,
 		...readNpmLocation(),
 		...(prefix !== undefined && { prefix: resolve(prefix) }),
 		// Only a path is resolved. A bare name is rejected later, because it would be looked up in the

@@ -1,5 +1,6 @@
 /** Shows the hosts and VMs that an outage affects, for `status`, `explain` and `acknowledge`. */
 
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { lastOutageStart } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
@@ -11,6 +12,7 @@ import { isUnread } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 import { readServices } from '#core/observe.ts';
 import { standingProof } from '#core/report/findings/incident-findings.ts';
+import { isLinkFinding, type LinkFinding } from '#core/report/findings/link-findings.ts';
 import { vmCountOf } from '#core/report/findings/situation.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { hasText, type Output, section, table } from '../cli/output.ts';
@@ -43,29 +45,47 @@ export function outageSecondsOf(host: string, { world, view }: Plan): number | n
 	return start === null ? null : world.uptime - start;
 }
 
-function hostRow(facts: HostFacts, plan: Plan): string[] {
-	const { host, name, vector } = facts;
-	const { world } = plan;
+/** Returns what was measured of each of the host's own links that is bad. */
+const badLinksOf = (host: string, findings: readonly Finding[]) =>
+	findings
+		.filter(isLinkFinding)
+		.flatMap(({ why, host: owner }) => (owner === host && 'vms' in why ? [why] : []));
+
+/** Returns the host's health on each network. A bad link that still counts as up is `degraded`. */
+export function healthsOf({ host, vector }: HostFacts, findings: readonly Finding[], { world }: Plan) {
+	const badLinks = badLinksOf(host, findings);
+	return world.settings.networks.map((network) => {
+		const isDegraded = vector[network] === 'up' && badLinks.some((one) => one.network === network);
+		return isDegraded ? 'degraded' : (vector[network] ?? 'unknown');
+	});
+}
+
+function hostRow(facts: HostFacts, links: readonly LinkFinding[], plan: Plan): string[] {
+	const { host, name } = facts;
 	const seconds = outageSecondsOf(host, plan);
 	const age = seconds === null ? '?' : `${Math.round(seconds / 60)} min`;
-	const healths = world.settings.networks.map((network) => vector[network] ?? 'unknown');
-	const vms = `${vmCountOf(host, world) ?? '?'}`;
+	const healths = healthsOf(facts, links, plan);
+	const vms = `${vmCountOf(host, plan.world) ?? badLinksOf(host, links)[0]?.vms ?? '?'}`;
 	const next = whatHappensNext(facts, plan);
 	return [name, ...healths, powerOf(facts, plan), vms, age, next];
 }
 
-/** Returns a row for each host that has a finding and has lost a network, the worst first. */
+/** Returns a row for each host that has a finding and has lost a network or has a bad link, the worst first. */
 export function hostTable(findings: readonly Finding[], plan: Plan, maxRows: number): Output {
 	const rankOf = ({ level, host }: Finding) =>
 		2 * level + Number(isUpNowhere(plan.hosts.get(host ?? '')?.vector ?? {}));
 	const sorted = findings.toSorted((a, b) => rankOf(b) - rankOf(a));
-	const hosts = [...new Set(sorted.flatMap(({ host }) => plan.hosts.get(host ?? '') ?? []))].filter(
-		({ vector, incident }) => incident || Object.values(vector).some((health) => health !== 'up'),
-	);
+	const links = findings.filter(isLinkFinding);
+	const hosts = [...new Set(sorted.flatMap(({ host }) => host ?? []))].flatMap((host) => {
+		const facts = plan.hosts.get(host);
+		if (links.some((link) => link.host === host)) return facts ?? evaluateHost(host, plan.world);
+		const hasLost = Object.values(facts?.vector ?? {}).some((health) => health !== 'up');
+		return facts && (facts.incident || hasLost) ? facts : [];
+	});
 	if (hosts.length === 0) return [];
 	const { networks } = plan.world.settings;
 	const head = ['host', ...networks, 'power', 'VMs', 'for', 'what happens next'];
-	const rows = hosts.slice(0, maxRows).map((one) => hostRow(one, plan));
+	const rows = hosts.slice(0, maxRows).map((one) => hostRow(one, links, plan));
 	const more = hosts.length - maxRows;
 	return [
 		'',

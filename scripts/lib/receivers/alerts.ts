@@ -13,19 +13,28 @@ export type Labels = Alert['labels'];
 export const alertName = 'HostmonitorEvent';
 
 /** The labels that `alertOf` sets. */
-export const ownLabels = ['alertname', 'event', 'kind', 'severity', 'host', 'group', 'code'];
+export const ownLabels = [
+	'alertname',
+	'event',
+	'kind',
+	'severity',
+	'host',
+	'group',
+	'link',
+	'code',
+];
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
 /**
  * How long an alert fires without an all-clear, which is usual only after `host-waits` (a host may
- * have failed, and is not being evacuated). Other kinds normally just expire. The shortest
+ * have failed, and is not being evacuated) and `link-degraded`. Other kinds normally just expire. The shortest
  * time exceeds Alertmanager's default `group_interval`, so that each alert causes a notification.
  */
 function lifetimeMs({ kind, level }: ReceivedEvent): number {
 	if (kind === 'test') return 10 * minuteMs;
 	if (level === 'info') return hourMs;
-	return kind === 'host-waits' ? 30 * dayMs : dayMs;
+	return kind === 'host-waits' || kind === 'link-degraded' ? 30 * dayMs : dayMs;
 }
 
 /** Returns the alert of an event. Each repeat of the event has the same labels. */
@@ -35,7 +44,7 @@ export function alertOf(
 	extraLabels: Labels,
 	now: number,
 ): Alert {
-	const { id, kind, level, host, group, code, fix, at, summary, next } = event;
+	const { id, kind, level, host, group, link, code, fix, at, summary, next } = event;
 	const endsAt = new Date(now + lifetimeMs(event)).toISOString();
 	const expiry = `Without an all-clear, this alert ends at ${endsAt}. That does not mean that the problem is solved: see hostmonitor status.`;
 	return {
@@ -47,6 +56,7 @@ export function alertOf(
 			severity: level,
 			...(host !== null && { host }),
 			...(group !== undefined && { group }),
+			...(link !== undefined && { link }),
 			...(code !== null && { code }),
 		},
 		annotations: {
@@ -66,10 +76,12 @@ export function alertOf(
 /**
  * Whether `later` is the all-clear of `earlier`. An `info` event is sent only while its host or
  * group needs no operator. Any other kind of event about a host shows that it no longer waits.
+ * Events about links end only each other.
  */
 function resolves(later: Alert, earlier: Alert): boolean {
 	const [next, last] = [later.labels, earlier.labels];
-	const subjects = next['kind'] === 'controller-back' ? ['code'] : ['host', 'group'];
+	if (next['link'] !== last['link']) return false;
+	const subjects = next['kind'] === 'controller-back' ? ['code'] : ['host', 'group', 'link'];
 	if (!subjects.some((name) => name in next && next[name] === last[name])) return false;
 	// One cycle may find the end of an old outage and the start of a new one, with the same time.
 	if (last['severity'] === 'info' || Date.parse(later.startsAt) <= Date.parse(earlier.startsAt))

@@ -250,6 +250,8 @@ async function installPlugins(
 			hasFencingCheck: fencing,
 			hasEventsCheck: 'events' in settings,
 			hasCapacityCheck: valueAt(settings, '/masakari/cloud') !== undefined,
+			// Unlike in production it is off by default, because it would cost every test cloud CPU.
+			hasLinksCheck: settings['measure_links'] === true,
 		};
 		const { name, content } = renderWatchesAndChecks(input);
 		writeFileSync(join(configDir, name), content);

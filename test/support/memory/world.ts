@@ -32,6 +32,7 @@ import type {
 	Snapshot,
 	Unreadable,
 } from '#core/model/kv.ts';
+import type { LinkReport } from '#core/model/links.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '#core/model/openstack.ts';
 import type { Settings } from '#core/model/settings.ts';
@@ -185,6 +186,7 @@ export interface KvContents {
 	readonly maintenance?: Readonly<Record<string, HostOverride>>;
 	readonly recover?: Readonly<Record<string, HostOverride>>;
 	readonly pauses?: Readonly<Record<string, Override>>;
+	readonly links?: Readonly<Record<string, LinkReport>>;
 	readonly lockedAt?: number;
 	readonly unreadable?: readonly Omit<Unreadable, 'role'>[];
 }
@@ -225,6 +227,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			'full-disk': {},
 			heartbeats: {},
 			'must-run': {},
+			links: kvEntries(contents.links),
 			listed: {},
 			'no-spare': {},
 			'old-copies': {},

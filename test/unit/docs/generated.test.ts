@@ -83,6 +83,7 @@ test('the page on the architecture has each check with its interval and timeout'
 		hasFencingCheck: true,
 		hasEventsCheck: true,
 		hasCapacityCheck: true,
+		hasLinksCheck: true,
 	});
 	const checks: Record<string, string>[] = JSON.parse(content).services[0].checks;
 	assert.deepEqual(

@@ -18,10 +18,12 @@ import type { View } from '#core/model/view.ts';
 import { capacityMetrics } from '#core/report/checks/capacity-check.ts';
 import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
 import { finding } from '#core/report/findings/findings.ts';
+import { sweepMetrics } from '#core/report/metrics/link-metrics.ts';
 import { checkRunMetrics, decideMetrics, masakariMetrics } from '#core/report/metrics/metrics.ts';
 import { metricsText } from '#core/report/metrics/prometheus.ts';
 import { decideProtection } from '#core/report/status/protection.ts';
 import { anchorOf } from '#dev/docs/markdown.ts';
+import { badLink, reportsOf } from '#test/support/memory/links.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,
@@ -132,6 +134,10 @@ const lost = {
 	kv: { snapshots: allUpSnapshotsOf(readsOf(healthyHosts)) },
 };
 const locked = { ...down, kv: { lockedAt: now - 600_000 } };
+const withBadLinks = (network: string, ...hosts: string[]) => {
+	const links = Object.fromEntries(hosts.map((host) => [host, badLink()]));
+	return { kv: { links: reportsOf({ c1: links, c2: links }, network) } };
+};
 const disabled = {
 	masakari: masakariOf(Object.keys(healthyHosts), [], { n1: { segment_enabled: false } }),
 };
@@ -181,6 +187,9 @@ const cases: readonly (readonly [
 		['CephCapsMissing'],
 		{ findings: [finding('ceph-caps-missing', 2, { name: 'n1', user: 'client.nova' })] },
 	],
+	['a storage link is useless', 20, ['LinkUnusable'], withBadLinks('storage', 'n1')],
+	['several are', 20, ['LinkUnusable'], withBadLinks('storage', 'n1', 'n2', 'n3')],
+	['a tenant link is useless', 20, ['LinkDegraded'], withBadLinks('tenant', 'n1')],
 	['a host left a minute ago', 30, [], left],
 	['a host left and did not return', 130, ['HostNotRecovered'], { ...left, at: 7200 }],
 	['a host is dead, and the lock is stuck', 20, ['HostNotRecovered', 'NobodyWorks'], locked],
@@ -400,6 +409,7 @@ test('the alerts and the dashboard use only metrics that the checks export', () 
 	const exported = [
 		...decideMetrics({ ...plan, world: { ...plan.world, stored } }, '0.2.0'),
 		...masakariMetrics(masakariOf([]), decideProtection(plan, [])),
+		...sweepMetrics([]),
 		...capacityMetrics({ read_at: 0, outlook: null, doubt: null }),
 		...checkRunMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
 	].map(({ name }) => `hostmonitor_${name}`);

@@ -10,14 +10,14 @@ import { finding } from '#core/report/findings/findings.ts';
 import type { ReceivedEvent } from '#core/schema/event-programs.ts';
 import { now } from '#test/support/memory/world.ts';
 
-/** Returns an event from `LEVEL KIND HOST`. A host that begins with `@` is a group, and `#` a code. */
+/** Returns an event from `LEVEL KIND HOST [LINK]`. A host that begins with `@` is a group, and `#` a code. */
 function eventOf(description: string, minutesAgo = 0): ReceivedEvent {
-	const [level = '', kind = '', about] = description.split(' ');
+	const [level = '', kind = '', about, link] = description.split(' ');
 	const subject = about?.startsWith('@') ? { host: null, group: about } : { host: about ?? null };
 	const at = new Date(now - minutesAgo * 60_000).toISOString();
 	const rest = { controller: 'c1', vms: null, code: null, text: '', fix: null };
 	const code = about?.startsWith('#') && { host: null, code: about };
-	return { id: description, kind, level, at, ...subject, ...rest, ...code };
+	return { id: description, kind, level, at, ...subject, ...rest, ...code, ...(link && { link }) };
 }
 
 const alertFor = (description: string, minutesAgo: number) =>
@@ -38,6 +38,11 @@ for (const [earlier, later, isResolved] of [
 	['critical controller-fails', 'info test', false],
 	['critical controller-fails #a', 'info controller-back #a', true],
 	['critical controller-fails #a', 'info controller-back #b', false],
+	['critical link-degraded n1 storage/n1', 'info link-back n1 storage/n1', true],
+	['critical link-degraded n1 storage/n1', 'info link-back n1 tenant/n1', false],
+	['critical link-degraded n1 storage/n1', 'info host-back n1', false],
+	['warning link-degraded #a storage/c2', 'info link-back #a storage/c2', true],
+	['critical host-waits n1', 'critical link-degraded n1 storage/n1', false],
 	['info host-back n1', 'critical host-waits n1', false],
 ] as const) {
 	test(`"${later}" ${isResolved ? 'resolves' : 'leaves'} "${earlier}", whichever arrives first`, () => {

@@ -117,4 +117,5 @@ export const passingTexts = {
 	events: 'no event delivery has failed',
 	eventsOff: 'events are not configured',
 	fencingOff: 'fencing is disabled',
+	linksOff: 'measure_links is false',
 };

@@ -30,6 +30,7 @@ import {
 	recoveryFinding,
 } from '../findings/incident-findings.ts';
 import { limitFindings } from '../findings/limit-findings.ts';
+import { withLinkFindings } from '../findings/link-findings.ts';
 import { cloudSituation, inSituation } from '../findings/situation.ts';
 import { vmFindings } from '../findings/vm-findings.ts';
 
@@ -176,7 +177,9 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 	findings.push(...cutOff.values());
 	findings.push(...vmFindings(plan, findings));
 	const cloud = cloudSituation(plan);
-	return worstFirst(findings).map((found) => inSituation(found, plan, cloud));
+	return worstFirst(withLinkFindings(findings, plan)).map((found) =>
+		inSituation(found, plan, cloud),
+	);
 }
 
 const unrecoveredCodes: readonly Code[] = [

@@ -45,6 +45,7 @@ import {
 	controllerProblemTrigger,
 	controllerTriggers,
 } from './controller-triggers.ts';
+import { type LinkObservation, observeLinks } from './link-events.ts';
 import { lacksNetwork, lostNetworkTriggers } from './network-triggers.ts';
 import { failedRecoveryTriggers, recoveryFailureCodes, withRefences } from './recovery-triggers.ts';
 import { type EventTrigger, maxEventAgeMs, triggerGroupOf, triggerOf } from './trigger.ts';
@@ -229,6 +230,7 @@ export interface EventObservation {
 	readonly triggers: readonly EventTrigger[];
 	/** The all-clears of the problems that no controller has. Each ends the open alerts of its code. */
 	readonly controllerAllClears?: readonly EventTrigger[];
+	readonly links?: LinkObservation;
 	/** Whether a host is healthy again. `observer` had seen it failed, and `code` is its event's. */
 	readonly isBack: (host: string, observer: string, code?: string | null) => boolean;
 	/** Whether a host has failed, so that an event about an earlier return would mislead. */
@@ -268,7 +270,9 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	// Controllers that disagree about a host would report it as failed and as back in turns.
 	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
 	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
+	const links = observeLinks(findings, plan);
 	return {
+		links,
 		triggers: [
 			...controllerTriggers(world),
 			...(stored.annotations['no-spare']['masakari']?.value.segments ?? []).map((segment) =>
@@ -292,7 +296,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			if (code === 'left-alone' && lacksNetwork(host, plan)) return false;
 			if (!mayEnd(observer) || mayHaveDownVms(host, stored)) return false;
 			// A host that may be flapping has to complete its cooldown.
-			if (hasFailedRepeatedly(host, plan)) return false;
+			if (hasFailedRepeatedly(host, plan) || links.hosts.has(host)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
 			// A crash kernel refuses probes too (I15).
 			if (!isUpInCatalog(host, world)) return false;

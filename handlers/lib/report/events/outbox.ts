@@ -22,6 +22,7 @@ import {
 	withEnded,
 	withJoinedHosts,
 } from './group-events.ts';
+import { decideLinkEvents, isLinkEvent } from './link-events.ts';
 import { fittingTriggers, severityRank, withListsCut } from './outbox-limits.ts';
 import type { EventTrigger } from './trigger.ts';
 
@@ -68,9 +69,9 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 	// `ends` is the id of the event that an all-clear closes.
 	const isGrowing = group !== undefined && group.ends === undefined;
 	const maxLength = group ? maxGroupMessageLength : maxMessageLength;
-	// `host-waits` (a failed host is not evacuated), `controller-fails` and groups can recur with the
-	// same key, so their ids include the time. The other keys are unique to their outage.
-	const canRecur = kind === 'host-waits' || kind === 'controller-fails' || isGrowing;
+	// These kinds and groups can recur with the same key, so their ids include the time. The other
+	// keys are unique to their outage.
+	const canRecur = ['host-waits', 'controller-fails', 'link-degraded'].includes(kind) || isGrowing;
 	return {
 		id: canRecur ? `${key}:${now}` : key,
 		ongoing: canRecur ? key : null,
@@ -92,6 +93,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		...(host !== null && trigger.isUnreachable && { unreachable: true }),
 		...(trigger.wasPoweredOff !== undefined && { powered_off: trigger.wasPoweredOff }),
 		...(trigger.failedAtMs !== undefined && { failed_at: Math.round(trigger.failedAtMs) }),
+		...(trigger.link && { link: trigger.link }),
 		...(group && {
 			group: {
 				hosts: group.hosts,
@@ -276,6 +278,25 @@ export function decideQueue(
 	observation: EventObservation,
 	stamp: CycleStamp,
 ): EventQueue {
+	const isOutdated = outdatedTestOf(observation);
+	const ofLinks = decideLinkEvents(stored.filter(isLinkEvent), observation.links, {
+		now: stamp.now,
+		create: (trigger) => queuedEventOf(trigger, stamp),
+		renew: (event) => withLastSeen(event, stamp),
+		stays: (event) => staysQueued(event, stamp),
+		mustWait: (event) =>
+			isOutdated(event) || (event.level === 'info' && !!observation.isFailed?.(event.host ?? '')),
+	});
+	const others = stored.filter((event) => !isLinkEvent(event));
+	return withListsCut([...decideOtherEvents(others, observation, stamp), ...ofLinks]);
+}
+
+/** Returns the next events about hosts and controllers. */
+function decideOtherEvents(
+	stored: EventQueue,
+	observation: EventObservation,
+	stamp: CycleStamp,
+): EventQueue {
 	const { queue: before, allClears } = updateOpenGroups(
 		withControllerAlertsEnded(withSupersededAlarmsEnded(stored), observation, stamp),
 		observation,
@@ -297,6 +318,7 @@ export function decideQueue(
 	).map(keyed);
 	const newTriggers = new Map(triggers.map((trigger) => [keyOfTrigger(trigger), trigger]));
 	const coveredHosts = new Set(before.filter(isOpenGroupEvent).flatMap(({ group }) => group.hosts));
+	for (const host of observation.links?.hosts ?? []) coveredHosts.add(host);
 	const returnedHosts = new Map<string, QueuedEvent>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
 		const { kind, host, state, seen_at, seen_by } = event;
@@ -309,7 +331,7 @@ export function decideQueue(
 		const isBack =
 			isCurrentHostAlert && host !== null && observation.isBack(host, seen_by, event.code);
 		if (isBack) returnedHosts.set(host, event);
-		// The host has joined a group since. Its own event still needs its own all-clear.
+		// The host has joined a group since, or has a bad link. Its own event still needs its all-clear.
 		else if (isCurrentHostAlert && coveredHosts.has(host ?? ''))
 			return [{ ...withLastSeen(event, stamp), seen_by }];
 		if (!staysQueued(event, stamp)) return [];
@@ -329,7 +351,7 @@ export function decideQueue(
 		const trigger = { ...hostBackTrigger(host, since), ...message };
 		if (!isQueued && !isOutdated(trigger)) add(trigger);
 	}
-	return withListsCut(queue);
+	return queue;
 }
 
 /**

@@ -2,13 +2,14 @@
 
 import { levelNames } from '../../messages/findings.ts';
 import type { Message } from '../../messages/text.ts';
+import type { QueuedEvent } from '../../model/event.ts';
 import type { Code, Finding, Parts } from '../../model/finding.ts';
 import type { Members } from '../findings/host-groups.ts';
 
 /**
  * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
  * have, and is not being recovered. `controller-fails`: hostmonitor itself is impaired, on one
- * controller or on all. `controller-back` is its all-clear.
+ * controller or on all. `controller-back` is its all-clear, and `link-back` that of `link-degraded`.
  */
 export type EventKind =
 	| 'host-waits'
@@ -17,6 +18,8 @@ export type EventKind =
 	| 'host-back'
 	| 'controller-fails'
 	| 'controller-back'
+	| 'link-degraded'
+	| 'link-back'
 	| 'test';
 
 export interface EventTrigger extends Message {
@@ -41,6 +44,7 @@ export interface EventTrigger extends Message {
 	readonly wasPoweredOff?: boolean | undefined;
 	/** In `host-recovered`: when the host failed, in wall ms. */
 	readonly failedAtMs?: number;
+	readonly link?: QueuedEvent['link'];
 	/** Set if it is about several hosts. */
 	readonly group?: {
 		readonly hosts: readonly string[];

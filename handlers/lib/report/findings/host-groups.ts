@@ -23,6 +23,7 @@ import { timers } from '../../model/timers.ts';
 import { isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
 import { problemKey } from './findings.ts';
 import { flappingFindingOr } from './flapping.ts';
+import { isLinkFinding, linkGroupFinding } from './link-findings.ts';
 import { affectedVms, cloudSituation, isDownOnlyInConsul } from './situation.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
@@ -53,6 +54,7 @@ function causeOf(found: Finding, plan: Plan): string | null {
 	const { code, why: facts } = found;
 	if (code === 'vms-stopped') return facts.since === undefined ? null : `${code} ${found.level}`;
 	if (code === 'vms-down' || code === 'host-flapping') return code;
+	if (code === 'link-degraded') return found.host && `${code} ${facts.network}`;
 	const isForecast = 'dead' in facts && !facts.dead;
 	if (isForecast || !(isAboutUnrecoveredHost(found) || code === 'left-alone')) return null;
 	if (isDownOnlyInConsul(found.host ?? '', plan)) return `heartbeats ${code}`;
@@ -74,7 +76,7 @@ function failureTimeOf({ code, host, why: facts }: Finding, plan: Plan): number 
 	if (host !== null && isProbeSkipped(host, world))
 		return currentOutagesOf(ledger.get(host))[0]?.start ?? null;
 	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
-	if (code === 'host-cut-off' && facts.unreadable) return null;
+	if (code === 'link-degraded' || (code === 'host-cut-off' && facts.unreadable)) return null;
 	return state?.undecidedSince ?? graceStartOf(state);
 }
 
@@ -180,6 +182,8 @@ function affectedVmsOf(members: Members, plan: Plan) {
  */
 export function groupFinding(members: Members, plan: Plan): Finding {
 	if (members.length === 1) return members[0];
+	const [link, ...otherLinks] = members.filter(isLinkFinding);
+	if (link) return linkGroupFinding([link, ...otherLinks]);
 	// The level of a host that was not evaluated ignores its grace period, and any pause.
 	const evaluated = members.filter((found) => !isUnevaluated(found, plan));
 	const candidates = evaluated.length > 0 ? evaluated : members;

@@ -27,7 +27,9 @@ import { downStates } from '../../model/vm-list.ts';
 import { pausesInForce, type World } from '../../model/world.ts';
 import { decidePipelineFindings, isAboutUnrecoveredHost } from '../checks/pipeline-check.ts';
 import { groupFinding, lostNetworksOf, unrecoveredGroups } from '../findings/host-groups.ts';
+import { isLinkFinding } from '../findings/link-findings.ts';
 import type { decideProtection } from '../status/protection.ts';
+import { degradedLinkMetrics } from './link-metrics.ts';
 import type { Metric, MetricName, Sample } from './prometheus.ts';
 
 export const gauge = (name: MetricName, samples: readonly Sample[]): Metric => ({
@@ -184,6 +186,7 @@ export const decideMetrics = (
 ): Metric[] => [
 	...controllerMetrics(plan, version),
 	...hostMetrics(plan, findings),
+	...degradedLinkMetrics(findings.filter(isLinkFinding)),
 	...totalMetrics(plan.world),
 ];
 

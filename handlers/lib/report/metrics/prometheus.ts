@@ -11,6 +11,9 @@ export const helpTexts = {
 	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
 		'Unix time at which an incident was opened, for each that is open or still needs an operator.',
+	links_degraded:
+		'Number of links that are up, but lose packets, for each finding. Several on one network have no label host.',
+	link_loss_ratio: 'Share of the pings that a degraded link loses, from 0 to 1.',
 	build_info: 'Always 1. The labels are the running version and the digest of its configuration.',
 	network_readable: "1 if this controller can query the network's Consul cluster, else 0.",
 	paused: '1 if an operator has paused recoveries, else 0.',
@@ -28,6 +31,10 @@ export const helpTexts = {
 		'Number of hosts that can fail before a VM no longer fits elsewhere: 0, 1, or 2 for two or more.',
 	vms_without_room: 'Number of VMs that would not fit on other hosts if this host failed now.',
 	vms_never_moved: 'Number of VMs that no evacuation would move, whatever the spare capacity.',
+	links_measured: 'Number of hosts whose link this controller can measure on the network.',
+	network_loss_ratio:
+		"Share of the full-size pings to those hosts that were lost in the check's last run.",
+	network_round_trip_seconds: 'Median round trip of those pings, in seconds.',
 	check_last_run_timestamp_seconds: 'Unix time at which the last run of the check started.',
 	check_duration_seconds: 'Duration of the last run of the check, in seconds.',
 	check_status: 'Result of the check: 0 passing, 1 warning, 2 critical, 3 the check itself failed.',

@@ -8,7 +8,11 @@ import { nameListText } from '../../messages/text.ts';
 import type { Settings } from '../../model/settings.ts';
 
 export interface Note {
-	readonly code: 'needs-power-off' | 'ceph-caps-unchecked' | 'fence-agent-unknown';
+	readonly code:
+		| 'needs-power-off'
+		| 'ceph-caps-unchecked'
+		| 'fence-agent-unknown'
+		| 'links-unmeasured';
 	readonly text: string;
 }
 

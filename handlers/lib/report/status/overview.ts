@@ -49,7 +49,8 @@ function repeatsFault({ code, why: facts }: Finding, fault: Finding): boolean {
 
 function hostsOf({ code, host, why: facts }: Finding): string[] {
 	if (code === 'segment-disabled') return facts.names.map(hostIdOf);
-	return host === null ? [] : [host];
+	// A bad link is no reason why a host is unprotected.
+	return host === null || code === 'link-degraded' ? [] : [host];
 }
 
 /** Cloud-wide reasons for being unprotected that the findings of the checks always cover. */
@@ -97,7 +98,7 @@ export function decideOverview(
 }
 
 /** Findings that need their own fix, and so are shown even if their host has a worse one. */
-const alwaysShownCodes: readonly Code[] = ['recover-ignored'];
+const alwaysShownCodes: readonly Code[] = ['recover-ignored', 'link-degraded'];
 
 /** A finding, and the names of the other hosts, controllers or watches that have the same problem. */
 export interface FindingGroup {
@@ -111,14 +112,15 @@ export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
 	const shownHosts = new Set<string | null>();
 	for (const found of worstFirst(findings)) {
 		const { code, host, why: facts } = found;
-		for (const name of found.group?.names ?? []) shownHosts.add(hostIdOf(name));
+		const hidesOthers = !alwaysShownCodes.includes(code);
+		for (const name of (hidesOthers && found.group?.names) || []) shownHosts.add(hostIdOf(name));
 		const { name, controller, watch } = facts as Record<string, string | undefined>;
 		const subject = name ?? controller ?? watch;
 		if (found.group) {
 			groups.set(found, { first: found, others: [] });
 			continue;
 		}
-		if ('name' in facts && !alwaysShownCodes.includes(code)) {
+		if ('name' in facts && hidesOthers) {
 			if (shownHosts.has(host)) continue;
 			shownHosts.add(host);
 		}

@@ -16,7 +16,7 @@ import type { HostFacts } from '#core/model/world.ts';
 import { cloudSituation, vmCountOf } from '#core/report/findings/situation.ts';
 import type { UnprotectedFinding } from '#core/report/status/protection.ts';
 import { compactDurationText } from '../../cli/tables.ts';
-import { outageSecondsOf, powerOf, whatHappensNext } from '../affected.ts';
+import { healthsOf, outageSecondsOf, powerOf, whatHappensNext } from '../affected.ts';
 import { gateStatesOf } from '../explanation.ts';
 import type { PageFinding, PageHost, PageOutage, TileKind } from './content.ts';
 
@@ -133,7 +133,7 @@ export function pageHostsOf({
 			name: facts.name,
 			kind,
 			label,
-			healths: world.settings.networks.map((network) => facts.vector[network] ?? 'unknown'),
+			healths: healthsOf(facts, own, plan),
 			power: powerOf(facts, plan),
 			explanation: hasFailed ? outageLines(facts, plan) : protectionLines(facts, isProtected, plan),
 			findings: [...own, ...(isReasonMissing ? [unprotected] : [])].map((found) => {

@@ -1,0 +1,56 @@
+#!/usr/bin/env tsx
+
+/**
+ * A script check of the service `hostmonitor`, run by each controller's hub agent. It pings the hosts on
+ * every network, to find links that are up but lose packets. It reads KV, and writes only
+ * `links/<controller>/`, and only while a link is suspected. It takes no lock, and no recovery depends
+ * on it or waits for it.
+ *
+ * A run takes about 45 s. Starting Node costs as much as its pings, so one process makes several.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { checkLinks, unmeasuredResult } from '#core/checks/links.ts';
+import { ConsulError } from '#core/errors.ts';
+import { allowManyListeners } from '#core/io/clock.ts';
+import { type Consul, readCheckOutput } from '#core/io/consul/consul-client.ts';
+import { openLinkCache } from '#core/io/links/link-cache.ts';
+import { openLinkTools } from '#core/io/links/link-tools.ts';
+import { openContext } from '#core/open-context.ts';
+import { passingTexts } from '#core/report/checks/check-output.ts';
+import { type CheckResult, type NextAction, type Run, runCheck } from '#core/run.ts';
+
+/** Measuring is given up before the deadline, which would make the check critical on a busy controller. */
+const [measuringLimitSeconds, deadlineSeconds] = [100, 170];
+
+/** No run begins later than this in a process, and each begins this long after the last has ended. */
+const [lifetimeSeconds, pauseSeconds] = [270, 15];
+
+/** The process also ends if the agent has another output, or no longer has this check. */
+async function waitForNext(text: string, hub: Consul): Promise<NextAction> {
+	if (process.uptime() + pauseSeconds > lifetimeSeconds) return 'end';
+	if ((await readCheckOutput(hub, 'hostmonitor-links').catch(() => null)) !== text) return 'end';
+	await sleep(pauseSeconds * 1000);
+	return 'rerun';
+}
+
+async function check(run: Run): Promise<CheckResult> {
+	const limit = AbortSignal.timeout(measuringLimitSeconds * 1000);
+	const signal = allowManyListeners(AbortSignal.any([run.signal, limit]));
+	try {
+		const context = await openContext(run);
+		const { config, clock } = context;
+		if (!config.measureLinks) return { exit: 0, text: passingTexts.linksOff };
+		const result = await checkLinks(
+			{ ...context, clock: { ...clock, sleep: (ms) => clock.sleep(ms, run.signal) } },
+			{ tools: openLinkTools({ env: run.env, signal }), cache: openLinkCache(config.cacheDir) },
+		);
+		const hub = context.consulAgentOf(config.settings.hub);
+		return { ...result, waitForNext: (text) => waitForNext(text, hub) };
+	} catch (error) {
+		if (!(error instanceof ConsulError)) throw error;
+		return unmeasuredResult(error, []);
+	}
+}
+
+void runCheck('links', deadlineSeconds, check);

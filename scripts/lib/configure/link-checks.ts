@@ -1,0 +1,76 @@
+/** The part of `validate --online` that says whether links can be measured. It has only notes. */
+
+import { smallPingBytes } from '#core/checks/measure-links.ts';
+import { type Consul, readCheckOutput } from '#core/io/consul/consul-client.ts';
+import type { LinkCacheFile } from '#core/io/links/link-cache.ts';
+import { type LinkTools, PingError } from '#core/io/links/link-tools.ts';
+import { countText, nameListText } from '#core/messages/text.ts';
+import type { World } from '#core/model/world.ts';
+import { lossPercent } from '#core/report/links/pings.ts';
+import { type Link, linksOf, sweepOf } from '#core/report/links/schedule.ts';
+import type { Note } from '#core/report/status/notes.ts';
+
+export interface LinkCheckResult {
+	readonly passed: readonly string[];
+	readonly notes: readonly Note[];
+}
+
+const noteOf = (subject: string, reason: string): Note => ({
+	code: 'links-unmeasured',
+	text: `Packet loss and a wrong MTU go unnoticed ${subject}, because ${reason}. See docs/links.md.`,
+});
+
+const unmeasured = (reason: string): LinkCheckResult => ({
+	passed: [],
+	notes: [noteOf('by this controller', reason)],
+});
+
+/** Returns the links that answer none of three pings. Only those that lose the first get the others. */
+async function findSilentLinks(links: readonly Link[], tools: Pick<LinkTools, 'ping'>) {
+	let silent = links;
+	for (const count of [1, 2]) {
+		const pings = await tools.ping(silent, { bytes: () => smallPingBytes, count });
+		silent = silent.filter((link) => lossPercent(pings.get(link) ?? [null]) === 100);
+	}
+	return silent;
+}
+
+export async function checkLinkMeasuring(
+	world: Pick<World, 'settings' | 'stored' | 'self'>,
+	hub: Consul,
+	{
+		tools,
+		cache,
+	}: {
+		readonly tools: Pick<LinkTools, 'ping' | 'readMaxNeighbours'>;
+		readonly cache: LinkCacheFile;
+	},
+): Promise<LinkCheckResult> {
+	if ((await readCheckOutput(hub, 'hostmonitor-links')) === undefined)
+		return unmeasured(
+			'its Consul agent lacks the check hostmonitor-links, which the playbook or install-agents adds',
+		);
+	const { snapshots } = world.stored;
+	const up = linksOf(world).filter(({ network, host }) => snapshots[network]?.value.up[host]);
+	// In a large cloud, that is a sample.
+	const { swept: links } = sweepOf(up, 0, tools.readMaxNeighbours(up[0]));
+	try {
+		const silent = await findSilentLinks(links, tools);
+		// The agent's unit may forbid what this command is allowed.
+		const error = cache.read()?.error;
+		if (error) return unmeasured(`in the last run of hostmonitor-links, ${error}`);
+		const notes = world.settings.networks.flatMap((network) => {
+			const hosts = silent.flatMap((link) => (link.network === network ? [link.host] : []));
+			const subject = `on the ${network} network for ${nameListText(hosts)}`;
+			return hosts.length > 0 ? [noteOf(subject, 'no ping is answered there')] : [];
+		});
+		const answering = links.length - silent.length;
+		return {
+			passed: [`links: pings are answered on ${answering} of ${countText(links.length, 'link')}`],
+			notes,
+		};
+	} catch (error) {
+		if (!(error instanceof PingError)) throw error;
+		return unmeasured(error.message);
+	}
+}
