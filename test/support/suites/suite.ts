@@ -16,6 +16,7 @@ export const setups = {
 	receivers: 'sh test/support/setup/receivers',
 	chromium: 'sh test/support/setup/chromium',
 	fencing: 'sh test/support/setup/fencing',
+	fping: 'sh test/support/setup/fping',
 	sushy: 'sh test/support/setup/sushy',
 	ceph: 'sh test/support/setup/ceph',
 	ansible: 'sh test/support/setup/ansible',

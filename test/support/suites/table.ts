@@ -109,6 +109,20 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...clusters, ...installation, 'test/system/partition/', 'test/support/bin/partition'],
 		cores: 1,
 	},
+	links: {
+		proves: 'Links that lose packets or large frames are named, and those with a quirk are not',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fping'],
+		command: inNamespaces(nodeTest('test/system/links/*.test.ts')),
+		commandInCi: `QUICK=1 ${inNamespaces(nodeTest('test/system/links/*.test.ts'))}`,
+		covers: [
+			...clusters,
+			'test/system/links/',
+			'test/system/partition/',
+			'test/support/setup/fping',
+		],
+		cores: 0.5,
+	},
 	openstack: {
 		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
 		tier: 'ci',

@@ -14,6 +14,8 @@ import { claimCloudNumber } from '#test/support/processes.ts';
 export interface Nets extends HostPlacement {
 	/** This machine's address on the switch of the first network. Masakari listens there. */
 	readonly bridgeAddress: string;
+	/** Returns the name of a host's port on a network's switch. */
+	portOf(host: string, network: string): string;
 	/** Unplugs a host from these networks' switches (default: all). `reconnect` reverses that. */
 	cut(host: string, ...networks: readonly string[]): Promise<void>;
 	reconnect(host: string, ...networks: readonly string[]): Promise<void>;
@@ -123,6 +125,7 @@ export async function makeNets(
 	}
 	return {
 		bridgeAddress: address(0, 254),
+		portOf: (host, network) => port(networkOf(network), hostOf(host)),
 		address,
 		httpAddress: (host) => address(outOfBandNetwork, host),
 		enter: (host) => ['nsenter', `--net=/run/netns/${namespaceOf(host)}`],
