@@ -98,7 +98,7 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			await eventually(hasMetrics, { what: 'metrics for node_exporter' });
 		});
 
-		test('the journal has each decision and action once, and nothing while all hosts are healthy', async () => {
+		test('the check of links may send pings from within the unit, as the user consul', async () => {
 			const agent = '-node h2 -datacenter management -bind 10.77.0.3 -retry-join 10.77.0.2';
 			await hosts.copy('h2', consulBinary(), '/usr/bin/consul');
 			await hosts.sh(
@@ -109,6 +109,16 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			const status = () => sh('hostmonitor status');
 			const isProtected = async () => (await status()).startsWith('1 of 1 host is protected.');
 			await eventually(isProtected, { what: 'a protected host' });
+			const hasPinged = () =>
+				sh('grep ^hostmonitor_network_round_trip_seconds /srv/metrics/hostmonitor-links.prom');
+			await eventually(hasPinged, {
+				what: 'a round trip to h2',
+				everyMs: 2000,
+				timeoutMs: 180_000,
+			});
+		});
+
+		test('the journal has each decision and action once, and nothing while all hosts are healthy', async () => {
 			const since = await sh('date +%s');
 			const journal = () => sh(`journalctl -t hostmonitor -o cat --since @${since}`);
 

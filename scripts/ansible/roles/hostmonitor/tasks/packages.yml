@@ -117,6 +117,22 @@
     mode: "0640"
   when: _hostmonitor_role == 'controller' and hostmonitor_matrix | length > 0
 
+- name: Set up the measuring of links on the controllers
+  when: _hostmonitor_role == 'controller' and _hostmonitor_settings.measure_links | default(true) | bool
+  block:
+    - name: Check whether fping is installed
+      ansible.builtin.stat:
+        path: "{{ item }}"
+      loop: [/usr/bin/fping, /usr/sbin/fping]
+      register: _hostmonitor_fping
+    # RHEL has it only in EPEL. Evacuations work without it, and `validate --online` has a note.
+    - name: Install fping, if the distribution has it
+      ansible.builtin.package:
+        name: fping
+        update_cache: true
+      when: _hostmonitor_fping.results | selectattr('stat.exists') | list | length == 0
+      failed_when: false
+
 - name: Set up event delivery on the controllers
   when: _hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
   block:

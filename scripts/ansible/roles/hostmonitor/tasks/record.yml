@@ -21,6 +21,7 @@
     _hostmonitor_packages: >-
       {{ ([] if '/' in hostmonitor_consul else [hostmonitor_consul])
       + (_hostmonitor_fence_packages if _hostmonitor_is_controller | bool else [])
+      + (['fping'] if _hostmonitor_is_controller | bool and _hostmonitor_settings.measure_links | default(true) | bool else [])
       + (['curl'] if _hostmonitor_is_controller | bool and hostmonitor_events_curl else [])
       + (['apprise'] if _hostmonitor_is_controller | bool and hostmonitor_events_apprise else []) }}
   changed_when: false
