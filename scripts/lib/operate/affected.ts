@@ -52,7 +52,11 @@ const badLinksOf = (host: string, findings: readonly Finding[]) =>
 		.flatMap(({ why, host: owner }) => (owner === host && 'vms' in why ? [why] : []));
 
 /** Returns the host's health on each network. A bad link that still counts as up is `degraded`. */
-export function healthsOf({ host, vector }: HostFacts, findings: readonly Finding[], { world }: Plan) {
+export function healthsOf(
+	{ host, vector }: HostFacts,
+	findings: readonly Finding[],
+	{ world }: Plan,
+) {
 	const badLinks = badLinksOf(host, findings);
 	return world.settings.networks.map((network) => {
 		const isDegraded = vector[network] === 'up' && badLinks.some((one) => one.network === network);

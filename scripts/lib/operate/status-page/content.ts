@@ -62,7 +62,7 @@ export interface PageTile {
 	/** The state in a word. Empty for a healthy host. */
 	readonly label: string;
 	/** In the order of `networks`. */
-	readonly healths: readonly Health[];
+	readonly healths: readonly (Health | 'degraded')[];
 }
 
 export interface PageHost extends PageTile {

@@ -7,6 +7,9 @@ import { symbolOf } from './labels.ts';
 /** The CSS class of a rack's layout. A `dense` rack has small tiles without host names. */
 export type RackLayout = '' | 'wide' | 'tall' | 'dense';
 
+/** A `degraded` link counts as up, but loses packets. */
+export type ShownHealth = Health | 'degraded';
+
 export interface Tile {
 	readonly name: string;
 	/** Selects the symbol, and is a CSS class. */
@@ -16,14 +19,15 @@ export interface Tile {
 	/** The whole state, for the tooltip and for screen readers. */
 	readonly description: string;
 	/** The host's health on each network, in their order. */
-	readonly healths: readonly Health[];
+	readonly healths: readonly ShownHealth[];
 	readonly power?: string;
 	/** Makes the tile a link. */
 	readonly href?: string;
 }
 
-export const healthSymbols: Readonly<Record<Health, string>> = {
+export const healthSymbols: Readonly<Record<ShownHealth, string>> = {
 	up: '●',
+	degraded: '◐',
 	down: '×',
 	left: '○',
 	unknown: '?',

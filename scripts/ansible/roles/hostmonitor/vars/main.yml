@@ -222,7 +222,14 @@ _hostmonitor_bare_codes:
 # A removed host stays in its segment until an operator deletes it there. Nova may also have hosts
 # that are not in the play, and a bad link is none of its doing.
 _hostmonitor_leftover_codes:
-  [segment-host-unknown, segment-host-unseen, segment-host-server, host-unmonitored, nova-unlisted, link-degraded]
+  [
+    segment-host-unknown,
+    segment-host-unseen,
+    segment-host-server,
+    host-unmonitored,
+    nova-unlisted,
+    link-degraded,
+  ]
 # Reasons for an unprotected host that the installation has not caused, and their findings: a
 # maintenance, in Masakari or in hostmonitor, and the mode observe.
 _hostmonitor_wanted_holds: "{{ ['maintenance'] + (['mode'] if _hostmonitor_settings.mode == 'observe' else []) }}"
