@@ -14,6 +14,7 @@ import { loadConfig } from '#core/io/load-config.ts';
 import { openConfiguredAuthorize } from '#core/io/openstack/keystone-client.ts';
 import { openMasakari } from '#core/io/openstack/masakari-client.ts';
 import { decideOverview } from '#core/report/status/overview.ts';
+import { badLink, reportsOf } from '#test/support/memory/links.ts';
 import { operatorOf, runOperatorCommand } from '#test/support/memory/operator.ts';
 import {
 	createSandbox,
@@ -53,6 +54,11 @@ const reported = (masakari_status: 'running' | 'finished' | 'failed'): WorldSpec
 
 for (const [what, spec, tile] of [
 	['is healthy', {}, 'healthy  up,up,up on'],
+	[
+		'has an unusable storage link',
+		{ kv: { links: reportsOf({ c1: { n1: badLink() }, c2: { n1: badLink() } }) } },
+		'waits needs you up,up,degraded on',
+	],
 	[
 		'is healthy during a pause',
 		{ kv: { pauses: { night: overrideOf() } } },

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { LinkCache } from '../../model/links.ts';
 import { parseLinkCache } from '../../schema/answers/link-answers.ts';
 import { orNullOnError } from '../failures.ts';
-import { writePrivateFile } from '../openstack/token-file.ts';
+import { replaceFile } from '../local-files.ts';
 
 export interface LinkCacheFile {
 	read(): LinkCache | null;
@@ -16,6 +16,6 @@ export function openLinkCache(cacheDir: string): LinkCacheFile {
 	const file = join(cacheDir, 'links.json');
 	return {
 		read: () => orNullOnError(() => parseLinkCache(JSON.parse(readFileSync(file, 'utf8')), file)),
-		write: (cache) => void orNullOnError(() => writePrivateFile(file, JSON.stringify(cache))),
+		write: (cache) => void orNullOnError(() => replaceFile(file, JSON.stringify(cache))),
 	};
 }

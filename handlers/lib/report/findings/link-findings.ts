@@ -1,7 +1,7 @@
 /** The finding `link-degraded`. `links/blame.ts` decides whose link is bad. */
 
 import { evaluateHost } from '../../decide/host/evaluate.ts';
-import { evacuatedHosts } from '../../decide/host/out-of-service.ts';
+import { isEvacuated } from '../../decide/host/out-of-service.ts';
 import type { Plan } from '../../decide/plan.ts';
 import { linkGroupWording } from '../../messages/links.ts';
 import { reworded } from '../../messages/parts.ts';
@@ -36,7 +36,6 @@ export function linkFindings({ hosts, world }: Pick<Plan, 'hosts' | 'world'>): L
 	const links = badLinks(world);
 	if (links.length === 0) return [];
 	const mayPage = world.settings.mode === 'act' && pausesInForce(world).length === 0;
-	const evacuated = evacuatedHosts(world.stored);
 	return links.flatMap(({ network, owner, fault, hosts: count, controllers, vms = null }) => {
 		const measured = { network, ...fault, controllers };
 		if (count !== undefined)
@@ -47,7 +46,7 @@ export function linkFindings({ hosts, world }: Pick<Plan, 'hosts' | 'world'>): L
 		const lost = world.settings.networks.filter((other) =>
 			links.some((one) => one.owner === owner && one.network === other && one.fault.is_useless),
 		);
-		const isPlanned = maintenance !== null || evacuated.has(owner);
+		const isPlanned = maintenance !== null || isEvacuated(owner, world.stored);
 		const isNeeded = decidesRecovery(network, lost, world);
 		const level = fault.is_useless && isNeeded && mayPage && !isPlanned ? 2 : 1;
 		const facts = { name, vms, ...measured, ...(isPlanned && { planned: true as const }) };
