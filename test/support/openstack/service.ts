@@ -166,6 +166,8 @@ export interface Service {
 	stop(): Promise<void>;
 	/** Sends SIGKILL to the service and its children. */
 	kill(): Promise<void>;
+	/** Returns all that it has logged. */
+	readLog(): string;
 }
 
 const READY_TIMEOUT_MS = 240_000;
@@ -204,6 +206,7 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 			return child?.pid;
 		},
 		start,
+		readLog: () => readFileSync(logFile, 'utf8'),
 		stop: () => end((ending) => void ending.kill(signals.stop)),
 		kill: () => end(killGroup),
 	};

@@ -22,6 +22,7 @@ import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import type { Host } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { send } from '#test/support/servers/raw-request.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { hostsWithoutConsul, idleHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
 import { cacheTokenInMasakari, cacheTokenInNova } from './tokens.ts';
 
@@ -205,36 +206,44 @@ describe('the client of the real Masakari', () => {
 			await runCli(testbed.cloud, 'recover', host, '--reason', 'no broker', '--yes');
 	}
 
-	test('without a broker the POST hangs, and its row is found and adopted (I2)', async () => {
+	test('without a broker the POST hangs, and its row is found and adopted (I2)', slow, async () => {
 		await testbed.openstack.service('rabbitmq').stop();
 		await killAndRecover(brokerDownHost);
 		const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(brokerDownHost));
 		assert.deepEqual([await uuidsOf(brokerDownHost), attempt.number], [[uuid], 1]);
 	});
 
-	test('if the API dies after storing the row but before responding, the row is found and adopted (I2)', async () => {
-		const { openstack } = testbed;
-		await killAndRecover(apiCrashHost);
-		const hasRow = async () => (await uuidsOf(apiCrashHost)).length > 0;
-		await eventually(hasRow, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
-		await openstack.service('masakari-api').kill();
-		await openstack.service('masakari-api').start();
-		const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(apiCrashHost));
-		assert.deepEqual([await uuidsOf(apiCrashHost), attempt.number], [[uuid], 1]);
-	});
+	test(
+		'if the API dies after storing the row but before responding, the row is found and adopted (I2)',
+		slow,
+		async () => {
+			const { openstack } = testbed;
+			await killAndRecover(apiCrashHost);
+			const hasRow = async () => (await uuidsOf(apiCrashHost)).length > 0;
+			await eventually(hasRow, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
+			await openstack.service('masakari-api').kill();
+			await openstack.service('masakari-api').start();
+			const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(apiCrashHost));
+			assert.deepEqual([await uuidsOf(apiCrashHost), attempt.number], [[uuid], 1]);
+		},
+	);
 
-	test('all of these recoveries are followed to their end when the broker is back (I2)', async () => {
-		await testbed.openstack.service('rabbitmq').start();
-		for (const host of [brokerDownHost, apiCrashHost])
-			await testbed.untilRecoveryEnded(host, 'finished');
-		const { uuid } = await testbed.until(`the end of ${keystoneDownHost}`, ({ incidents }) => {
-			const { value } = incidents[keystoneDownHost] ?? {};
-			return value?.masakari_status && finalStatuses.includes(value.masakari_status) && value;
-		});
-		assert.deepEqual(
-			await uuidsOf(keystoneDownHost),
-			[uuid],
-			'there is still only one notification',
-		);
-	});
+	test(
+		'all of these recoveries are followed to their end when the broker is back (I2)',
+		slow,
+		async () => {
+			await testbed.openstack.service('rabbitmq').start();
+			for (const host of [brokerDownHost, apiCrashHost])
+				await testbed.untilRecoveryEnded(host, 'finished');
+			const { uuid } = await testbed.until(`the end of ${keystoneDownHost}`, ({ incidents }) => {
+				const { value } = incidents[keystoneDownHost] ?? {};
+				return value?.masakari_status && finalStatuses.includes(value.masakari_status) && value;
+			});
+			assert.deepEqual(
+				await uuidsOf(keystoneDownHost),
+				[uuid],
+				'there is still only one notification',
+			);
+		},
+	);
 });

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
+import { messageOf } from '#core/errors.ts';
 import { type CloudObserver, observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';
@@ -95,7 +96,13 @@ async function start(): Promise<OpenStackTestbed> {
 		untilAllChecksMatch,
 		readNotificationRows,
 		untilRecoveryEnded: async (host, status) => {
-			const { uuid } = await observer.until(`${host} ${status}`, notifiedIncident(host, status));
+			const { uuid } = await observer
+				.until(`${host} ${status}`, notifiedIncident(host, status))
+				.catch(async (error: unknown) => {
+					const rows = JSON.stringify(await readNotificationRows(host));
+					const log = openstack.service('masakari-engine').readLog().slice(-4000);
+					throw new Error(`${messageOf(error)}\nThe engine's log:\n${log}\nMasakari has: ${rows}`);
+				});
 			assert.deepEqual(await readNotificationRows(host), [
 				{ uuid, host, event: 'STOPPED', status },
 			]);
