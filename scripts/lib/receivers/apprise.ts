@@ -82,7 +82,7 @@ async function readUrls(file: string) {
 	const [, ...entries] = stdout.replace(logLine, '').split(/^ *\d+\. /m);
 	const urls = entries.map((entry) => {
 		const [url = '', ...details] = entry.split('\n');
-		const tags = details.join(' ').split(/[\s,]+/);
+		const tags = details.join(' ').split(/[\s,:]+/);
 		return {
 			url,
 			levels: levels.filter((level) => tags.includes(level) || tags.includes('always')),
@@ -122,12 +122,13 @@ export const apprise: Receiver = {
 		const { title, body } = shortForm(event, subject);
 		const isByLevel = args.length > 0;
 		const listed = event.kind === 'test' ? await readUrls(file) : null;
-		const tags = isByLevel ? (listed ? levels : [event.level]) : ['all'];
+		// The test tries every URL. By its tag, Apprise 2 would skip a backup such as `2:critical`.
+		const tag = isByLevel && !listed ? event.level : 'all';
 		const options = [
 			...(listed ? ['-vv', '--disable-async'] : ['--verbose']),
 			`--title=${title}`,
 			`--notification-type=${notificationTypes[event.level] ?? 'info'}`,
-			...tags.map((tag) => `--tag=${tag}`),
+			`--tag=${tag}`,
 		];
 		const { exitCode, stdout } = await runApprise(file, options, body);
 		process.stderr.write(stdout);
@@ -138,7 +139,7 @@ export const apprise: Receiver = {
 			: event.level === 'critical' && exitCode === noUrlHasTag;
 		const { urls = [], skipped = [] } = listed ?? {};
 		const untagged = urls.filter((one) => isByLevel && one.levels.length === 0);
-		const tried = urls.filter((one) => !untagged.includes(one)).map(({ url }) => url);
+		const tried = urls.map(({ url }) => url);
 		const missed = [
 			...skipped.map((text) => `not loaded: ${text}`),
 			...untagged.map(({ url }) => `${url}: has none of the tags ${levels.join(', ')}`),

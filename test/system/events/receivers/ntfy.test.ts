@@ -55,6 +55,12 @@ test('by level, an event reaches only the URLs with its tag, and the test event 
 	assert.deepEqual(await levelsAt('chat'), ['warning', 'infotest']);
 });
 
+test('the test event also tries a URL that no level selects', async () => {
+	const urls = `critical = ${urlOf('x')}\nbackup = ${urlOf('backup')}\n`;
+	await assert.rejects(sendTest('apprise', urls, '--by-level'), /backup.*none of the tags/);
+	assert.equal((await messagesOf('backup')).length, 1);
+});
+
 test('an alarm that Apprise sends to nobody is not delivered', async () => {
 	const closed = urlOf('alarm', `127.0.0.1:${await freePort()}`);
 	await assert.rejects(send('apprise', closed, eventOf()), /did not reach every URL/);
@@ -68,7 +74,7 @@ test('without --by-level, a URL with a tag gets every event, also from an includ
 	for (const topic of ['tagged', 'included']) assert.equal((await messagesOf(topic)).length, 1);
 });
 
-const missedReceivers: readonly (readonly [string, () => Promise<string>, RegExp, string[]?])[] = [
+const missedReceivers: readonly (readonly [string, () => Promise<string>, RegExp])[] = [
 	['is mistyped', async () => 'jsno://127.0.0.1/pager', /not loaded: .*on line 2/],
 	[
 		'shares a line',
@@ -87,21 +93,15 @@ const missedReceivers: readonly (readonly [string, () => Promise<string>, RegExp
 		/not loaded: Recursion/,
 	],
 	[
-		'has no level',
-		async () => `critcal = ${urlOf('typo')}`,
-		/typo.*none of the tags/,
-		['--by-level'],
-	],
-	[
 		'is down',
 		async () => urlOf('down', `127.0.0.1:${await freePort()}`),
 		/Check \S+; ntfy:\S+\/down\S*: [^;]*$/,
 	],
 ];
-for (const [what, lineOf, named, args = []] of missedReceivers) {
+for (const [what, lineOf, named] of missedReceivers) {
 	test(`the test event fails if one of Apprise's URLs ${what}, and names it`, async () => {
 		const urls = `critical = ${urlOf('x')}\n${await lineOf()}\n`;
-		await assert.rejects(sendTest('apprise', urls, ...args), named);
+		await assert.rejects(sendTest('apprise', urls), named);
 	});
 }
 
