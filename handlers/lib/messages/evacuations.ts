@@ -32,9 +32,9 @@ export const proofTexts = {
 	block: 'Ceph blocks its address',
 };
 
-/** No API shows Masakari's wait, so a slow Nova cannot be told from it. `seconds` would be enough. */
-export const masakariWaitAdvice = (seconds: number): string =>
-	`Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above ${seconds}, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.`;
+/** No API shows Masakari's wait, so a slow Nova cannot be told from it. */
+export const masakariWaitAdvice =
+	'Most of that time passed after the notification. If wait_period_after_service_update in masakari.conf is above 0, lower it to that. Otherwise look for delays in the logs of Masakari and Nova.';
 
 const statusTexts: Readonly<Record<NotifiedHostFacts['status'], string>> = {
 	accepted: 'Masakari has been notified, and will evacuate it.',

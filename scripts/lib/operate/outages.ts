@@ -5,9 +5,9 @@
 
 import { failedAtMs, liveViews } from '#core/decide/host/state.ts';
 import {
+	hasMasakariWaitedNeedlessly,
 	isFinishedByHand,
 	recoveryProblem,
-	suggestedMasakariWaitSeconds,
 } from '#core/decide/recovery/problems.ts';
 import { masakariWaitAdvice, proofTexts } from '#core/messages/evacuations.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
@@ -181,7 +181,6 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 	const events = timelineOf(record)
 		.flatMap(([at, text]) => (at === undefined ? [] : [{ at, text }]))
 		.sort((a, b) => a.at - b.at);
-	const sufficientWaitSeconds = incident ? suggestedMasakariWaitSeconds(incident) : null;
 	return {
 		host,
 		began_at: timeText(start),
@@ -210,7 +209,7 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 			seconds: secondsBetween(events[0]?.at ?? at, at),
 			text,
 		})),
-		advice: sufficientWaitSeconds === null ? null : masakariWaitAdvice(sufficientWaitSeconds),
+		advice: incident && hasMasakariWaitedNeedlessly(incident) ? masakariWaitAdvice : null,
 	};
 }
 

@@ -223,7 +223,7 @@ test('a timeline shows where the time went, and which Masakari setting made the 
   +230 s  evacuation status: finished
   +900 s  up again
   +960 s  returned to service
-  ${masakariWaitAdvice(0)}`,
+  ${masakariWaitAdvice}`,
 	);
 	const foundOff = { ...recovered, nova: { since: at(16), down_at: at(17) } };
 	assert.match(

@@ -106,17 +106,15 @@ export function recoveryProblem(
 const maxMoveMs = 90_000;
 
 /**
- * Returns the wait between notification and evacuation that would be enough for Masakari. Returns
- * null unless its current wait took most of the time between the failure and the first running VM.
+ * Whether Masakari's wait may have taken most of the time until the first VM ran, although it was not
+ * needed. Without `forced_down` it is: it must outlast Nova's `service_down_time`, which no API shows.
  */
-export function suggestedMasakariWaitSeconds(incident: Incident): number | null {
+export function hasMasakariWaitedNeedlessly(incident: Incident): boolean {
 	const { notified_at, vms, nova } = incident;
 	const firstAt = vms?.first_at;
-	if (firstAt === undefined || notified_at === undefined) return null;
-	const waitedMs = firstAt - notified_at;
-	if (waitedMs < maxMoveMs || waitedMs < notified_at - failureTimeMs(incident)) return null;
-	// Without `forced_down`, Masakari has to wait for Nova's own `service_down_time`.
-	return nova?.down_at === undefined ? 60 : 0;
+	if (firstAt === undefined || notified_at === undefined || nova?.down_at === undefined)
+		return false;
+	return firstAt - notified_at >= Math.max(maxMoveMs, notified_at - failureTimeMs(incident));
 }
 
 /**

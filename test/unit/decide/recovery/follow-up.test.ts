@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { needsFollowUp } from '#core/decide/recovery/follow-up.ts';
-import { recoveryProblem, suggestedMasakariWaitSeconds } from '#core/decide/recovery/problems.ts';
+import { hasMasakariWaitedNeedlessly, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import type { VmCount } from '#core/model/incident.ts';
 import { wasRunning } from '#core/model/vm-list.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
@@ -32,14 +32,19 @@ for (const [name, expected, changes] of [
 }
 
 for (const [name, seconds, nova, expected] of [
-	['was short', 20, undefined, null],
-	['was short, and the VMs started slowly', 80, { since: now, down_at: now }, null],
-	['took most of the time', 240, undefined, 60],
-	['took most of the time although the host was forced down', 187, { since: now, down_at: now }, 0],
+	['was short', 20, undefined, false],
+	['was short, and the VMs started slowly', 80, { since: now, down_at: now }, false],
+	['took most of the time, but the host was not forced down', 240, undefined, false],
+	[
+		'took most of the time although the host was forced down',
+		187,
+		{ since: now, down_at: now },
+		true,
+	],
 ] as const) {
-	test(`a shorter wait in Masakari is ${expected === null ? 'not ' : ''}suggested if the wait ${name}`, () => {
+	test(`a shorter wait in Masakari is ${expected ? '' : 'not '}suggested if the wait ${name}`, () => {
 		const vms = { ...incomplete, first_at: now - 60_000 + seconds * 1000 };
-		const advice = suggestedMasakariWaitSeconds(
+		const advice = hasMasakariWaitedNeedlessly(
 			notifiedIncidentOf('n1', -60, { failed_at: now - 85_000, vms, ...(nova && { nova }) }),
 		);
 		assert.equal(advice, expected);
