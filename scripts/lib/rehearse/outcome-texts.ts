@@ -44,7 +44,9 @@ const outcomeTexts: Readonly<
 export function resultOf(outcomes: readonly HostOutcome[]) {
 	return Object.entries(outcomeTexts).flatMap(([kind, describe]) => {
 		const ofKind = outcomes.filter((outcome) => outcome.kind === kind);
-		return ofKind[0] ? [{ kind: ofKind[0].kind, text: describe(ofKind) }] : [];
+		const isStuck = kind === 'reported' && ofKind.some(({ needs_power_off }) => needs_power_off);
+		// The kind selects the mark, and VMs that stay down are no success.
+		return ofKind[0] ? [{ kind: isStuck ? 'waits' : ofKind[0].kind, text: describe(ofKind) }] : [];
 	});
 }
 

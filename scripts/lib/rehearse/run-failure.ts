@@ -158,7 +158,8 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 		const hostFailure = testbed.injectedEvents.findLast(
 			({ at, hosts }) => at < report.at && hosts.includes(host),
 		);
-		const needsPowerOff = testbed.cloud.nova.sendsHeartbeats(host);
+		const { engine, nova } = testbed.cloud;
+		const needsPowerOff = engine.wasRunningAtEvacuation.get(host) ?? nova.sendsHeartbeats(host);
 		return {
 			...outcome(failure.isHarmless ? 'needless' : 'reported'),
 			after: report.at - (hostFailure?.at ?? 0),

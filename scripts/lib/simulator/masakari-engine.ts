@@ -28,6 +28,8 @@ export class MasakariEngine {
 	waitSeconds = 0;
 	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
 	waitsForVms = true;
+	/** By host: whether it sent heartbeats when the engine last tried to move its VMs. */
+	readonly wasRunningAtEvacuation = new Map<string, boolean>();
 	/** Since release 15, such a notification ends as `failed` even if its retry moves all VMs. */
 	readonly #withFailedMoves = new Set<VirtualRow>();
 	/** The notifications that were `running` when the engine was restarted. */
@@ -106,6 +108,7 @@ export class MasakariEngine {
 
 	*#moveVms(host: string): Work<boolean> {
 		const { nova } = this.#cloud;
+		this.wasRunningAtEvacuation.set(host, nova.sendsHeartbeats(host));
 		const canMoveVms = !nova.isUp(host) && !nova.isBrokerAway;
 		if (nova.vmsOn(host).length > 0 && !canMoveVms) return false;
 		nova.resetHangingVms(host);

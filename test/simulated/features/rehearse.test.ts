@@ -54,8 +54,18 @@ describe('rehearse', () => {
 	test('without fencing, a host that only loses storage is not shown as evacuated', async () => {
 		const unfenced = await failureReport({ settings: { fencing: { mode: 'none' } } }, 'link');
 		assert.match(unfenced.result[0]?.text ?? '', /NOT EVACUATED/);
+		assert.equal(unfenced.result[0]?.kind, 'waits');
 		assert.deepEqual([unfenced.needs_person, unfenced.alarm?.seconds], [true, null]);
 		assert.match(unfenced.checks.flatMap(({ lines }) => lines).join(), /\[needs-power-off\]/);
+	});
+
+	test('a crashed host that boots after its evacuation has needed no power-off', async () => {
+		const { fates } = await failureReport({ settings: { fencing: { mode: 'none' } } }, 'deadly-vm');
+		const reported = fates.filter(({ kind }) => kind === 'reported');
+		assert.deepEqual(
+			reported.map(({ needs_power_off }) => needs_power_off),
+			[undefined, undefined],
+		);
 	});
 
 	test("each failure has the expected outcome, and the operator's actions leave no host waiting", async () => {
