@@ -52,13 +52,13 @@ ${consulSection}matrix_config_file = matrix.yaml
 			storage: { http_addr: 'http://127.0.0.1:8520' },
 		},
 		matrix_file: '/etc/masakarimonitors/matrix.yaml',
-		confirm: '30s',
+		grace_period: '30s',
 		mode: 'observe',
 		masakari: { cloud: 'monitor' },
 	});
 	assert.match(yaml, /^# disable_ipmi_check = false: .* see docs\/fencing\.md$/m);
 	assert.match(yaml, /^# restrict_to_remotes had no effect/m);
-	assert.match(yaml, /^# .*#add-the-reachability-checks/m);
+	assert.match(yaml, /^# .*docs\/reachability\.md/m);
 	assert.match(yaml, /^# api_retry_max = 12: has no equivalent/m);
 	assert.match(yaml, /^# debug = false: has no equivalent/m);
 	assert.match(yaml, /^# {5}cacert: \/etc\/ssl\/cloud\.pem$/m);
@@ -68,11 +68,11 @@ ${consulSection}matrix_config_file = matrix.yaml
 });
 
 const valueCases = [
-	['monitoring_interval = 60', { confirm: '1m' }],
-	['monitoring_interval = 6000', { confirm: '10m' }],
+	['monitoring_interval = 60', { grace_period: '1m' }],
+	['monitoring_interval = 6000', { grace_period: '10m', confirm: '150s' }],
 	['restrict_to_remotes = false', { hosts: { servers: true } }],
 	['restrict_to_remotes = "True"', { hosts: { servers: false } }],
-	["monitoring_interval = '90'", { confirm: '90s' }],
+	["monitoring_interval = '90'", { grace_period: '90s', confirm: '23s' }],
 	['# monitoring_interval = 60', {}],
 ] as const;
 for (const [line, expected] of valueCases) {
@@ -147,7 +147,7 @@ for (const [what, text, variables] of [
 		`[host]\nmonitoring_interval = 30\n${consulSection}matrix_config_file = matrix.yaml\n`,
 		{
 			hostmonitor_matrix: '/etc/masakarimonitors/matrix.yaml',
-			hostmonitor_config: { confirm: '30s' },
+			hostmonitor_config: { grace_period: '30s' },
 		},
 	],
 ] as const) {

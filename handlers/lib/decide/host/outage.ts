@@ -20,7 +20,7 @@ import { vectorWithUpFromPeers } from './vote.ts';
  * A host that shows a sign of life gets this many times `confirm`: 60 s with the default of 15 s. A
  * restarting switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
  */
-const signOfLifeFactor = 4;
+export const signOfLifeFactor = 4;
 
 /** Returns how long a host with this vector must stay failed before it is recovered. */
 export function gracePeriodMs(vector: Vector, settings: Settings): number {
