@@ -14,7 +14,7 @@ import type { Stored } from '#core/model/world.ts';
 import type { GossipAddress } from '#test/system/attacks/gossip.ts';
 import { makeNets, type Nets } from '#test/system/partition/nets.ts';
 import { runBundle } from '../bundle.ts';
-import { type Agent, consulBinary, createAgent } from '../consul/agent.ts';
+import { type Agent, consulBinary, consulVersion, createAgent } from '../consul/agent.ts';
 import { type NodeCheck, parseKvResponse } from '../consul/api.ts';
 import { eventually } from '../eventually.ts';
 import { healthyPipelinePattern } from '../findings.ts';
@@ -93,8 +93,6 @@ interface Site {
 	readonly masakari: MasakariApi;
 	/** The management token, which has all permissions. */
 	readonly rootToken: string;
-	/** Rendered files differ between Consul versions. */
-	readonly consulVersion: string;
 }
 
 /** The paths of the files that hold secrets. */
@@ -161,7 +159,7 @@ function createHost(name: string, index: number, site: Site): RenderedHost {
 		// These tests kill hosts within minutes of each other, which must not close the storm gate.
 		storm: { at_once: 10, per_hour: 1000 },
 		agents: {
-			consul: site.consulVersion,
+			consul: consulVersion().join('.'),
 			directory: join(dir, 'consul.d'),
 			service_token_file: serviceTokenFile(site),
 			networks: Object.fromEntries(agentEntries),
@@ -255,8 +253,6 @@ async function installHostmonitor(
  * passes or only warns.
  */
 export async function startRenderedCloud(computes: readonly string[]): Promise<RenderedCloud> {
-	const { stdout: version } = await execa(consulBinary(), ['version']);
-	const [consulVersion = assert.fail(version)] = /\d+\.\d+\.\d+/.exec(version) ?? [];
 	const { stdout: gossipKey } = await execa(consulBinary(), ['keygen']);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-attacks-'));
 	// An unprivileged user must be stopped by the permissions of the agents' files, not by those of
@@ -266,7 +262,7 @@ export async function startRenderedCloud(computes: readonly string[]): Promise<R
 	const nets = await makeNets(networks, names);
 	const masakari = await startMasakariApi({ hosts: computes, address: nets.bridgeAddress });
 	const mark = `${process.pid}-attacks`;
-	const site = { dir, mark, nets, masakari, rootToken: crypto.randomUUID(), consulVersion };
+	const site = { dir, mark, nets, masakari, rootToken: crypto.randomUUID() };
 	writeSecret(gossipKeyFile(site), gossipKey);
 	writeSecret(serviceTokenFile(site), '');
 	const hosts = names.map((name, index) => createHost(name, index, site));

@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
+import type { ConsulVersion } from '#cli/install/agent-config.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { alive, type Member } from '#core/decide/network/reading.ts';
 import { eventually } from '../eventually.ts';
@@ -203,6 +204,15 @@ export function consulBinary(): string {
 	const found = candidates.find(isExecutable);
 	if (found === undefined) throw new Error('no Consul binary: run scripts/setup');
 	return found;
+}
+
+let versionOutput: string | undefined;
+
+/** Returns the version of `consulBinary`. */
+export function consulVersion(): ConsulVersion {
+	versionOutput ??= execaSync(consulBinary(), ['version']).stdout;
+	const [major = 0, minor = 0, patch = 0] = versionOutput.match(/\d+/g)?.map(Number) ?? [];
+	return [major, minor, patch];
 }
 
 function isExecutable(file: string): boolean {

@@ -1,17 +1,17 @@
 /**
  * Starts a test cloud: one real Consul cluster per network, on loopback addresses, configured with
- * the files of `consul.d/`.
+ * the files that `render` writes for the version of Consul.
  */
 
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { renderWatchesAndChecks } from '#cli/install/agent-config.ts';
+import { renderClient, renderServer, renderWatchesAndChecks } from '#cli/install/agent-config.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { valueAt } from '#core/schema/validate.ts';
 import { eventually } from '../eventually.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '../processes.ts';
-import { type Agent, createAgent } from './agent.ts';
+import { type Agent, consulVersion, createAgent } from './agent.ts';
 import { consulGet, untilSerfHealth } from './api.ts';
 
 /** The size and the settings of a test cloud. */
@@ -178,7 +178,7 @@ function createHosts(options: HostsOptions): Host[] {
 		const agents = networks.map((network, networkIndex) => {
 			const addressOf = (host: number) =>
 				place?.address(networkIndex, host) ?? hostAddress(networkIndex, options.cloudNumber, host);
-			const file = join(CONSUL_D, network, isController ? 'server.json' : 'client.json');
+			const file = writeAgentFile(options.dir, networkIndex, role);
 			const address = addressOf(index + 1);
 			const httpAddress = place?.httpAddress(index + 1) ?? address;
 			const joinArgs = Array.from({ length: controllers }, (_, other) => [
@@ -208,6 +208,17 @@ function createHosts(options: HostsOptions): Host[] {
 		});
 		return createHost(name, role, dir, agents);
 	});
+}
+
+/** Writes what `consul.d/` has for this network and role, but for our Consul. Returns its path. */
+function writeAgentFile(dir: string, networkIndex: number, role: Host['role']): string {
+	const network = networks[networkIndex] ?? '';
+	const httpAddr = `unix:///run/consul/${network}.sock`;
+	const input = { network, networkIndex, httpAddr, controllerCount: 3, version: consulVersion() };
+	const { name, content } = role === 'controller' ? renderServer(input) : renderClient(input);
+	const file = join(dir, `${network}-${name}`);
+	writeFileSync(file, content);
+	return file;
 }
 
 function numberedNames(kind: string, length: number): readonly string[] {
