@@ -19,7 +19,10 @@ const expiryText = (days: number): string =>
 		? 'has expired'
 		: `expires in ${days === 0 ? 'less than a day' : countText(days, 'day')}`;
 
+/** Only agents that hostmonitor has installed get findings about certificates. */
 const reinstall = 'run the Ansible playbook or the installer again.';
+/** This holds for the operator's own agents, too. */
+const updateAgents = "update the agents' files: see docs/operations.md#change-the-configuration.";
 
 const characterNames: readonly (readonly [RegExp, string])[] = [
 	[/[“”„‘’‚«»]/, 'a typographic quote'],
@@ -312,7 +315,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		summary: `The ${network} agent of ${name} has an address on another network`,
 		evidence: `${address} belongs to the network of ${found}, not of ${expected}`,
 		outlook: `A failure of its ${network} link would go unnoticed.`,
-		next: `correct its interface, then ${reinstall}`,
+		next: 'bind that agent to an address of its own network.',
 	}),
 	'interface-missing': ({ network, expected }) => ({
 		summary: `This controller has no interface ${expected} with an address`,
@@ -325,13 +328,17 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: 'If Consul wrongly marks one as failed, it could be evacuated.',
 		next: 'in their firewall, open TCP to the port that consul members shows.',
 	}),
-	'reaches-missing': ({ network, names, lacks }) => ({
-		summary: `Agents on the ${network} network lack the reachability checks`,
+	'reaches-missing': ({ network, names, lacks, target }) => ({
+		summary: target
+			? `Agents on the ${network} network fail their reachability checks of ${target}`
+			: `Agents on the ${network} network lack the reachability checks`,
 		evidence: `Hosts: ${nameListText(names)}`,
 		outlook: "A running host could be evacuated if its agent's address changes.",
-		next: lacks
-			? "list the controllers' addresses in agents.networks.NETWORK.join, and follow docs/existing-consul.md#add-the-reachability-checks."
-			: reinstall,
+		next: target
+			? `compare the addresses and ports in their reaches.json with consul members on ${target}.`
+			: lacks
+				? 'add them, as docs/reachability.md describes.'
+				: updateAgents,
 	}),
 	'event-unsent': ({ id, controller, error, lost }) => ({
 		summary: 'An event was not delivered, so you may have missed an alert',
@@ -342,7 +349,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'events-not-loaded': () => ({
 		summary: "This controller's Consul agent lacks the check hostmonitor-events",
 		outlook: 'It sends no events, although they are configured.',
-		next: reinstall,
+		next: updateAgents,
 	}),
 	'raft-refused': ({ network }) => ({
 		summary: `hostmonitor's token for ${network} lacks the right to list Consul's servers`,

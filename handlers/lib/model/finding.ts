@@ -259,8 +259,8 @@ export interface ControllerFindingFacts {
 	'interface-missing': { network: string; expected: string };
 	/** The hosts in `names` do not answer probes, usually because of a firewall. */
 	'doors-silent': { network: string; names: readonly string[] };
-	/** The hosts in `names` have no reach checks. */
-	'reaches-missing': { network: string; names: readonly string[]; lacks?: 'join' };
+	/** The hosts in `names` have no reach checks, or are up on `target` and pass no check of it. */
+	'reaches-missing': { network: string; names: readonly string[]; lacks?: 'join'; target?: string };
 	/** `lost`: the event will not be retried. */
 	'event-unsent': { id: string; controller: string; error: string; lost: boolean };
 	'events-not-loaded': NoFacts;

@@ -48,7 +48,7 @@ export async function checkLinkMeasuring(
 ): Promise<LinkCheckResult> {
 	if ((await readCheckOutput(hub, 'hostmonitor-links')) === undefined)
 		return unmeasured(
-			'its Consul agent lacks the check hostmonitor-links, which the playbook or install-agents adds',
+			'its Consul agent lacks the check hostmonitor-links: see docs/operations.md#change-the-configuration',
 		);
 	const { snapshots } = world.stored;
 	const up = linksOf(world).filter(({ network, host }) => snapshots[network]?.value.up[host]);

@@ -60,12 +60,12 @@ import {
 	checkSessionAndWrites,
 	emptyResult,
 	findAddressesOnWrongNetwork,
-	findMissingReachChecks,
 	findUnansweredAddresses,
 	mergeResults,
 	resultWithFindings,
 } from './preflight.ts';
 import { checkCephBlocklist, checkKdumpPort } from './proof-checks.ts';
+import { findMissingReachChecks } from './reach-checks.ts';
 
 /**
  * How far back Masakari's notifications are read. Another monitor can only be detected by its
@@ -128,9 +128,6 @@ async function inspectNetwork(
 		...(settings.agentProbe
 			? await findUnansweredAddresses(network, reading, (probeTarget) => probe(probeTarget, signal))
 			: []),
-		...(await findMissingReachChecks(network, reading, { settings, agents }, (hosts) =>
-			readReachChecks(consul, hosts, settings.nodeNames[network]),
-		)),
 		...(reading.isRaftRefused ? [finding('raft-refused', 1, { network })] : []),
 	];
 	const nodesWith = (health: string) =>
@@ -277,6 +274,12 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 	// If KV is unreadable, the other checks use only what the networks show now.
 	const observed = stored.catch(() => parseStored([], 0)).then((stored) => ({ reads, stored }));
 	const otherResults = await Promise.all([
+		...Object.entries(config.networks).map(async ([network, address]) => {
+			const nodeNames = config.settings.nodeNames[network];
+			const read = (hosts: readonly string[]) =>
+				readReachChecks(openConsul(address, signal), hosts, nodeNames);
+			return resultWithFindings(...(await findMissingReachChecks(network, reads, config, read)));
+		}),
 		stored.then((kvState) => checkKv(config, kvState)).catch(criticalOnError('hub-unreadable')),
 		kvRead.then(
 			({ entries }) => checkUnknownKeys(entries),

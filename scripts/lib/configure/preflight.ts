@@ -1,12 +1,11 @@
 /**
  * Preflight checks of `validate --online`. They test what is otherwise only used during a recovery:
- * KV sessions and writes, agent addresses, reach checks and BMCs. They leave no lasting change.
+ * KV sessions and writes, agent addresses and BMCs. They leave no lasting change.
  */
 
 import { BlockList, isIPv4 } from 'node:net';
 import { checkBmcsOf } from '#core/act/check-bmcs.ts';
 import type { Context } from '#core/context.ts';
-import { networksToReach } from '#core/decide/host/reach-checks.ts';
 import { hostsOfConsul, rekeyByHost } from '#core/decide/network/host-match.ts';
 import { parseAddress } from '#core/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '#core/decide/network/snapshot.ts';
@@ -15,7 +14,7 @@ import { systemClock } from '#core/io/clock.ts';
 import type { Kv } from '#core/io/consul/kv.ts';
 import { loadFencing } from '#core/io/load-config.ts';
 import type { Finding } from '#core/model/finding.ts';
-import type { ReachChecks, SuccessfulReading } from '#core/model/health.ts';
+import type { SuccessfulReading } from '#core/model/health.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { isUnanswered, type World } from '#core/model/world.ts';
 import {
@@ -28,7 +27,6 @@ import { finding } from '#core/report/findings/findings.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { checkWritable } from '#core/store.ts';
-import { renderReachChecks } from '../install/reach-checks-file.ts';
 import { summarizeIdentities } from './bmc-identities.ts';
 
 /**
@@ -174,28 +172,6 @@ export async function findUnansweredAddresses(
 	return unanswered.length > 0
 		? [finding('doors-silent', 1, { network, names: unanswered.sort() })]
 		: [];
-}
-
-/**
- * Finds hosts that are up, but lack reach checks on this network, wherever the matrix would
- * recover a running host. `render` can write the checks only if the configuration has `join`.
- */
-export async function findMissingReachChecks(
-	network: string,
-	{ nodes }: SuccessfulReading,
-	config: Parameters<typeof renderReachChecks>[0],
-	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
-): Promise<Finding[]> {
-	const upHosts = [...nodes].filter(([, { health }]) => health === 'up');
-	if (upHosts.length === 0 || networksToReach(config.settings.matrix, network).length === 0)
-		return [];
-	const reachChecks = await read(upHosts.map(([host]) => host));
-	if (reachChecks === null) return [];
-	const names = upHosts.flatMap(([host, { name }]) => (reachChecks.has(host) ? [] : [name]));
-	if (names.length === 0) return [];
-	const lacksJoin = renderReachChecks(config, network, 'compute').length === 0;
-	const facts = { network, names: names.sort(), ...(lacksJoin && { lacks: 'join' as const }) };
-	return [finding('reaches-missing', 1, facts)];
 }
 
 /** No further BMC is queried after this time. */

@@ -20,7 +20,7 @@ const targetsPerNetwork = { compute: 2, controller: 3 };
  * Returns a `join` entry as an address with a port. Returns none for a template or a cloud
  * provider, which only Consul can resolve.
  */
-function addressesOf(entry: string, port: number): string[] {
+export function addressesOf(entry: string, port: number): string[] {
 	if (/[={]/.test(entry)) return [];
 	if (isIPv6(entry)) return [`[${entry}]:${port}`];
 	return [/:\d+$/.test(entry) ? entry : `${entry}:${port}`];

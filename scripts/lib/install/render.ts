@@ -19,15 +19,16 @@ import {
 	renderSite,
 	renderTls,
 	renderWatchesAndChecks,
+	rpcPort,
 	type SiteInput,
 	tlsFileNames,
 } from './agent-config.ts';
 import { ensureCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readEmbeddedFiles } from './embedded.ts';
-import { readScriptCheckSetting } from './existing-agent.ts';
+import { readGossipPort, readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
-import { renderReachChecks } from './reach-checks-file.ts';
+import { addressesOf, renderReachChecks } from './reach-checks-file.ts';
 import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeOrDiffFiles } from './write-files.ts';
 
@@ -55,6 +56,28 @@ export const readGossipKey = async ({ agents }: Config, network: string, secrets
 export function withDefaultConsulVersion(config: Config, version: ConsulVersion | null): Config {
 	const agents = config.agents ?? defaultAgents;
 	return { ...config, agents: { ...agents, version: agents.version ?? version } };
+}
+
+/**
+ * Adds to `join` the gossip port of each agent that the operator has set up, if ours would have another.
+ * Otherwise the reach checks would connect to a port on which nothing listens.
+ */
+async function withPortsOfExistingAgents(config: Config, signal: AbortSignal): Promise<Config> {
+	const { agents, settings } = config;
+	if (!agents) return config;
+	const sites = Object.entries(agents.networks).map(async ([network, site]) => {
+		const address = config.networks[network];
+		const isOwn = site.interface !== undefined || site.port !== undefined;
+		const port = address && site.join && !isOwn ? await readGossipPort(address, signal) : null;
+		if (port === null || port === rpcPort(settings.networks.indexOf(network)) + 1)
+			return [network, site];
+		const join = site.join?.map((entry) => addressesOf(entry, port)[0] ?? entry);
+		return [network, { ...site, join }];
+	});
+	return {
+		...config,
+		agents: { ...agents, networks: Object.fromEntries(await Promise.all(sites)) },
+	};
 }
 
 interface ExecutablePaths {
@@ -182,7 +205,7 @@ async function needsRestartForScriptChecks(
 	const scriptChecks = await readScriptCheckSetting(address, call.signal);
 	if (scriptChecks === 'no-agent') {
 		call.printToStderr(
-			`No Consul agent is running at ${address.httpAddr}. If an agent gets this file for the first time, restart it. Do not reload it: that would drop its services.`,
+			`No Consul agent is running at ${address.httpAddr}. It loads this file when it starts. If this file is for an agent that runs elsewhere, restart that one the first time: a reload would drop its services.`,
 		);
 	}
 	return scriptChecks === 'forbidden';
@@ -256,7 +279,12 @@ async function run(call: Call, { values }: Arguments<typeof options>): Promise<R
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
 	const loaded = await loadConfig(configPath(values.config, call.env));
-	const config = role ? withDefaultConsulVersion(loaded, await readConsulVersion(call)) : loaded;
+	const config = role
+		? withDefaultConsulVersion(
+				await withPortsOfExistingAgents(loaded, call.signal),
+				await readConsulVersion(call),
+			)
+		: loaded;
 	if (acl) return { output: aclSetupCommandsText(config) };
 	const networks = config.settings.networks.filter(
 		(networkName) => !network || networkName === network,

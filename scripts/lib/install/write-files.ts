@@ -26,7 +26,7 @@ export async function writeOrDiffFiles(
 		}
 		differingPaths.push(path);
 		lines.push(`${checkOnly ? (before === null ? 'missing' : 'differs') : 'written'} ${path}`);
-		if (!checkOnly) await writeAtomically(path, content, { exists: before !== null });
+		if (!checkOnly) await writeAtomically(path, content, before);
 		// A PEM file may hold a private key, so its content is never printed.
 		else if (!path.endsWith('.pem')) lines.push(...maskedDiffLines(before ?? '', content));
 	}
@@ -52,9 +52,9 @@ async function readIfExists(path: string): Promise<string | null> {
 	}
 }
 
-/** Files that hold a key or a token are readable only by their owner and group. */
-const newFileModeOf = (path: string) =>
-	/(local|hostmonitor|reaches)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
+/** Such a file is readable only by its owner and group. `local.json` is also meant for the operator's secrets. */
+const isSecret = (path: string, content: string) =>
+	/local\.json$|-key\.pem$/.test(path) || content.includes('"token":');
 
 /**
  * Returns the group for a new file, or -1 to keep the default. An agent does not start if it cannot
@@ -82,12 +82,12 @@ async function makeDirectories(directory: string): Promise<void> {
 
 /**
  * Writes a file atomically, so that a crash leaves no partial file. An existing file keeps its mode
- * and owner.
+ * and owner, unless it gets its first secret.
  */
 async function writeAtomically(
 	path: string,
 	content: string,
-	{ exists }: { readonly exists: boolean },
+	before: string | null,
 ): Promise<void> {
 	// An agent that reloads meanwhile ignores this name: it reads only *.json and *.hcl.
 	const temporary = `${path}.${process.pid}.tmp`;
@@ -100,9 +100,11 @@ async function writeAtomically(
 		} finally {
 			await file.close();
 		}
-		const attributes = exists
-			? await stat(path)
-			: { mode: newFileModeOf(path), uid: -1, gid: await readAgentGroup(dirname(path)) };
+		const isPrivate = isSecret(path, content);
+		const attributes =
+			before !== null && (!isPrivate || isSecret(path, before))
+				? await stat(path)
+				: { mode: isPrivate ? 0o640 : 0o644, uid: -1, gid: await readAgentGroup(dirname(path)) };
 		await chown(temporary, attributes.uid, attributes.gid);
 		await chmod(temporary, attributes.mode & 0o777);
 		await rename(temporary, path);

@@ -15,6 +15,8 @@ const simulated = (command: string) => `sh test/support/setup/node 24 ${command}
 const search = simulated(`${tsx} test/simulated/search/run.ts`);
 const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
 
+const allConsulTests = nodeTest('test/system/consul/*.test.ts test/integration/all.ts', 2);
+
 const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
 const product = ['handlers/', 'checks/', 'scripts/lib/', 'scripts/hostmonitor.ts', 'consul.d/'];
 const simulator = [
@@ -128,6 +130,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'openstack'],
 		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
+		commandInCi: `QUICK=1 ${onOpenStack('all.ts')}`,
 		covers: [...openstack, 'test/support/bin/openstack', 'test/support/setup/openstack'],
 		cores: 1,
 		exclusive: 'openstack',
@@ -300,6 +303,39 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...installation, ...lib('io/'), 'test/system/releases/', 'scripts/setup-consul'],
 		cores: 0.5,
 	},
+	consul: {
+		proves:
+			'The Consul of `CONSUL_BIN` does all that hostmonitor assumes, with the files of `render`',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: allConsulTests,
+		// CI runs the suite `integration` anyway.
+		commandInCi: nodeTest('test/system/consul/*.test.ts'),
+		covers: [...clusters, ...installation, 'test/system/consul/'],
+		cores: 0.5,
+	},
+	'consul/1.14': {
+		proves: 'The same holds for Consul 1.14',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'newConsul'],
+		command: onNewConsul(allConsulTests),
+		covers: [...installation, 'test/system/consul/', 'scripts/setup-consul'],
+		cores: 1,
+	},
+	'existing-consul': {
+		proves: "The manual's commands add hostmonitor to agents that already run, and its checks pass",
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/existing-consul/*.test.ts'),
+		covers: [
+			...hosts,
+			'docs/existing-consul.md',
+			'docs/reachability.md',
+			'test/system/existing-consul/',
+		],
+		cores: 0.5,
+		exclusive: 'hosts',
+	},
 	events: {
 		proves: 'After `npm install`, a failed host raises alarms by webhook',
 		tier: 'ci',
@@ -322,7 +358,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 			'test/support/setup/receivers',
 			'test/system/events/receivers/',
 		],
-		cores: 0.5,
+		// An event program has 20 s, in which a test event starts Python twice.
+		cores: 2,
 	},
 	'end-to-end/demo': {
 		proves: '`npm run demo` runs to its end',

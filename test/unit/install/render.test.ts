@@ -30,6 +30,7 @@ import {
 } from '#cli/install/agent-config.ts';
 import { render } from '#cli/install/render.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '#cli/install/secrets.ts';
+import { writeOrDiffFiles } from '#cli/install/write-files.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { UsageError } from '#core/errors.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
@@ -304,4 +305,14 @@ test("the agents' default token, which any local process can use, allows no writ
 	];
 	assert.equal(defaultPolicies.length, networks.length);
 	for (const [, rules = ''] of defaultPolicies) assert.doesNotMatch(rules, /write/);
+});
+
+test('a file is private once it has a token, and readable by all before', async (t) => {
+	const directory = makeTempDirectory(t);
+	const modeAfter = async (service: object) => {
+		const file = { name: 'reaches.json', content: JSON.stringify({ services: [service] }) };
+		await writeOrDiffFiles(directory, [file], { checkOnly: false });
+		return statSync(join(directory, file.name)).mode & 0o777;
+	};
+	assert.deepEqual([await modeAfter({}), await modeAfter({ token: 'secret' })], [0o644, 0o640]);
 });

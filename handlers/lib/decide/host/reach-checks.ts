@@ -26,6 +26,10 @@ export const reachService = 'hostmonitor-reaches';
 export const reachCheckId = (network: string, controllerNumber: number): string =>
 	`${reachService}-${network}-${controllerNumber}`;
 
+/** Whether this is the id of a check that connects to a controller on `network`. */
+export const isReachCheckOf = (network: string, id: string): boolean =>
+	id.replace(/\d+$/, '1') === reachCheckId(network, 1);
+
 /**
  * Returns the networks that the agent on `agentNetwork` must check: those whose loss can cause the
  * recovery of a host that is still up on `agentNetwork`.
@@ -96,9 +100,8 @@ export function reachCheckPasses(
 	const catalogs = Object.keys(reachChecks).filter((other) => consulVector[other] === 'up');
 	// A host that is also a controller passes the check of its own address even if the link is down.
 	const minPassing = snapshots[network]?.servers.includes(host) ? 2 : 1;
-	const isCheckOfNetwork = (id: string) => id.replace(/\d+$/, '1') === reachCheckId(network, 1);
 	const countPassing = (catalog: string) =>
-		(reachChecks[catalog]?.get(host) ?? []).filter(isCheckOfNetwork).length;
+		(reachChecks[catalog]?.get(host) ?? []).filter((id) => isReachCheckOf(network, id)).length;
 	const passing = catalogs.filter((catalog) => countPassing(catalog) >= minPassing);
 	if (passing.some((n) => reads[n]?.ok && reads[n].nodes.get(host)?.health === 'up')) return true;
 	return passing.length > 0 || catalogs.some((catalog) => reachChecks[catalog] === null)

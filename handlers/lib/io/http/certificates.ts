@@ -3,7 +3,7 @@
  * the Consul agents' certificates.
  */
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../errors.ts';
 import type { AgentFacts } from '../../report/checks/agents-check.ts';
@@ -80,17 +80,22 @@ async function readCaExpiry(folder: string): Promise<number | null> {
 }
 
 /**
- * Reads the TLS state of this controller's Consul agents. Returns null if the configuration has no
- * `agents` section. The result lists the agents whose HTTP API has no TLS, too.
+ * Reads the TLS state of the agents that hostmonitor has installed on this controller, and returns null
+ * if there are none. Those have an interface in the configuration, or a certificate where `render`
+ * puts it. Others are the operator's, whose `agents` section only says where to send reach checks.
  */
 export async function readAgentTlsState({ agents, networks }: Config): Promise<AgentFacts | null> {
 	if (agents === null) return null;
 	const { tls, directory } = agents;
+	const certificateOf = (name: string) => join(directory, name, 'agent.pem');
 	const networkNames = Object.keys(networks);
+	const isOwn = (name: string) =>
+		agents.networks[name]?.interface !== undefined || existsSync(certificateOf(name));
+	if (!networkNames.some(isOwn)) return null;
 	const certificates: Record<string, number | string> = {};
 	const authorities: Record<string, number> = {};
 	for (const name of tls ? networkNames : []) {
-		certificates[name] = await readCertificateExpiry(join(directory, name, 'agent.pem'));
+		certificates[name] = await readCertificateExpiry(certificateOf(name));
 		const expiresAt = await readCaExpiry(join(directory, name));
 		if (expiresAt !== null) authorities[name] = expiresAt;
 	}

@@ -1,0 +1,140 @@
+/**
+ * Runs the commands of docs/existing-consul.md and docs/reachability.md on real hosts, whose Consul agents
+ * know nothing of hostmonitor. Each test continues from the previous one.
+ */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { execa } from 'execa';
+import { fromRoot } from '#cli/repository.ts';
+import { consulBinary } from '#test/support/consul/agent.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { monitorUser } from '#test/support/stand-in/openstack.ts';
+import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
+
+const [controller, compute] = ['h1', 'h2'];
+const networks = ['management', 'tenant', 'storage'];
+const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-existing-'));
+let hosts: Hosts;
+
+const sh = (script: string) => hosts.sh(controller, `set -e; cd /root\n${script}`);
+const until = <T>(what: string, attempt: () => Promise<T>) =>
+	eventually(attempt, { what, everyMs: 2000 });
+
+/** Returns the only block of a page in this language. */
+function blockOf(page: string, language: string): string {
+	const text = readFileSync(fromRoot(`docs/${page}`), 'utf8');
+	const [block = '', ...others] = text.split(`\`\`\`${language}\n`).slice(1);
+	assert.deepEqual(others, []);
+	return block.slice(0, block.indexOf('```'));
+}
+
+/** Starts an agent on each network, with Consul's default ports, and without script checks, TLS or ACLs. */
+async function startPlainAgents(host: string, hostNumber: number): Promise<void> {
+	await hosts.copy(host, consulBinary(), '/usr/bin/consul');
+	await hosts.sh(host, 'chmod 755 /usr/bin/consul; useradd --system consul');
+	for (const [index, network] of networks.entries()) {
+		const address = `10.${index}.0.1${hostNumber}`;
+		const config = {
+			datacenter: network,
+			data_dir: `/var/lib/consul-${network}`,
+			bind_addr: address,
+			client_addr: address,
+			addresses: { http: '127.0.0.1' },
+			ports: { http: 8500 + 10 * index },
+			...(host === controller
+				? { server: true, bootstrap_expect: 1 }
+				: { retry_join: [`10.${index}.0.11`], retry_interval: '1s' }),
+		};
+		const unit = `[Service]
+			User=consul
+			StateDirectory=consul-${network}
+			ExecStart=/usr/bin/consul agent -config-dir /etc/consul.d/${network}`;
+		const script = `set -e; umask 022
+			ip address add ${address}/24 dev host0
+			mkdir -p /etc/consul.d/${network}
+			cat >/etc/consul.d/${network}/consul.json
+			echo '${unit}' >/etc/systemd/system/consul-${network}.service
+			systemctl start consul-${network}`;
+		await hosts.sh(host, script, { input: JSON.stringify(config) });
+	}
+}
+
+interface Check {
+	readonly CheckID: string;
+	readonly Status: string;
+	readonly Output: string;
+}
+
+/** Waits until each of the service's checks has run and passes. Returns their ids. */
+const untilChecksPass = (service: string) =>
+	until(`the checks of ${service}`, async () => {
+		const url = `http://127.0.0.1:8500/v1/health/checks/${service}`;
+		const get = `import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())`;
+		const checks: Check[] = JSON.parse(await sh(`python3 -c '${get}' ${url}`));
+		for (const { Status, Output } of checks) assert.equal(Status, 'passing', Output);
+		return checks.length > 0 && checks.map(({ CheckID }) => CheckID);
+	});
+
+/** Its exit code says whether the cloud is ready to act, which needs more than these pages. */
+const validate = () => sh('hostmonitor validate --online 2>&1 || true');
+
+before(async () => {
+	const build = [fromRoot('scripts/dev/package.ts'), '--fast', '--out', packagesDir];
+	await execa(process.execPath, ['--import', 'tsx', ...build]);
+	hosts = await startHosts(2, 'bookworm');
+	hosts.startOnBridge('../existing-consul/openstack-beside-hosts.ts');
+	await Promise.all([startPlainAgents(controller, 1), startPlainAgents(compute, 2)]);
+	const deb = readdirSync(packagesDir).find((name) => name.endsWith('.deb')) ?? assert.fail();
+	await hosts.copy(controller, join(packagesDir, deb), `/root/${deb}`);
+	const auth = {
+		auth_url: 'http://10.77.0.1:5000/v3',
+		user_id: monitorUser.name,
+		password: monitorUser.password,
+		project_id: 'service',
+	};
+	const input = JSON.stringify({ clouds: { monitor: { auth } } });
+	await hosts.sh(controller, 'cat >/root/clouds.yaml', { input });
+	for (const port of [8500, 8510, 8520])
+		await until('a cluster', () =>
+			sh(`consul catalog nodes -http-addr=127.0.0.1:${port} | grep h2`),
+		);
+});
+after(async () => {
+	await hosts?.close();
+	rmSync(packagesDir, { recursive: true, force: true });
+});
+
+test('the one block of commands ends with passing checks, and no advice about a playbook or certificates', async () => {
+	const printed = await sh(`exec 2>&1\n${blockOf('existing-consul.md', 'sh')}`);
+	const checks = await untilChecksPass('hostmonitor');
+	assert.ok(checks.includes('hostmonitor-pipeline') && checks.includes('hostmonitor-masakari'));
+	const [status, online] = [await sh('hostmonitor status'), await validate()];
+	assert.match(online, /h2.*\[reaches-missing\]/);
+	const ownOutput = printed.slice(printed.lastIndexOf('Setting up'));
+	assert.doesNotMatch(
+		[ownOutput, status, online].join('\n'),
+		/playbook|ansible|certificate|installer/i,
+	);
+});
+
+test("the reachability checks find the agents' port, and cause no warning about the agents", async () => {
+	await hosts.copy(controller, sshKey, '/root/key');
+	await sh(
+		`mkdir -p .ssh; printf 'IdentityFile /root/key\\nStrictHostKeyChecking no\\n' >.ssh/config`,
+	);
+	await hosts.sh(controller, 'cat >>/etc/hostmonitor/hostmonitor.yaml', {
+		input: blockOf('reachability.md', 'yaml').replace(/\[.*\]/, '[10.2.0.11]'),
+	});
+	await sh(blockOf('reachability.md', 'sh').replace('compute-1 compute-2', compute));
+	await untilChecksPass('hostmonitor-reaches');
+	await until('no warning', async () => {
+		assert.doesNotMatch(await validate(), /warning|certificate/);
+		return true;
+	});
+	const check = '/usr/lib/hostmonitor/bin/node /usr/lib/hostmonitor/checks/pipeline.js';
+	assert.match(await sh(`runuser -u consul -- ${check}`), /^1 host on 3 networks/);
+});
