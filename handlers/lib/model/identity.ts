@@ -23,6 +23,9 @@ const placeholders = [
 	/^(.)?\1*$|^0?12345678|^(03000200040005000006|00020003000400050006)000700080009$/,
 	/^(tobefilled|default|not(specified|applicable|available|settable|present)|(system|chassis)?serial)/,
 	/^(na|none|null|oem|empty|invalid|unknown)$/,
+	// UUIDs of all boards of a model, the last two of Dell's without a service tag.
+	/^(0{31}1|(01){16}|f[ef]f{30}|10000000000080000040000000000000|1{8}2{4}3{4}4{4}5{12})$/,
+	/^(4c4c454400002010|44454c4c00001020)802080c04f202020$/,
 ];
 
 function normalize(text = ''): string | undefined {
@@ -55,12 +58,18 @@ const swapFields = (hex: string) =>
 		fields.slice(0, 3).map(reverseBytes).join(''),
 	);
 
-/** IPMI prescribes all 16 bytes in reverse, but many BMCs send them as SMBIOS or RFC 4122 does. */
-export function hasSameUuid(reported: ReportedIdentity, { uuid }: Identity): boolean {
-	const hex = normalize(reported.uuid);
-	if (!uuid || !hex) return false;
-	return [hex, reverseBytes(hex)].some((order) => order === uuid || swapFields(order) === uuid);
+/**
+ * Returns the UUIDs that a BMC may mean, or none for a placeholder. IPMI prescribes all 16 bytes in
+ * reverse, but many BMCs send them as SMBIOS or RFC 4122 does.
+ */
+function uuidReadings({ uuid }: ReportedIdentity): string[] {
+	const hex = normalize(uuid) ?? '';
+	const readings = [hex, reverseBytes(hex)].flatMap((order) => [order, swapFields(order)]);
+	return /^[\da-f]{32}$/.test(hex) && readings.every((one) => normalize(one)) ? readings : [];
 }
+
+export const hasSameUuid = (reported: ReportedIdentity, { uuid }: Identity): boolean =>
+	uuid !== undefined && uuidReadings(reported).includes(uuid);
 
 export const hasSameSerial = ({ serials }: ReportedIdentity, { serial }: Identity): boolean =>
 	serial !== undefined && serials.some((text) => normalize(text) === serial);
@@ -77,5 +86,22 @@ export function ownerOfBmc(
 	const own = identities.get(host) ?? {};
 	const firstWith = (matches: typeof hasSameUuid) =>
 		matches(reported, own) ? host : [...identities].find(([, one]) => matches(reported, one))?.[0];
-	return firstWith(hasSameUuid) ?? (own.serial && firstWith(hasSameSerial)) ?? null;
+	const owner = firstWith(hasSameUuid) ?? (own.serial && firstWith(hasSameSerial)) ?? null;
+	return owner === host && contradicts(host, reported, identities) ? null : owner;
+}
+
+/**
+ * Whether a BMC shows another UUID than that of `host`, or another host's serial number. A value
+ * that matches is then no proof: the sleds of a chassis can share one, and not all are monitored.
+ * An unknown serial number means nothing, because vendors differ in which part's they show.
+ */
+export function contradicts(
+	host: string,
+	reported: ReportedIdentity,
+	identities: ReadonlyMap<string, Identity>,
+): boolean {
+	const own = identities.get(host) ?? {};
+	if (own.uuid && uuidReadings(reported).length > 0 && !hasSameUuid(reported, own)) return true;
+	if (!own.serial || hasSameSerial(reported, own)) return false;
+	return [...identities.values()].some((other) => hasSameSerial(reported, other));
 }

@@ -16,8 +16,19 @@ export function summarizeIdentities(hosts: readonly string[], owners: BmcOwners)
 	const verified = sorted.filter((host) => owners.get(host) === host);
 	const unverified = sorted.filter((host) => !owners.get(host));
 	const foreign = sorted.filter((host) => (owners.get(host) ?? host) !== host);
-	const rest = unverified.length > 0 ? `. Not verified: ${nameListText(unverified)}` : '';
-	const line = `BMCs: ${verified.length} of ${hosts.length} verified as their hosts'${rest}`;
+	const listed = (label: string, names: readonly string[]) =>
+		names.length > 0 ? [`${label}: ${nameListText(names)}`] : [];
+	const line = [
+		`BMCs: ${verified.length} of ${hosts.length} verified as their hosts'`,
+		...listed(
+			'Not verified',
+			unverified.filter((host) => owners.has(host)),
+		),
+		...listed(
+			'No answer (check the address, the login, and for IPMI that ipmitool is installed)',
+			unverified.filter((host) => !owners.has(host)),
+		),
+	].join('. ');
 	return { identities: { verified, unverified, foreign }, line };
 }
 

@@ -26,7 +26,22 @@ const rows: Record<string, [Identity, Identity, Identity, string | null]> = {
 	],
 	"the other's UUID, with no identity of its own": [{}, n2, n2, 'n2'],
 	"the other's UUID and its own serial number": [n1, n2, { ...n1, uuid: uuid2 }, 'n2'],
-	"nobody's UUID and its own serial number": [n1, n2, { uuid: uuid3, serial: ' b5rmn31 ' }, 'n1'],
+	"nobody's UUID and its own serial number, as a sled of its chassis does": [
+		n1,
+		n2,
+		{ ...n1, uuid: uuid3 },
+		null,
+	],
+	'a placeholder and its own serial number': [n1, n2, { uuid: amiUuid, serial: ' b5rmn31 ' }, 'n1'],
+	'a placeholder in the order of IPMI and its own serial number': [
+		n1,
+		n2,
+		{ ...n1, uuid: '09000800070006000005000400020003' },
+		'n1',
+	],
+	'a UUID and the serial number that is all it has': [{ serial: n1.serial }, n2, n1, 'n1'],
+	"its own UUID and the other's serial number": [n1, n2, { ...n2, uuid: uuid1 }, null],
+	"its own UUID and nobody's serial number": [n1, n2, { uuid: uuid1, serial: 'BOARD7' }, 'n1'],
 	"nobody's UUID and the other's serial number": [n1, n2, { ...n2, uuid: uuid3 }, 'n2'],
 	"nobody's identity, as after a new mainboard": [n1, n2, { uuid: uuid3, serial: 'NEW1' }, null],
 	nothing: [n1, n2, {}, null],
@@ -49,6 +64,7 @@ for (const uuid of [
 	'00000000-0000-0000-0000-000000000000',
 	'F'.repeat(32),
 	'Not Settable',
+	'4c4c4544-0000-2010-8020-80c04f202020',
 ])
 	rows[`the placeholder ${uuid}`] = [n1, { uuid }, { uuid }, null];
 for (const serial of [

@@ -1,6 +1,11 @@
 /** Finds out whose BMC each entry of the fencing file names. No recovery waits for this. */
 
-import { type BmcOwners, ownerOfBmc, type ReportedIdentity } from '../../model/identity.ts';
+import {
+	type BmcOwners,
+	contradicts,
+	ownerOfBmc,
+	type ReportedIdentity,
+} from '../../model/identity.ts';
 import type { FenceAgent } from '../../schema/files/fence-options.ts';
 import { allAgentsOf, type FenceAgents } from '../../schema/files/fencing-file.ts';
 import { knownAgentAt } from '../../schema/files/known-agents.ts';
@@ -17,24 +22,30 @@ export function openBmcOwners(agents: FenceAgents) {
 	);
 	const owners = new Map<string, string | null>();
 
-	async function readOwner(host: string, agent: FenceAgent, limits: FenceLimits) {
+	const ownerOf = (host: string, reported: ReportedIdentity) =>
+		ownerOfBmc(host, reported, identities);
+
+	/** Returns null without an answer. */
+	async function readIdentity(host: string, agent: FenceAgent, limits: FenceLimits) {
 		const { optional = [] } = knownAgentAt(agent.agent) ?? {};
-		const ownerOf = (reported: ReportedIdentity) => ownerOfBmc(host, reported, identities);
 		const signal = AbortSignal.any([limits.signal, AbortSignal.timeout(limits.timeoutMs)]);
-		let reported: ReportedIdentity | null = { serials: [] };
-		if (optional.includes('systems_uri')) reported = await readRedfishIdentity(agent, limits);
-		else if (optional.includes('target'))
-			reported = await readIpmiIdentity(agent, signal, (found) => ownerOf(found) !== null);
-		return reported ? ownerOf(reported) : undefined;
+		if (optional.includes('systems_uri')) return await readRedfishIdentity(agent, limits);
+		if (!optional.includes('target')) return { serials: [] };
+		return await readIpmiIdentity(agent, signal, (found) => ownerOf(host, found) !== null);
 	}
 
 	async function read(host: string, limits: FenceLimits): Promise<void> {
 		const entry = agents.get(host);
 		const bmcs = entry && identities.size > 0 ? allAgentsOf(entry) : [];
-		const found = await Promise.all(bmcs.map((agent) => readOwner(host, agent, limits)));
+		const answers = await Promise.all(bmcs.map((agent) => readIdentity(host, agent, limits)));
+		const reported = answers.filter((answer) => answer !== null);
+		const found = reported.map((identity) => ownerOf(host, identity));
 		const other = found.find((owner) => owner && owner !== host);
+		// One BMC of its own does not vouch for another of the same entry.
+		const isOwn =
+			found.includes(host) && !reported.some((identity) => contradicts(host, identity, identities));
 		if (other) owners.set(host, other);
-		else if (!found.includes(undefined)) owners.set(host, found.includes(host) ? host : null);
+		else if (reported.length === answers.length) owners.set(host, isOwn ? host : null);
 	}
 	return { owners: owners as BmcOwners, read };
 }
