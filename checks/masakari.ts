@@ -11,7 +11,7 @@
  * - With `return_to_service: auto` it returns recovered hosts to service once they are back.
  * - It compares Nova with our records, and does what the cycles cannot while Nova is slow.
  *
- * It reads Masakari, every network and KV, and writes `right-to-notify` and
+ * It reads Masakari, every network and KV, and writes `right-to-notify`, `service-names` and
  * `notifiers/<controller>`.
  */
 

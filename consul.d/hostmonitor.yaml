@@ -51,6 +51,9 @@ mode: observe
 # Unless this is ask, hosts are evacuated wherever their disks are.
 # vm_disks: shared
 
+# For the checklist: what you have seen in nova.conf on every host. See docs/checklist.md.
+# nova: { service_down_time: 60s, shared_disks_verified: false }
+
 # For the capacity forecast: repeat these settings if you have changed them in masakari.conf. See
 # docs/capacity.md.
 # room: { evacuate_all_instances: true, ignore_instances_in_error_state: false }

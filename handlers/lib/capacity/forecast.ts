@@ -58,6 +58,8 @@ export const cloudForecastShape = shape.object({
 	hosts: shape.count,
 	vms: shape.count,
 	vms_never_moved: shape.count,
+	/** Why they would stay: each a `StayReason`. Absent if none would. */
+	never_moved_because: shape.optional(shape.listOf(shape.name)),
 	vms_with_own_disk: shape.count,
 	/** By host that is down, whether its VMs fit beside those of the ones before it. Absent if none is. */
 	down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)),
@@ -280,6 +282,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 	const hosts = [...context.upHosts.keys()].filter((host) => context.segmentOf.has(host)).sort();
 	const vms = hosts.flatMap((host) => context.vmsOn.get(host) ?? []);
 	const moved = vms.filter((vm) => stayReason(vm, context) === null);
+	const stayReasons = new Set(vms.flatMap((vm) => stayReason(vm, context) ?? []));
 	const shortages = hosts
 		.map((host) => shortageOf(host, context, 0))
 		.sort(worstFirst)
@@ -299,6 +302,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 		hosts: hosts.length,
 		vms: vms.length,
 		vms_never_moved: vms.length - moved.length,
+		...(stayReasons.size > 0 && { never_moved_because: [...stayReasons].sort() }),
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
 		not_counted: uncountedOn(hosts, cloud),
 		...(cloud.hosts.some(({ isUp }) => !isUp) && { down_hosts_fit: downHostsThatFit(context) }),

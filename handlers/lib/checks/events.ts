@@ -30,6 +30,8 @@ import { outboxKey } from '../schema/kv/outbox.ts';
 export interface EventCheckMachine {
 	readonly kvPrefix: string;
 	readonly hostname: string;
+	/** Why the program cannot be started. Otherwise that would show only with the first alert. */
+	readonly programError?: string | null;
 	/** The wall time in ms. */
 	readonly now: () => number;
 	readonly hasTimeToSend: () => boolean;
@@ -82,8 +84,10 @@ async function sendLocally(queue: UpdateQueue, observation: EventObservation, se
 }
 
 export async function checkEvents(machine: EventCheckMachine): Promise<CheckResult> {
-	const { kvPrefix, localQueue } = machine;
-	const findings: Finding[] = [];
+	const { kvPrefix, localQueue, programError } = machine;
+	const findings: Finding[] = programError
+		? [finding('events-not-executable', 1, { error: programError })]
+		: [];
 	let sender = senderOf(machine);
 	let eventObservation = observationOf();
 	try {

@@ -6,7 +6,9 @@ import type { Context } from '../context.ts';
 import { phaseOf } from '../decide/host/state.ts';
 import { hostsOfConsul, rekeyByHost } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
+import { messageOf } from '../errors.ts';
 import { textWithCode } from '../messages/findings.ts';
+import { shorten } from '../messages/text.ts';
 import type { BmcFaults } from '../model/kv.ts';
 import { isSameJson } from '../model/world.ts';
 import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
@@ -40,6 +42,27 @@ interface FenceDevices {
 	) => ReturnType<typeof checkBmcsOf>;
 }
 
+/** Without the file this controller can fence no host. Commands learn that from KV: root can read it. */
+async function loadAgentsOrStoreFault(
+	devices: FenceDevices,
+	hosts: ReadonlySet<string>,
+	context: Context,
+) {
+	try {
+		return devices.loadAgents();
+	} catch (error) {
+		const reading = {
+			kind: 'error',
+			error: shorten(messageOf(error), 200),
+			isInEntry: true,
+		} as const;
+		const readings = new Map([...hosts].map((host) => [host, reading]));
+		const faults = findBmcFaults(readings, new Map());
+		await updateBmcFaults(context, (previous) => mergeBmcFaults(previous, readings, faults));
+		throw error;
+	}
+}
+
 export async function checkFencing(context: Context, devices: FenceDevices): Promise<CheckResult> {
 	const { settings, clock, ceph } = context;
 	const readVectors = async () => {
@@ -53,7 +76,8 @@ export async function checkFencing(context: Context, devices: FenceDevices): Pro
 	};
 	const stored = await readStored(context);
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
-	const hostsWithBmc = new Set(rekeyByHost(devices.loadAgents(), consulHosts).keys());
+	const agents = await loadAgentsOrStoreFault(devices, consulHosts, context);
+	const hostsWithBmc = new Set(rekeyByHost(agents, consulHosts).keys());
 	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
 	const lastProgress = stored.annotations['bmcs-read'][context.self]?.value;
 	const order = pollingOrder(hostsToRead, lastProgress);

@@ -4,16 +4,18 @@ import { liftBlock } from '../act/block.ts';
 import { refreshPermissionIfDue } from '../act/permission.ts';
 import { findOldCopies, forcedDownFindings } from '../act/reconcile.ts';
 import { autoReturnHosts, checkPartlyReturnedHosts } from '../act/return-host.ts';
+import { withCurrentServiceNames } from '../act/service-names.ts';
 import { sweepForStoppedVms } from '../act/sweep-vms.ts';
 import { trackVms } from '../act/track-vms.ts';
 import { type Context, withPatientNova } from '../context.ts';
+import { serviceNamesKey, storedServiceNames } from '../decide/network/service-names.ts';
 import { type Plan, plan } from '../decide/plan.ts';
 import { stepsOf } from '../decide/steps.ts';
 import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import { textForPeers } from '../messages/findings.ts';
 import type { MasakariFacts, SegmentHost } from '../model/openstack.ts';
 import { timersMs } from '../model/timers.ts';
-import type { Stored, World } from '../model/world.ts';
+import { isSameJson, type Stored, type World } from '../model/world.ts';
 import { observeWithMasakari, refreshHeartbeats } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
 import {
@@ -26,6 +28,7 @@ import {
 	unknownNotificationFindings,
 	withPauseApplied,
 } from '../report/checks/masakari-check.ts';
+import { wrongNameFinding } from '../report/findings/coverage.ts';
 import { masakariMetrics } from '../report/metrics/metrics.ts';
 import { decideProtection } from '../report/status/protection.ts';
 import type { CheckResult } from '../run.ts';
@@ -66,6 +69,20 @@ async function takeStepsPatiently(current: Plan, patient: Context): Promise<void
 		stop = patient.clock.every(maxStepsMs, resolve);
 	});
 	await Promise.race([Promise.allSettled(work), timeout]).finally(stop);
+}
+
+/** Stores the hosts whose name in their segment is not that of their only service, and reports them. */
+async function checkServiceNames(world: World, services: World['services'], context: Context) {
+	const all = (services?.ok && services.all) || [];
+	const current = await withCurrentServiceNames(world, all, context.nova);
+	// A cell that is down looks like a host without any service, so only commands report that.
+	const judged = Object.entries(storedServiceNames(current));
+	const hosts = Object.fromEntries(judged.filter(([, { other }]) => other !== null));
+	if (!isSameJson(hosts, storedServiceNames(world.stored))) {
+		const value = { version: 1, hosts } as const;
+		await putAnnotation(context, world.stored, 'service-names', serviceNamesKey, value);
+	}
+	return Object.keys(hosts).flatMap((host) => wrongNameFinding(host, current) ?? []);
 }
 
 /** Does what needs Nova's answer. The cycles do some of it too, but do not wait for a busy Nova. */
@@ -149,7 +166,11 @@ export async function checkMasakari(
 	const segments = new Set([...hosts.values()].map(({ segment }) => segment));
 	const healthyText = passingTexts.masakari(hosts.size, segments.size, settings.mode === 'act');
 	const named = inMasakari.findings;
-	const findings = [...named, ...forcedDownFindings(hosts, observed, named)];
+	const findings = [
+		...named,
+		...forcedDownFindings(hosts, observed, named),
+		...(await checkServiceNames(world, observed.services, context)),
+	];
 	return {
 		findings,
 		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),

@@ -125,6 +125,19 @@ export function asActingController<W extends World>(world: W): W {
 	};
 }
 
+/** Returns the world as if all controllers had `mode: act`. */
+export function inModeAct<W extends World>(world: W): W {
+	const { settings, stored } = world;
+	const views = Object.entries(stored.views).map(([name, entry]) => {
+		return [name, { ...entry, value: { ...entry.value, mode: 'act' as const } }] as const;
+	});
+	return {
+		...world,
+		settings: { ...settings, mode: 'act' },
+		stored: { ...stored, views: Object.fromEntries(views) },
+	};
+}
+
 /** Returns the incident that the host would have once Masakari had accepted its notification. */
 function notifiedIncident(
 	step: RecoveryStep,

@@ -1,6 +1,8 @@
 /** Runs the operator's event program (`events.run`) for one event. */
 
 import { spawn } from 'node:child_process';
+import { accessSync, constants, statSync } from 'node:fs';
+import { delimiter, resolve as resolvePath } from 'node:path';
 import type { EventInput } from '../messages/events.ts';
 import { shorten } from '../messages/text.ts';
 import { codeOf } from './http/connection.ts';
@@ -9,6 +11,20 @@ import { codeOf } from './http/connection.ts';
  * Environment variables with OpenStack or Consul credentials. They are not passed to the program.
  */
 const credentialVariable = /^(OS|CONSUL)_/;
+
+/** Returns why this user could not start the program, or null. A bare name is looked up in PATH. */
+export function whyNotExecutable(program: string, { PATH = '/usr/bin:/bin' }: NodeJS.ProcessEnv) {
+	const errors = (program.includes('/') ? [''] : PATH.split(delimiter)).map((directory) => {
+		const path = resolvePath('/', directory, program);
+		try {
+			accessSync(path, constants.X_OK);
+			return statSync(path).isFile() ? null : 'not a file';
+		} catch (error) {
+			return codeOf(error);
+		}
+	});
+	return errors.includes(null) ? null : `${shorten(program, 100)}: ${errors[0]}`;
+}
 
 interface RunOptions {
 	readonly env: NodeJS.ProcessEnv;

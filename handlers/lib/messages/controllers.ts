@@ -2,7 +2,7 @@
 
 import { maxExpandedNames } from '../limits.ts';
 import type { ControllerFindingFacts, CycleLimit, EntryFault, Parts } from '../model/finding.ts';
-import { lineOf, onlyIf, run, type Templates } from './parts.ts';
+import { lineOf, onlyIf, run, type Templates, validateAsAgent } from './parts.ts';
 import {
 	capitalize,
 	countText,
@@ -207,6 +207,11 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		outlook: 'This controller did not finish its work. Consul runs it again.',
 		...run("check this controller's load and disks. For its log", showJournal),
 	}),
+	'check-critical': ({ controller, check }) => ({
+		summary: `The check hostmonitor-${check} is critical on ${controller}`,
+		outlook: 'A repair shows here after its next run.',
+		...run(`on ${controller}`, validateAsAgent),
+	}),
 	'no-metrics': () => ({
 		summary: 'This controller cannot write its metrics',
 		outlook: 'Evacuations go on, but Prometheus gets no current values.',
@@ -350,6 +355,11 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 		summary: "This controller's Consul agent lacks the check hostmonitor-events",
 		outlook: 'It sends no events, although they are configured.',
 		next: updateAgents,
+	}),
+	'events-not-executable': () => ({
+		summary: "The Consul agents' user cannot run the program of events.run",
+		outlook: 'This controller can send no alert.',
+		next: 'correct its path or its permissions.',
 	}),
 	'raft-refused': ({ network }) => ({
 		summary: `hostmonitor's token for ${network} lacks the right to list Consul's servers`,

@@ -203,7 +203,7 @@ const remedies: {
 	answers: ({ controller }, { name }) => ({
 		cause: `it still answers controller ${controller}, so it seems to be running`,
 		next: `check the network path to ${name}, then its Consul agents.`,
-		details: `Only if a proxy or firewall answers ${controller} in its place, and you accept its evacuation, turn off all probes: set agent_probe: false on every controller.`,
+		details: `If ${name} is off, a proxy or firewall answers ${controller} in its place. Make that device drop connections to the gossip port of ${name}.`,
 	}),
 	'clock-wrong': () => ({
 		until: 'another controller takes over',

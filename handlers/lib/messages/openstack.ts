@@ -3,7 +3,14 @@
 import type { OpenStackFindingFacts } from '../model/finding.ts';
 import { shortageText } from './capacity.ts';
 import { causeText } from './hold-causes.ts';
-import { clearOnMaintenanceText, onlyIf, renameStep, run, type Templates } from './parts.ts';
+import {
+	clearOnMaintenanceText,
+	onlyIf,
+	renameStep,
+	run,
+	type Templates,
+	validateAsAgent,
+} from './parts.ts';
 import {
 	agentUnitsText,
 	capitalize,
@@ -42,13 +49,22 @@ const renewCommands = {
 
 /** By finding code. */
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
-	'masakari-unreadable': ({ rejected }) => ({
-		summary: `This controller cannot ${rejected ? 'log in to' : 'query'} Masakari`,
-		outlook: 'If that is so on every controller, no failed host is evacuated.',
-		next: rejected
-			? `renew the credentials with ${renewCommands[rejected]}. Then write them into each controller's clouds.yaml.`
-			: 'check masakari-api and Keystone.',
-	}),
+	'masakari-unreadable': ({ rejected, found_by_check: isFoundByCheck }) => {
+		const outlook = 'If that is so on every controller, no failed host is evacuated.';
+		if (isFoundByCheck)
+			return {
+				summary: "This controller's checks cannot notify Masakari",
+				outlook: `${outlook} A repair shows here within a minute.`,
+				...run('to try it as their user', validateAsAgent),
+			};
+		return {
+			summary: `This controller cannot ${rejected ? 'log in to' : 'query'} Masakari`,
+			outlook,
+			next: rejected
+				? `renew the credentials with ${renewCommands[rejected]}. Then write them into each controller's clouds.yaml.`
+				: 'check masakari-api and Keystone.',
+		};
+	},
 	'masakari-refuses': ({ status }) => ({
 		summary: "Masakari refuses hostmonitor's notifications",
 		outlook: 'No failed host is evacuated.',
@@ -118,16 +134,31 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: unprotected,
 		next: 'set hosts.servers to true on every controller.',
 	}),
-	'segment-host-unknown': ({ name, segment, evacuated }) => ({
-		summary: `${name} of segment ${segment} is unknown to Consul${evacuated ? '' : ': its VMs may be down'}`,
-		outlook: evacuated ? 'All its VMs were evacuated.' : 'hostmonitor cannot evacuate it.',
-		next: evacuated
-			? `repair ${name}.`
-			: 'check its console. If it is running, start its Consul agents.',
-		...onlyIf(
-			'Only if it was retired',
-			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,
-		),
+	'segment-host-unknown': ({ name, segment, evacuated, forgotten }) => {
+		const remove = `openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`;
+		if (forgotten)
+			return {
+				summary: `${name} was forgotten, but is still in the segment ${segment}`,
+				outlook: 'It is no longer monitored.',
+				...run('to complete its removal', remove),
+			};
+		return {
+			summary: `${name} of segment ${segment} is unknown to Consul${evacuated ? '' : ': its VMs may be down'}`,
+			outlook: evacuated ? 'All its VMs were evacuated.' : 'hostmonitor cannot evacuate it.',
+			next: evacuated
+				? `repair ${name}.`
+				: 'check its console. If it is running, start its Consul agents.',
+			...onlyIf('Only if it was retired', remove),
+		};
+	},
+	'segment-name-wrong': ({ name, service }) => ({
+		summary: `Masakari would not find the VMs of ${name} in Nova`,
+		evidence:
+			service === null
+				? 'Nova has no compute service of that name'
+				: `The host also has the compute service ${service}, which runs or has VMs`,
+		outlook: 'They would stay down if it failed now.',
+		next: 'give its segment the name of the service that has its VMs, as openstack compute service list spells it.',
 	}),
 	'segment-host-unseen': ({ name, networks }) => ({
 		summary: `Consul does not list ${name} on ${networksText(networks)}`,
@@ -146,10 +177,10 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: unprotected,
 		next: renameStep,
 	}),
-	'host-unmonitored': ({ name, lacks }) => ({
+	'host-unmonitored': ({ name, lacks, forgotten }) => ({
 		summary: `The compute host ${name} is not monitored`,
 		outlook: 'Its failure would go unnoticed.',
-		next: `${monitoringSteps[lacks]}, unless it belongs in hosts.exclude.`,
+		next: `${forgotten ? 'it was forgotten, so delete its compute service in Nova' : monitoringSteps[lacks]}, unless it belongs in hosts.exclude.`,
 	}),
 	'other-monitor': ({ of: host, at }) => ({
 		summary: `Another monitor or a person notified Masakari about ${host}`,

@@ -107,3 +107,6 @@ export const ensureOffStep = (name: string): string =>
 	`make sure that ${name} is off before any repair, or its old VMs corrupt their disks.`;
 
 export const renameStep = "set its Consul agents' node_name to its name in Nova.";
+
+/** Root can read files that the checks cannot. */
+export const validateAsAgent = 'sudo -u consul hostmonitor validate --online';

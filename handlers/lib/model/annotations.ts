@@ -156,6 +156,22 @@ const bmcProgressShape = shape.kvValue({
 	left: shape.listOf(shape.name),
 });
 
+/** How a host's name in its failover segment compares with Nova's compute services. */
+export type ServiceName = shape.TypeOf<typeof serviceNameShape>;
+
+const serviceNameShape = shape.object({
+	/** Its name in the segment. */
+	listed: shape.name,
+	/** The service of that name was seen up. It is the host's, whatever Consul calls the host. */
+	is_own: shape.optional(shape.boolean),
+	/** Masakari would miss its VMs: they belong to this service, or with null to none that Nova lists. */
+	other: shape.optional(shape.orNull(shape.name)),
+	/** Its services of other names that are down, and were seen without VMs. */
+	retired: shape.optional(shape.listOf(shape.name)),
+	/** The VMs of such a service have not been listed yet. */
+	is_unread: shape.optional(shape.boolean),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -180,6 +196,8 @@ export const annotationShapes = {
 		answered_at: shape.optional(shape.recordOf(shape.time)),
 	}),
 	'early-return': earlyReturnShape,
+	/** KV `forgotten/<host>/`: an operator has run `forget`, so the host is retired and not lost. */
+	forgotten: shape.kvValue({ at: shape.time }),
 	/** KV `full-disk/<controller>/`: a directory of that controller whose file system is full. */
 	'full-disk': shape.kvValue({ directory: shape.text }),
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services, also after a loss of KV. */
@@ -199,6 +217,8 @@ export const annotationShapes = {
 	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
 	'old-copies': shape.kvValue({ name: shape.name, at: shape.time }),
 	outages: ledgerShape,
+	/** KV `service-names/nova/`: only the hosts that have another service than their segment's. */
+	'service-names': shape.kvValue({ hosts: shape.recordOf(serviceNameShape) }),
 	'vm-sweep': vmSweepShape,
 	'vm-watch': vmWatchShape,
 };

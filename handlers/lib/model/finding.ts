@@ -232,6 +232,8 @@ export interface ControllerFindingFacts {
 	'step-failed': { error: string };
 	'check-failed': { check: string };
 	'check-late': { check: string };
+	/** For commands: Consul has this check critical, with this `error`, which the command does not meet. */
+	'check-critical': { controller: string; check: string; error: string };
 	'no-metrics': { error: string };
 	'disk-full': { controller?: string; directory: string };
 	/** The cycle has left out `count` hosts, because of this limit. */
@@ -264,6 +266,7 @@ export interface ControllerFindingFacts {
 	/** `lost`: the event will not be retried. */
 	'event-unsent': { id: string; controller: string; error: string; lost: boolean };
 	'events-not-loaded': NoFacts;
+	'events-not-executable': { error: string };
 	'raft-refused': { network: string };
 	'autopilot-cleans': { network: string };
 	'autopilot-unknown': { network: string; error: string };
@@ -271,7 +274,8 @@ export interface ControllerFindingFacts {
 
 /** The facts of findings about Masakari and Nova, by code. */
 export interface OpenStackFindingFacts {
-	'masakari-unreadable': { error: string; rejected?: LoginMethod };
+	/** `found_by_check`: the command itself can query Masakari, but this controller's check cannot. */
+	'masakari-unreadable': { error: string; rejected?: LoginMethod; found_by_check?: true };
 	'masakari-refuses': Refusal;
 	'credentials-end': { ends_at: number };
 	/** `seconds`: how far this controller's clock is ahead of Masakari's. */
@@ -287,12 +291,14 @@ export interface OpenStackFindingFacts {
 	'segment-disabled': { segment: string; names: readonly string[] };
 	'no-segment': AboutHost;
 	'segment-host-server': AboutHost<{ segment: string }>;
-	/** `evacuated`: all its VMs have moved, and it has not been returned to service. */
-	'segment-host-unknown': AboutHost<{ segment: string; evacuated?: true }>;
+	/** `evacuated`: all its VMs have moved, and it has not been returned to service. `forgotten`: by `forget`. */
+	'segment-host-unknown': AboutHost<{ segment: string; evacuated?: true; forgotten?: true }>;
+	/** `name` is that of the segment. `service` runs or has the host's VMs. Null if Nova has none. */
+	'segment-name-wrong': AboutHost<{ service: string | null }>;
 	'segment-host-unseen': AboutHost<{ segment: string; networks: readonly string[] }>;
 	'name-refused': AboutHost;
 	'name-ambiguous': AboutHost<{ names: readonly string[] }>;
-	'host-unmonitored': AboutHost<{ lacks: 'agents' | 'include' | 'servers' }>;
+	'host-unmonitored': AboutHost<{ lacks: 'agents' | 'include' | 'servers'; forgotten?: true }>;
 	/** `of` and `at`: the host and the time of the last notification that was not ours. */
 	'other-monitor': { of: string; at: number };
 	/** The other hosts lack the capacity for this host's VMs. */

@@ -47,7 +47,12 @@ export interface Evacuation {
  * or the catalog do not allow it.
  */
 export type ComputeServices =
-	| { readonly ok: true; readonly byHost: ReadonlyMap<string, ComputeService> }
+	| {
+			readonly ok: true;
+			readonly byHost: ReadonlyMap<string, ComputeService>;
+			/** Also the further services of a host that was renamed. No decision uses them. */
+			readonly all?: readonly ComputeService[];
+	  }
 	| { readonly ok: false; readonly error: string; readonly reason: 'away' | 'slow' | 'refused' };
 
 /** The VMs that Nova lists on a host, or why they could not be read. */
@@ -134,7 +139,13 @@ export type MasakariFacts =
 			 */
 			readonly rows: readonly NotificationRow[];
 	  }
-	| { readonly ok: false; readonly error: string; readonly rejected?: LoginMethod };
+	| {
+			readonly ok: false;
+			readonly error: string;
+			readonly rejected?: LoginMethod;
+			/** In a command that can read Masakari: the error is that of this controller's check. */
+			readonly found_by_check?: true;
+	  };
 
 /** Why Masakari accepts no notification from us. `status` is absent if there was no HTTP answer. */
 export type Refusal = shape.TypeOf<typeof refusalShape>;

@@ -96,6 +96,31 @@ const masakari = section(
 	{ description: expectedMasakariText },
 );
 
+const hostNames = plain({
+	...listOf(describedText("a host's name")),
+	description: 'a list of host names',
+});
+
+/** What the hosts' nova.conf says, and no API shows. Only the checklist uses it. */
+const nova = section({
+	service_down_time: setting(duration('1s', '24h'), {
+		description:
+			"The option of that name in nova-api's `nova.conf`. [The checklist](../checklist.md) compares it with `masakari.wait`. The playbook sets all keys of this section.",
+	}),
+	shared_disks_verified: setting(boolean, {
+		default: false,
+		description:
+			'Every compute host was seen to keep its disks in the same Ceph pool or shared file system. Without it, `vm_disks: shared` is a note in the checklist.',
+	}),
+	local_disks: setting(hostNames, {
+		description:
+			'Compute hosts that were seen to have local disks, which contradicts `vm_disks: shared`.',
+	}),
+	resumes_guests: setting(hostNames, {
+		description: 'Compute hosts with `resume_guests_state_on_host_boot = true`.',
+	}),
+});
+
 /** The input of the capacity forecast, and so of `fencing.block_after`, that no API exposes. */
 const room = section({
 	evacuate_all_instances: setting(boolean, {
@@ -219,6 +244,7 @@ const kvPrefix = matching(
 export const siteSettings = section({
 	networks,
 	masakari,
+	nova,
 	// Code uses the names that these options have in masakari.conf and nova.conf.
 	room: { ...room, keepsNames: true },
 	kv_prefix: setting(plain({ ...kvPrefix, maxLength: maxNameLength }), {

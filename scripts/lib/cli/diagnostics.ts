@@ -26,6 +26,7 @@ import {
 } from '#core/schema/answers/consul-answers.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import type { Parse } from '#core/schema/parse.ts';
+import { type ControllerCheck, controllerChecksOf } from './controller-checks.ts';
 
 export interface Diagnostics {
 	/** Lists Nova's compute services. The list is empty if Nova's endpoint is unknown. */
@@ -37,6 +38,8 @@ export interface Diagnostics {
 	 * Keystone.
 	 */
 	readCapacity(host?: string): Promise<CapacityReading | null>;
+	/** Reads the last results of the checks of all controllers whose agents are up. */
+	readControllerChecks(self: string): Promise<ControllerCheck[]>;
 	/** Returns a finding if `events` is configured, but the agent has not loaded the events check. */
 	findMissingEventsCheck(): Promise<Finding[]>;
 	/**
@@ -52,16 +55,16 @@ const pipelineCheckId = 'hostmonitor-pipeline';
 /** A working pipeline check observes more often than this. */
 const maxObservationAgeMs = 25_000;
 
+const isAgentDown = (checks: readonly ServiceCheck[]) =>
+	checks.some(({ CheckID, Status }) => CheckID === 'serfHealth' && Status === 'critical');
+
 /**
  * Whether the agent is alive, and has a pipeline check that runs without crashing. Before its first
  * run a check is critical with empty output, which counts as working.
  */
 function isPipelineWorking(checks: readonly ServiceCheck[]): boolean {
 	const pipelineCheck = checks.find(({ CheckID }) => CheckID === pipelineCheckId);
-	const isAgentDown = checks.some(
-		({ CheckID, Status }) => CheckID === 'serfHealth' && Status === 'critical',
-	);
-	if (!pipelineCheck || isAgentDown) return false;
+	if (!pipelineCheck || isAgentDown(checks)) return false;
 	return (
 		pipelineCheck.Status !== 'critical' ||
 		pipelineCheck.Output === '' ||
@@ -73,7 +76,24 @@ function isPipelineWorking(checks: readonly ServiceCheck[]): boolean {
 export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Run): Diagnostics {
 	const get = async <T>(path: string, parse: Parse<T>) => parse(await readJson(hub, path), path);
 	const readLocalChecks = () => get('/v1/agent/checks', parseAgentCheckDetails);
+	const readCatalogChecks = async () => {
+		const nodeNameRule = config.settings.nodeNames[config.settings.hub];
+		return (await get('/v1/health/service/hostmonitor', parseServiceHealth)).map(({ Checks }) => ({
+			controller: hostIdOf(hostNameOfNode(Checks[0]?.Node ?? '', nodeNameRule)),
+			checks: Checks,
+		}));
+	};
 	return {
+		readControllerChecks: async (self) => {
+			// The catalog gets a check's new output only after minutes, unless its status has changed.
+			const [own, all] = await Promise.all([readLocalChecks(), readCatalogChecks()]);
+			const peers = all.filter(
+				({ controller, checks }) => controller !== self && !isAgentDown(checks),
+			);
+			return [{ controller: self, checks: Object.values(own) }, ...peers]
+				.sort((a, b) => (a.controller < b.controller ? -1 : 1))
+				.flatMap(({ controller, checks }) => controllerChecksOf(controller, checks));
+		},
 		readServices: async () => {
 			const auth = openConfiguredAuthorize(config, env, { signal });
 			const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
@@ -99,11 +119,9 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 			)
 				return world;
 			if (isPipelineWorking(Object.values(await readLocalChecks()))) return world;
-			const nodeNameRule = config.settings.nodeNames[config.settings.hub];
-			const workingControllers = (await get('/v1/health/service/hostmonitor', parseServiceHealth))
-				.filter(({ Checks }) => isPipelineWorking(Checks))
-				.map(({ Checks }) => hostIdOf(hostNameOfNode(Checks[0]?.Node ?? '', nodeNameRule)))
-				.filter((name) => name !== self);
+			const workingControllers = (await readCatalogChecks())
+				.filter(({ controller, checks }) => controller !== self && isPipelineWorking(checks))
+				.map(({ controller }) => controller);
 			// Keep the view of a controller whose handlers have never run: its check is not started by
 			// Consul, so the catalog does not show whether it works.
 			const views = Object.entries(stored.views).filter(

@@ -3,6 +3,7 @@
  * KV, and a dry-run mode in which the changes stay in memory.
  */
 
+import { withCurrentServiceNames } from '#core/act/service-names.ts';
 import type { Context } from '#core/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '#core/errors.ts';
 import type { Kv } from '#core/io/consul/kv.ts';
@@ -13,12 +14,13 @@ import type { Finding } from '#core/model/finding.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { observeWithMasakari } from '#core/observe.ts';
 import { openContext } from '#core/open-context.ts';
-import { decideMasakariFindings } from '#core/report/checks/masakari-check.ts';
+import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
 import type { Run } from '#core/run.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { decodeValue, type KvEntry } from '#core/schema/kv/entry.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { checkWritable, readStoredKeyName, replaceMalformed, updateKey } from '#core/store.ts';
+import { asChecksObserve } from './controller-checks.ts';
 import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
 import { openOwnNova } from './own-credentials.ts';
 
@@ -53,10 +55,22 @@ export async function openOperatorContext(
 	return { ...context, diagnostics, requester, openOwnNova: () => openOwnNova(run) };
 }
 
-/** Observes the world with Masakari, and leaves out the views of controllers that have stopped. */
+/**
+ * Observes the world for a verdict: with Masakari and Nova's services, without the views of controllers
+ * that have stopped, and with what the checks have found, so that it is the same for every user.
+ */
 export async function observeAsCommand(operator: OperatorContext) {
-	const observed = await observeWithMasakari(operator);
-	return (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;
+	const { diagnostics, self } = operator;
+	const [observed, nova = { services: [], findings: [] }, checks = []] = await Promise.all([
+		observeWithMasakari(operator),
+		diagnostics?.readServices(),
+		// Without a leader the other reads fail, too, and say so.
+		diagnostics?.readControllerChecks(self).catch(() => []),
+	]);
+	const live = (await diagnostics?.withoutStoppedControllers(observed)) ?? observed;
+	const stored = await withCurrentServiceNames(live, nova.services, operator.nova);
+	const hasOwnFault = notifierFaults(masakariFindings(live, operator)).length > 0;
+	return { world: asChecksObserve({ ...live, stored }, hasOwnFault), nova, checks };
 }
 
 /** Returns the findings about Masakari, including a missing permission to notify. */

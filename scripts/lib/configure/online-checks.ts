@@ -14,7 +14,6 @@ import {
 } from '#core/decide/network/host-match.ts';
 import { rejectMisplacedAgents, sharedDatacenters } from '#core/decide/network/reading.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
-import { plan } from '#core/decide/plan.ts';
 import { ConsulError, messageOf } from '#core/errors.ts';
 import { systemClock } from '#core/io/clock.ts';
 import { type Consul, openConsul, readJson, readNodeName } from '#core/io/consul/consul-client.ts';
@@ -34,13 +33,16 @@ import type { NetworkReadings, Reading } from '#core/model/health.ts';
 import { hostIdOf, hostNameOfNode } from '#core/model/names.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 import type { Settings } from '#core/model/settings.ts';
-import { pausesInForce, type Stored } from '#core/model/world.ts';
-import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
+import type { Stored } from '#core/model/world.ts';
+import { decideMasakariFindings } from '#core/report/checks/masakari-check.ts';
 import { unreadableKeyFindings } from '#core/report/checks/pipeline-check.ts';
-import { otherMonitorFindings, unmonitoredFindings } from '#core/report/findings/coverage.ts';
+import {
+	otherMonitorFindings,
+	unmonitoredFindings,
+	wrongNameFindings,
+} from '#core/report/findings/coverage.ts';
 import { finding } from '#core/report/findings/findings.ts';
 import { cloudSizeFindings } from '#core/report/findings/limit-findings.ts';
-import { decideProtection } from '#core/report/status/protection.ts';
 import type { Run } from '#core/run.ts';
 import { parseAdvertisedAddress } from '#core/schema/answers/consul-answers.ts';
 import type { Config } from '#core/schema/files/config.ts';
@@ -50,7 +52,7 @@ import { groupEntries } from '#core/schema/kv/stored-keys.ts';
 import { valueAt } from '#core/schema/validate.ts';
 import type { Call } from '../cli/command.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
-import { masakariFindings, observeAsCommand } from '../cli/operator.ts';
+import { observeCloud } from './checklist/observe.ts';
 import { type ChecklistFacts, decideChecklist } from './checklist.ts';
 import { checkLinkMeasuring, type LinkCheckResult } from './link-checks.ts';
 import { checkNova } from './nova-checks.ts';
@@ -326,33 +328,19 @@ async function checkServices(config: Config, run: Run): Promise<ServicesResult> 
 	};
 }
 
-/** Observes the hosts as `status` does, but as if all controllers acted, and nothing were paused. */
-async function readProtectionInAct({ file }: Config, call: Call) {
-	const operator = await call.open(call, { config: file });
-	const world = await observeAsCommand(operator);
-	const { settings, stored } = world;
-	const views = Object.entries(stored.views).map(([name, entry]) => {
-		return [name, { ...entry, value: { ...entry.value, mode: 'act' as const } }] as const;
-	});
-	const acting = {
-		...world,
-		settings: { ...settings, mode: 'act' as const },
-		stored: { ...stored, views: Object.fromEntries(views), paused: null },
-	};
-	return {
-		protection: decideProtection(plan(acting), notifierFaults(masakariFindings(world, operator))),
-		isPaused: pausesInForce(world).length > 0,
-	};
-}
-
 /** Returns the results of all online checks, and the checklist that sums them up. */
 export async function runOnlineChecks(config: Config, call: Call) {
-	const [result, hosts] = await Promise.all([
+	const [tested, cloud] = await Promise.all([
 		checkServices(config, call),
 		// The other checks read the same services, and report why one fails.
-		readProtectionInAct(config, call).catch(() => ({ protection: null, isPaused: false })),
+		call
+			.open(call, { config: config.file })
+			.then(observeCloud)
+			.catch(() => null),
 	]);
+	const wrongNames = cloud ? wrongNameFindings(cloud.world.stored) : [];
+	const result = { ...tested, findings: [...tested.findings, ...wrongNames] };
 	const now = systemClock.now();
 	const capacity = readCachedCapacityReport(config, now);
-	return { ...result, checklist: decideChecklist({ ...result, ...hosts, config, capacity, now }) };
+	return { ...result, checklist: decideChecklist({ ...result, cloud, config, capacity, now }) };
 }

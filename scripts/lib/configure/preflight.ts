@@ -122,8 +122,9 @@ export function findAddressesOnWrongNetwork(
 	},
 	interfaces: Interfaces,
 ): Finding[] {
-	const localAddresses = Object.entries(interfaces).flatMap(([interfaceName, list = []]) =>
-		list.map((entry) => ({ ...entry, interfaceName })),
+	const localAddresses = Object.entries(interfaces).flatMap(([label, list = []]) =>
+		// An address with the label `lo:host` is one of the interface `lo`.
+		list.map((entry) => ({ ...entry, interfaceName: label.replace(/:.*/, '') })),
 	);
 	const boundInterface = localAddresses.find(
 		({ address }) => address === ownAgent.address,
@@ -132,7 +133,8 @@ export function findAddressesOnWrongNetwork(
 	if (expected === undefined) return [];
 	const wrongAddress = (name: string, address: string, found: string) =>
 		finding('address-stray', 1, { name, network, address, expected, found });
-	if (!interfaces[expected]) return [finding('interface-missing', 1, { network, expected })];
+	if (!localAddresses.some(({ interfaceName }) => interfaceName === expected))
+		return [finding('interface-missing', 1, { network, expected })];
 	const otherHostFindings = addressesOfUpHosts(reading).flatMap(({ name, agentAddress }) => {
 		const { address } = parseAddress(agentAddress);
 		const matchingInterfaces = localAddresses

@@ -7,26 +7,23 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostMatcher, matchesOf } from '#core/decide/network/host-match.ts';
-import { ConfigError, InputError, MasakariError, UsageError } from '#core/errors.ts';
+import { ConfigError, MasakariError, UsageError } from '#core/errors.ts';
 import { request } from '#core/io/http/http.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-lists.ts';
-import { nameListText } from '#core/messages/text.ts';
-import { hostIdOf } from '#core/model/names.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import { parseServices } from '#core/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { valueAt } from '#core/schema/validate.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
-import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
 import { loadOwnCloud } from '../cli/own-credentials.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 import { accessRules, type CredentialKind, type ServiceUrls } from './access-rules.ts';
+import { findMissingHosts } from './segment-names.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
 const changeLine = (text: string) => `${text} [changed]`;
@@ -223,20 +220,23 @@ async function addHostsToSegment(
 ): Promise<string[]> {
 	const segmentsUrl = `${urls['instance-ha']}/segments`;
 	const { items: segments } = await readAllPages(read, '/segments', {}, parseSegments);
-	const hostsInSegments = new Set<string>();
+	const namesInSegments: string[] = [];
 	for (const { uuid } of segments) {
 		const { items } = await readAllPages(read, `/segments/${uuid}/hosts`, {}, parseHosts);
-		for (const { name } of items) hostsInSegments.add(name.toLowerCase());
+		namesInSegments.push(...items.map(({ name }) => name));
 	}
-	if (args.every((arg) => hostsInSegments.has(hostIdOf(arg)))) return [];
-	const hosts = await resolveNovaHostNames(args, hostsInSegments, { send, urls });
-	const missing = hosts.filter((host) => !hostsInSegments.has(hostIdOf(host)));
-	if (missing.length === 0) return [];
+	const readServices = async () => {
+		const url = `${urls.compute}/os-services?binary=nova-compute`;
+		return urls.compute === null ? null : parseServices(await send('GET', url), url);
+	};
+	const { missing, warnings } = await findMissingHosts(args, namesInSegments, readServices);
+	if (missing.length === 0) return warnings;
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
 	const lines = [
 		...(uuid === undefined ? [`segment ${segment}`] : []),
 		...missing.map((host) => `host ${host} in segment ${segment}`),
 	].map((what) => changeLine(`made in Masakari: ${what}`));
+	lines.push(...warnings);
 	if (isDryRun) return lines;
 	if (uuid === undefined) {
 		const body = { name: segment, recovery_method: 'auto', service_type: 'COMPUTE' };
@@ -247,37 +247,6 @@ async function addHostsToSegment(
 		await send('POST', `${segmentsUrl}/${uuid}/hosts`, { host });
 	}
 	return lines;
-}
-
-/**
- * Resolves the arguments to hosts, spelled as in Nova. Masakari rejects other names. They are
- * checked first, so that the command does not fail after adding only some of the hosts.
- */
-async function resolveNovaHostNames(
-	args: readonly string[],
-	hostsInSegments: ReadonlySet<string>,
-	{ send, urls }: Pick<AdminClient, 'send' | 'urls'>,
-): Promise<string[]> {
-	if (urls.compute === null) {
-		const search = hostMatcher(hostsInSegments);
-		return parseNewHostNames(args).map((name) =>
-			search(name).length > 0 ? resolveOneHost(name, hostsInSegments) : name,
-		);
-	}
-	const url = `${urls.compute}/os-services?binary=nova-compute`;
-	const names = parseServices(await send('GET', url), url).map(({ host }) => host);
-	const spellingByHost = new Map(
-		[...hostsInSegments, ...names].map((name) => [hostIdOf(name), name]),
-	);
-	const known = new Set(spellingByHost.keys());
-	const unknown = matchesOf(args, known).flatMap(({ name, hosts }) =>
-		hosts.length > 0 ? [] : [name],
-	);
-	if (unknown.length === 0)
-		return resolveHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
-	throw new InputError(
-		`Nova has no compute host ${nameListText(unknown)}, so no host was added. Use the names in \`openstack compute service list\`: ${nameListText(names) || 'it lists none'}`,
-	);
 }
 
 const options = {

@@ -10,12 +10,13 @@ import { countText, healthText, shellQuote } from '#core/messages/text.ts';
 import type { Health, Vector } from '#core/model/health.ts';
 import type { Settings } from '#core/model/settings.ts';
 import type { World } from '#core/model/world.ts';
-import { observeWithMasakari, readVmsIntoWorld } from '#core/observe.ts';
+import { readVmsIntoWorld } from '#core/observe.ts';
 import { notifierFaults } from '#core/report/checks/masakari-check.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
+import { criticalCheckFindings, unexplainedCheckLines } from '../cli/controller-checks.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
-import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
+import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
 import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
 import {
 	findingBlock,
@@ -108,7 +109,7 @@ const options = {
 		help: 'assume this state on that network: up, down, left or unknown',
 	},
 	all: { help: 'also list the safety rules that do not hold it' },
-	json: { help: 'print {host, health, decision, gates, findings, capacity, outages}' },
+	json: { help: 'print {host, health, decision, gates, findings, capacity, outages, checks}' },
 } as const satisfies Options;
 
 export async function runExplain(
@@ -118,7 +119,7 @@ export async function runExplain(
 	const name = requireOneArgument(operands, 'HOST');
 	const operator = await call.open(call, values);
 	const assumedHealth = parseHealthVector(values.if ?? [], operator.settings);
-	const world = await observeWithMasakari(operator);
+	const { world, checks } = await observeAsCommand(operator);
 	const faults = notifierFaults(masakariFindings(world, operator));
 	const host = resolveOneHost(name, knownHosts(world));
 	const [currentPlan, forecast] = await Promise.all([
@@ -130,10 +131,13 @@ export async function runExplain(
 	const { kvPrefix } = operator.config;
 	const explanation = explainHost(host, assumedHealth, currentPlan, faults, kvPrefix);
 	const outages = outagesIn(world.stored, world.now).filter((outage) => outage.host === host);
-	const findings = decidePipelineFindings(currentPlan, kvPrefix).filter((one) => one.host === host);
+	const inCloud = decidePipelineFindings(currentPlan, kvPrefix);
+	const findings = inCloud.filter((one) => one.host === host);
+	const known = [...inCloud, ...masakariFindings(world, operator)];
+	const criticalChecks = criticalCheckFindings(checks, known);
 	if (values.json) {
 		const capacity = forecast && { text: plainText(forecast.output), vms: forecast.vms };
-		return { output: jsonText({ ...explanation, findings, capacity, outages }) };
+		return { output: jsonText({ ...explanation, findings, capacity, outages, checks }) };
 	}
 	const blocks = (values.if ? [] : findings).map((found) => {
 		// The details of a hold stand beside its gate.
@@ -150,6 +154,11 @@ export async function runExplain(
 		blocks,
 		hasDownVms ? await readDownVms(host, world, operator) : [],
 		decisionOutput(explanation, values.all),
+		criticalChecks.map((found) => findingBlock(found)),
+		unexplainedCheckLines(
+			checks.filter(({ status }) => status === 'critical'),
+			[...known, ...criticalChecks],
+		),
 		// During an outage, a missing forecast would look like its cause.
 		forecast && (forecast.vms || values.all || findings.length === 0) ? forecast.output : [],
 		section('Last outages:', outageTimelines(timelines.slice(0, maxTimelines))),

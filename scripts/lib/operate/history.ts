@@ -49,10 +49,11 @@ const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, Text>> = {
 	'evacuation-stalled': toned('critical', 'evacuation stalled'),
 };
 
-export function outcomeText({ outcome, held, powered_off, end }: Outage): Text {
+export function outcomeText({ outcome, held, powered_off, end, test }: Outage): Text {
 	// The other controllers vote against every host that another gate holds there.
 	const gates = Object.keys(held).filter((gate, _, all) => gate !== 'outvoted' || all.length === 1);
 	const parts = [
+		...(test ? ['fencing test'] : []),
 		...(powered_off ? ['powered off'] : []),
 		outcome === 'held'
 			? `not evacuated ${gates.map((gate) => `[held-by-${gate}]`).join(' ')}`

@@ -216,8 +216,11 @@ async function runForget(
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
+	await updateAnnotation(operator.kv, 'forgotten', host, () => ({ version: 1, at: forgotten.at }));
 	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
-	return { output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.` };
+	return {
+		output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.\nNext: if it is retired, delete it from its failover segment, and its compute service in Nova.`,
+	};
 }
 
 /** Removes what remains in KV of a host that will not come back. */

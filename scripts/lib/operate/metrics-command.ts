@@ -16,7 +16,7 @@ import type { Arguments } from '../cli/options.ts';
 
 async function run(call: Call, { values }: Arguments): Promise<Result> {
 	const operator = await call.open(call, values);
-	const world = await observeAsCommand(operator);
+	const { world } = await observeAsCommand(operator);
 	const currentPlan = plan(world);
 	const protection = decideProtection(
 		currentPlan,

@@ -24,6 +24,7 @@ import {
 } from '#core/model/incident.ts';
 import type { Stored } from '#core/model/world.ts';
 import { storedNameOf } from '#core/schema/kv/codecs/holds.ts';
+import { isHeldByTest } from './fence/holds.ts';
 
 /** A host that gates hold now. It has no record yet, and is only in the controllers' views. */
 type CurrentHold = Pick<HeldOutage, 'holds' | 'failed_at'>;
@@ -62,6 +63,8 @@ export interface Outage {
 	readonly networks: readonly string[] | null;
 	/** The gates that held the host, each with its reason. */
 	readonly held: Readonly<Record<string, string>>;
+	/** Present if the host went down during `fence --test`. */
+	readonly test?: true;
 	/** Whether hostmonitor requested a power-off, and the host was then proven off. */
 	readonly powered_off: boolean;
 	/** The id of the notification in Masakari. */
@@ -190,6 +193,7 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 		outcome: outcomeOf(record, now),
 		networks: vector ? Object.keys(vector).filter((network) => vector[network] === 'down') : null,
 		held: 'holds' in record ? heldOf(record) : {},
+		...('holds' in record && isHeldByTest(record) && { test: true }),
 		powered_off:
 			fencing?.proven_at !== undefined && fencing.offs > 0 && !nonPowerProofOf({ fencing }),
 		notification: incident?.uuid ?? null,
@@ -230,13 +234,37 @@ function currentHolds(stored: Stored): Map<string, CurrentHold> {
 	return holds;
 }
 
+/**
+ * Returns each held outage once. Two controllers that see a host return at the same moment both
+ * record that, and one that has not seen it yet still holds the host.
+ */
+function heldOutagesIn(stored: Stored): (readonly [string, HeldOutage | CurrentHold])[] {
+	const recorded = new Map<string, HeldOutage[]>();
+	for (const [key, { value }] of Object.entries(stored.held)) {
+		const host = hostOfRecord(key, value);
+		const others = recorded.get(host) ?? [];
+		const isRepeated = others.some(
+			({ failed_at, closed_at }) =>
+				Math.max(failed_at, value.failed_at) < Math.min(closed_at, value.closed_at),
+		);
+		if (!isRepeated) recorded.set(host, [...others, value]);
+	}
+	const isOver = ([host, { failed_at }]: readonly [string, CurrentHold]) =>
+		recorded.get(host)?.some(({ closed_at }) => closed_at > failed_at) &&
+		Object.values(stored.snapshots).every(({ value }) => value.up[host] !== undefined);
+	return [
+		...[...currentHolds(stored)].filter((hold) => !isOver(hold)),
+		...[...recorded].flatMap(([host, outages]) => outages.map((outage) => [host, outage] as const)),
+	];
+}
+
 /** Returns all outages in KV, ongoing ones included. The one that began last comes first. */
 export function outagesIn(stored: Stored, now: number): Outage[] {
-	const { incidents, history, held } = stored;
+	const { incidents, history } = stored;
 	const records: (readonly [string, OutageRecord])[] = [
-		...currentHolds(stored),
+		...heldOutagesIn(stored),
 		...Object.entries(incidents).map(([host, { value }]) => [host, value] as const),
-		...[...Object.entries(history), ...Object.entries(held)].map(
+		...Object.entries(history).map(
 			([key, { value }]) => [hostOfRecord(key, value), value] as const,
 		),
 	];

@@ -5,8 +5,9 @@ import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/errors.ts';
 import { timeText } from '#core/messages/text.ts';
-import { unmonitoredFindings } from '#core/report/findings/coverage.ts';
+import { unmonitoredFindings, wrongNameFindings } from '#core/report/findings/coverage.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
+import { criticalCheckFindings } from '../cli/controller-checks.ts';
 import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
 import type { Arguments, Options, Values } from '../cli/options.ts';
 import { jsonText } from '../cli/tables.ts';
@@ -20,28 +21,27 @@ import { statusPageOf } from './status-page/html.ts';
 
 /**
  * Observes the world, and collects the findings that the plan does not contain: about Masakari,
- * Nova's hosts and the events check.
+ * Nova's hosts and the controllers' checks.
  */
 async function observeWithFindings(operator: OperatorContext) {
-	const { diagnostics } = operator;
-	const [world, nova, events = []] = await Promise.all([
+	const [{ world, nova, checks }, events = []] = await Promise.all([
 		observeAsCommand(operator),
-		diagnostics?.readServices(),
-		diagnostics?.findMissingEventsCheck(),
+		operator.diagnostics?.findMissingEventsCheck(),
 	]);
 	const findings = [...masakariFindings(world, operator), ...events];
 	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
 	if (world.masakari.ok) {
 		findings.push(
-			...unmonitoredFindings(world, world.masakari, nova?.services ?? []),
-			...(nova?.findings ?? []),
+			...wrongNameFindings(world.stored),
+			...unmonitoredFindings(world, world.masakari, nova.services),
+			...nova.findings,
 		);
 	}
-	return { world, findings };
+	return { world, checks, findings: [...findings, ...criticalCheckFindings(checks, findings)] };
 }
 
 async function readStatusJson(operator: OperatorContext): Promise<Result> {
-	const { world, findings } = await observeWithFindings(operator);
+	const { world, findings, checks } = await observeWithFindings(operator);
 	const { stored } = world;
 	const { kvPrefix, vmDisks = null } = operator.config;
 	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
@@ -49,6 +49,7 @@ async function readStatusJson(operator: OperatorContext): Promise<Result> {
 		...composeJsonStatus(await withServices(plan(world), operator), findings, kvPrefix),
 		room: capacity,
 		vm_disks: vmDisks,
+		checks,
 	};
 	const output = jsonText(json);
 	if (stored.unreadable.length === 0) return { output };
@@ -66,7 +67,7 @@ type StatusOptions = Values<typeof options>;
 async function readStatus(call: Call, values: StatusOptions): Promise<StatusReading> {
 	try {
 		const operator = await call.open(call, values);
-		const { world, findings } = await observeWithFindings(operator);
+		const { world, findings, checks } = await observeWithFindings(operator);
 		// The error is printed once, in its own finding. The holds that it causes come below, and refer
 		// to it. On the page a host stands alone, with nothing above it.
 		const isRepeated = world.masakari.ok || values.html !== undefined;
@@ -79,7 +80,7 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
 		const isShown = report?.outlook || values.all || !hasIncident;
 		const capacity = capacityLines(isShown ? report : null, vmDisks, world.now);
-		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity };
+		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks };
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(
@@ -89,9 +90,9 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 }
 
 async function readStatusText(call: Call, values: StatusOptions): Promise<StatusOutput> {
-	const { plan: currentPlan, extraFindings, kvPrefix, capacity } = await readStatus(call, values);
+	const { plan: currentPlan, extraFindings, capacity, ...rest } = await readStatus(call, values);
 	const showAll = values.all === true;
-	return [...statusOutput(currentPlan, extraFindings, { showAll, kvPrefix }), ...capacity];
+	return [...statusOutput(currentPlan, extraFindings, { showAll, ...rest }), ...capacity];
 }
 
 async function readPage(call: Call, values: StatusOptions) {
@@ -162,8 +163,8 @@ const options = {
 	json: {
 		help: [
 			'print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
-			'blocked, room, vm_disks}. The runbook lists the keys of a finding. If a KV value cannot',
-			'be parsed, it is named on stderr, and the exit code is 65',
+			'blocked, room, vm_disks, checks}. The runbook lists the keys of a finding. If a KV value',
+			'cannot be parsed, it is named on stderr, and the exit code is 65',
 		],
 	},
 } as const satisfies Options;

@@ -6,7 +6,8 @@
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
 import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
-import type { Plan } from '#core/decide/plan.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { inModeAct } from '#core/decide/what-if.ts';
 import { levelNames } from '#core/messages/findings.ts';
 import { groupNamesText } from '#core/messages/groups.ts';
 import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
@@ -16,15 +17,17 @@ import type { Override } from '#core/model/kv.ts';
 import { decideVerdict, type Verdict } from '#core/model/matrix.ts';
 import type { Stored } from '#core/model/world.ts';
 import { withHostGroups } from '#core/report/findings/host-groups.ts';
-import { type Note, powerOffNotes } from '#core/report/status/notes.ts';
+import { type Note, powerOffNotes, shortPowerOffNote } from '#core/report/status/notes.ts';
 import { decideOverview, type FindingGroup, groupFindings } from '#core/report/status/overview.ts';
-import type { UnprotectedFinding } from '#core/report/status/protection.ts';
+import { decideProtection, type UnprotectedFinding } from '#core/report/status/protection.ts';
 import { encodeHolds, type StoredHolds } from '#core/schema/kv/codecs/holds.ts';
 import { incidentCodec, type StoredIncident } from '#core/schema/kv/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/schema/kv/codecs/view.ts';
+import { type ControllerCheck, unexplainedCheckLines } from '../cli/controller-checks.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { findingBlock, type Output, table } from '../cli/output.ts';
 import { hostTable } from './affected.ts';
+import { isHeldByTest } from './fence/holds.ts';
 
 /** One network's hosts, grouped by their state in its last snapshot. */
 type NetworkStatus = Readonly<
@@ -192,21 +195,33 @@ function lastOutageLines({ history, held }: Stored): string[] {
 	const [last] = ended.sort((a, b) => b.closed_at - a.closed_at);
 	if (!last) return [];
 	const vms = 'vms' in last && last.vms ? `, ${vmRecoveryText(last.vms)}` : '';
+	const test = 'holds' in last && isHeldByTest(last) ? ' (fencing test)' : '';
 	return [
-		`last outage: ${last.name}, ended ${timeText(last.closed_at)}${vms}. For its timeline, run: hostmonitor explain ${last.name}`,
+		`last outage: ${last.name}${test}, ended ${timeText(last.closed_at)}${vms}. For its timeline, run: hostmonitor explain ${last.name}`,
 	];
 }
 
 /** Says how many hosts are protected. */
 export function headlineOf(
-	protection: ReadonlyMap<string, Finding | null>,
+	protection: ReadonlyMap<string, UnprotectedFinding | null>,
 	world: Plan['world'],
 ): string {
 	const total = protection.size;
-	const protectedCount = [...protection.values()].filter((reason) => reason === null).length;
-	return protectedCount === 0 && hasLessAccessThanChecks(world)
-		? 'Cannot tell which hosts are protected: this command has less access than the checks.'
-		: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`;
+	const countProtected = (all: typeof protection) => [...all.values()].filter((one) => !one).length;
+	const protectedCount = countProtected(protection);
+	if (protectedCount === 0 && hasLessAccessThanChecks(world))
+		return 'Cannot tell which hosts are protected: this command has less access than the checks.';
+	if (protectedCount === 0 && [...protection.values()].some((one) => one?.reason === 'mode')) {
+		const count = countProtected(decideProtection(plan(inModeAct(world)), []));
+		return `No host is protected in mode observe. In mode act, ${count} of ${total} would be.`;
+	}
+	return `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`;
+}
+
+interface StatusOptions {
+	readonly showAll?: boolean;
+	readonly kvPrefix?: string;
+	readonly checks?: readonly ControllerCheck[];
 }
 
 export type StatusOutput = readonly [headline: string, ...rest: Output[]];
@@ -218,11 +233,12 @@ export type StatusOutput = readonly [headline: string, ...rest: Output[]];
 export function statusOutput(
 	currentPlan: Plan,
 	extraFindings: readonly Finding[] = [],
-	{ showAll = false, kvPrefix }: Readonly<{ showAll?: boolean; kvPrefix?: string }> = {},
+	{ showAll = false, kvPrefix, checks = [] }: StatusOptions = {},
 ): StatusOutput {
 	const { world } = currentPlan;
 	const { stored } = world;
 	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
+	const controllers = Object.keys(stored.views).sort();
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	return [
 		headlineOf(protection, world),
@@ -230,14 +246,15 @@ export function statusOutput(
 		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',
 		networksTable(world),
-		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
+		`controllers: ${controllers.join(', ') || 'none'}`,
+		...unexplainedCheckLines(checks, findings),
 		...(unmonitored > 0
 			? [`not monitored, and not counted above: ${countText(unmonitored, 'compute host')}`]
 			: []),
 		...blockedAddresses(stored).map(([host, address]) => `blocked in Ceph: ${host} (${address})`),
 		...lastOutageLines(stored),
 		...(showAll || findings[0]?.level !== 2 ? powerOffNotes(world.settings) : []).map(
-			({ text }) => `note: ${text}`,
+			({ text }) => `note: ${showAll ? text : shortPowerOffNote(world.settings)}`,
 		),
 	];
 }

@@ -4,111 +4,328 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { plainText } from '#cli/cli/output.ts';
+import { observeCloud } from '#cli/configure/checklist/observe.ts';
 import {
 	type ChecklistFacts,
 	checklistSection,
 	decideChecklist,
 } from '#cli/configure/checklist.ts';
 import { fromRoot } from '#cli/repository.ts';
-import type { CloudForecast } from '#core/capacity/forecast.ts';
+import type { PlacedVm } from '#core/capacity/cloud.ts';
+import { type CloudForecast, forecastCloud } from '#core/capacity/forecast.ts';
 import { reportWithoutForecast } from '#core/report/checks/capacity-check.ts';
 import { finding } from '#core/report/findings/findings.ts';
-import type { UnprotectedFinding } from '#core/report/status/protection.ts';
 import { minimalConfig } from '#dev/docs/settings.ts';
 import { configErrorsOf, minimalConfig as configText } from '#test/fixtures/samples/config.ts';
+import { cloudOf, defaultCapacitySettings, host, vm } from '#test/support/memory/capacity.ts';
+import {
+	type CheckedCloud,
+	openCheckedCloud,
+	resultWith,
+	serviceOf,
+} from '#test/support/memory/checked-cloud.ts';
+import { putInKv } from '#test/support/memory/sandbox.ts';
+import { now, overrideOf, servers } from '#test/support/memory/world.ts';
 
-const now = Date.parse('2026-03-01T12:00:00Z');
-const forecast = (short: CloudForecast['short'] = []) => ({
-	read_at: now,
-	doubt: null,
-	outlook: {
-		hosts_to_spare: 2,
-		short,
-		pairs: [],
-		hosts: 3,
-		vms: 9,
-		vms_never_moved: 0,
-		vms_with_own_disk: 0,
-	},
-});
-const shortage = (without_room: number) =>
-	forecast([{ host: 'n1', vms: 3, without_room, at_least: 0, at_most: 2 }]);
-const hosts = (...reasons: (UnprotectedFinding | null)[]) => ({
-	protection: new Map(reasons.map((reason, i) => [`n${i + 1}`, reason])),
-});
-const unseen = {
-	reason: 'unseen',
-	...finding('host-unseen', 1, { name: 'n2', networks: ['storage'] }),
-} as const;
-const inMaintenance = { ...unseen, reason: 'maintenance' } as const;
-const found = (...findings: ChecklistFacts['findings']) => ({ findings });
+type Changes = Partial<ChecklistFacts> & {
+	readonly keys?: object;
+	readonly change?: (cloud: CheckedCloud) => unknown;
+};
+
+const error = 'refused';
+const found = (...findings: ChecklistFacts['findings']): Changes => ({ findings });
 const otherMonitor = (minutesAgo: number) =>
 	found(finding('other-monitor', 1, { of: 'n1', at: now - minutesAgo * 60_000 }));
-const error = 'refused';
 
-type Changes = Partial<ChecklistFacts> & { readonly keys?: object };
+function withVms(vms: readonly PlacedVm[], room = {}, changes: Partial<CloudForecast> = {}) {
+	const settings = { ...defaultCapacitySettings, ...room };
+	const forecast = forecastCloud(cloudOf([host('n2', 32), host('n3', 32)], vms, { settings }));
+	return { capacity: { read_at: now, doubt: null, outlook: { ...forecast, ...changes } } };
+}
+const onlyMarked = { evacuate_all_instances: false };
+const shortage = (without_room: number) =>
+	withVms([], {}, { short: [{ host: 'n1', vms: 3, without_room, at_least: 0, at_most: 2 }] });
 
-/** Decides on a cloud in which every point is ok, but for these changes. */
-const decide = ({ keys, ...changes }: Changes = {}) =>
-	decideChecklist({
+const inKv = (values: Record<string, unknown>): Changes => ({
+	change: ({ sandbox }) => {
+		for (const [key, value] of Object.entries(values)) putInKv(sandbox, key, value);
+	},
+});
+const cannotNotify = (...controllers: string[]) =>
+	inKv(
+		Object.fromEntries(
+			controllers.map((one) => [
+				`notifiers/${one}`,
+				{ version: 1, faults: ['clouds.yaml: EACCES'] },
+			]),
+		),
+	);
+const inMaintenance = (...hosts: string[]) =>
+	inKv(Object.fromEntries(hosts.map((one) => [`maintenance/${one}`, overrideOf()])));
+const checkEnds = (name: string, result: ReturnType<typeof resultWith>): Changes => ({
+	change: ({ results }) => results.set(name, result),
+});
+const crashed = finding('check-failed', 2, { check: 'fencing' });
+
+/** n1 has these services, of which those with `+` are up. Its segment has `listed`. */
+const inNova = (listed: string, names: readonly string[], ...vmsOn: string[]): Changes => ({
+	change: (cloud) => {
+		cloud.segment[0] = listed;
+		cloud.services.splice(
+			0,
+			1,
+			...names.map((one) => serviceOf(one.replace('+', ''), one.endsWith('+'))),
+		);
+		cloud.withVms = new Set(vmsOn);
+	},
+});
+
+const nova = { shared_disks_verified: true, service_down_time: '60s' };
+const waits = (wait: string, keys = {}) => ({ keys: { masakari: { wait }, ...keys } });
+const noForceDown = { fencing: { mode: 'power-off', force_down: false } };
+const slowNova = { ...noForceDown, nova: { ...nova, service_down_time: '300s' } };
+
+/** Decides on a cloud in which all was seen that can be, but for these changes. */
+async function decide({ keys, change, ...changes }: Changes = {}) {
+	const cloud = await openCheckedCloud();
+	await change?.(cloud);
+	return decideChecklist({
 		config: minimalConfig({
 			vm_disks: 'shared',
 			events: { run: ['mail'] },
 			fencing: { mode: 'power-off' },
 			masakari: { wait: '3m' },
+			nova,
 			...keys,
 		}),
-		...hosts(null, null, null),
+		cloud: await observeCloud(cloud.operator()),
 		findings: [],
-		isPaused: false,
 		identities: { verified: ['n1', 'n2', 'n3'], unverified: [] },
-		capacity: forecast(),
+		...withVms([vm('a', 1)]),
 		now,
 		...changes,
 	});
+}
 
-const waits = (wait: string, keys = {}) => ({ keys: { masakari: { wait }, ...keys } });
-const noForceDown = { fencing: { mode: 'power-off', force_down: false } };
-
-/** Each row has the points that are not ok. */
-const rows: readonly (readonly [what: string, changes: Changes, expected: string])[] = [
-	['a complete cloud', {}, ''],
-	['an unprotected host', hosts(null, unseen), 'hosts open'],
-	['a host in maintenance', hosts(null, inMaintenance), 'hosts note'],
-	['only hosts in maintenance', hosts(inMaintenance), 'hosts open'],
-	['no host', hosts(), 'hosts open'],
-	['no observation', { protection: null }, 'hosts open'],
+/** In each of these clouds a crash would lose or strand VMs, or nobody would be told. */
+const brokenClouds: readonly (readonly [
+	what: string,
+	changes: Changes,
+	point: string,
+	cause: RegExp,
+])[] = [
 	[
-		'an unmonitored host',
+		'only root can read clouds.yaml',
+		cannotNotify(...servers),
+		'hosts open',
+		/checks cannot notify/,
+	],
+	['one controller cannot read clouds.yaml', cannotNotify('c2'), 'checks open', /^c2 .*EACCES/],
+	[
+		'only root can read fencing.yaml',
+		checkEnds('c1 fencing', resultWith([crashed], 'fencing.yaml: EACCES')),
+		'checks open',
+		/fencing\.yaml: EACCES/,
+	],
+	[
+		'Consul cannot start a check',
+		checkEnds('c3 masakari', { Status: 'critical', Output: 'fork/exec node: denied' }),
+		'checks open',
+		/^c3 .*denied/,
+	],
+	[
+		'a controller cannot reach a BMC',
+		inKv({ 'bmcs/c2': { version: 1, faults: { n1: error } } }),
+		'bmcs open',
+		/c2, n1 cannot be fenced/,
+	],
+	[
+		'a BMC is unreadable',
+		found(finding('bmc-unreadable', 1, { name: 'n1', error })),
+		'bmcs open',
+		/n1/,
+	],
+	["a BMC is another host's", found(finding('bmc-foreign', 1, { name: 'n1' })), 'bmcs open', /n1/],
+	[
+		'a BMC shows no identity',
+		{ identities: { verified: [], unverified: ['n1'] } },
+		'bmcs note',
+		/swapped.*n1/,
+	],
+	[
+		'a host has no BMC',
+		{ identities: { verified: ['n1', 'n2'], unverified: [] } },
+		'bmcs note',
+		/Ceph can fence n3/,
+	],
+	[
+		'fencing only verifies',
+		{ keys: { fencing: { mode: 'verify' } } },
+		'bmcs note',
+		/waits for you/,
+	],
+	['there is no fencing', { keys: { fencing: {} } }, 'bmcs note', /run twice/],
+	[
+		'a segment has the old short name',
+		inNova('n1', ['n1', 'n1.org+'], 'n1.org'),
+		'hosts open',
+		/VMs of n1 in Nova/,
+	],
+	[
+		'a segment has the old full name',
+		inNova('n1.org', ['n1.org', 'n1+'], 'n1'),
+		'hosts open',
+		/VMs of n1.org/,
+	],
+	[
+		'a segment has the old domain',
+		inNova('n1.old', ['n1.old', 'n1.new+']),
+		'hosts open',
+		/VMs of n1.old/,
+	],
+	[
+		'a segment has a name that Nova has deleted',
+		inNova('n1', ['n1.org+']),
+		'hosts open',
+		/VMs of n1 /,
+	],
+	['a segment has the name in another case', inNova('N1', ['n1+']), 'hosts open', /VMs of N1/],
+	[
+		'VMs are left under the old name',
+		inNova('n1.org', ['n1', 'n1.org+'], 'n1'),
+		'hosts open',
+		/VMs of n1.org/,
+	],
+	['Nova has no service of a host', inNova('n1', []), 'hosts open', /VMs of n1 /],
+	['the service of a host is down', inNova('n1', ['n1']), 'hosts note', /Nova has n1 down/],
+	[
+		'a host is in no segment',
+		{ change: ({ segment }) => segment.pop() },
+		'hosts open',
+		/^2 of 3 .*n3/,
+	],
+	[
+		'a host is not monitored',
 		found(finding('host-unmonitored', 1, { name: 'n9', lacks: 'agents' })),
 		'hosts open',
+		/n9/,
 	],
+	[
+		'Consul removes crashed servers',
+		found(finding('autopilot-cleans', 1, { network: 'storage' })),
+		'hosts open',
+		/autopilot/,
+	],
+	[
+		'one host has local disks',
+		{ keys: { nova: { local_disks: ['n2'] } } },
+		'disks open',
+		/erases.*n2/,
+	],
+	['shared disks are only declared', { keys: { nova: {} } }, 'disks note', /not seen/],
+	['the disks are unknown', { keys: { vm_disks: undefined } }, 'disks open', /erases/],
+	['the disks are local', { keys: { vm_disks: 'local' } }, 'disks note', /data is lost/],
+	[
+		'a host resumes its guests',
+		{ keys: { nova: { ...nova, resumes_guests: ['n2'] } } },
+		'disks note',
+		/n2 .* run twice/,
+	],
+	[
+		'no VM is marked for HA',
+		withVms([vm('a', 1), vm('b', 1)], onlyMarked),
+		'capacity open',
+		/^2 of 2 VMs .*HA_Enabled/,
+	],
+	[
+		'one VM is not marked',
+		withVms([vm('a', 1), vm('b', 1, { isMarked: true })], onlyMarked),
+		'capacity note',
+		/^1 of 2 VMs .*HA_Enabled/,
+	],
+	['a VM has a vTPM', withVms([vm('a', 1), vm('b', 1, { hasTpm: true })]), 'capacity note', /vTPM/],
+	[
+		'a VM needs huge pages',
+		withVms([vm('a', 1, { uncounted: ['huge-pages'] })]),
+		'capacity note',
+		/huge pages/,
+	],
+	['the VMs of a host do not fit elsewhere', shortage(1), 'capacity open', /n1/],
+	[
+		'Nova waits longer than Masakari',
+		waits('3m', slowNova),
+		'wait open',
+		/service_down_time of 5m/,
+	],
+	[
+		"Nova waits longer than Masakari's default",
+		{ keys: { masakari: {}, ...slowNova } },
+		'wait open',
+		/service_down_time/,
+	],
+	['Masakari waits 60 s without forced_down', waits('60s', noForceDown), 'wait open', /too short/],
+	[
+		'Nova refuses forced_down',
+		{ ...waits('0s'), ...found(finding('nova-refuses', 1, { request: 'PUT', error })) },
+		'wait open',
+		/too short/,
+	],
+	['there are no alarms', { keys: { events: {} } }, 'alarms open', /nobody is told/],
+	[
+		'only root can run the event program',
+		checkEnds('c2 events', resultWith([finding('events-not-executable', 1, { error })])),
+		'alarms open',
+		/cannot run.*c2/,
+	],
+	[
+		'only root can write the metrics',
+		{
+			keys: { events: {}, metrics_dir: '/m' },
+			...checkEnds('c1 pipeline', resultWith([], 'No. [no-metrics]')),
+		},
+		'alarms open',
+		/no metrics.*c1/,
+	],
+];
+
+for (const [what, changes, point, cause] of brokenClouds) {
+	test(`if ${what}, the checklist names the cause: ${point}`, async () => {
+		const { points, ready } = await decide(changes);
+		const named = points.find(({ name, state }) => `${name} ${state}` === point);
+		assert.match(named?.text ?? JSON.stringify(points), cause);
+		assert.ok(named);
+		assert.equal(ready, point.endsWith('note'));
+		assert.ok(points.every(({ state, next }) => state !== 'open' || next));
+	});
+}
+
+/** Each row has the points that are not ok, besides the note `monitor`, which is never seen. */
+const rows: readonly (readonly [what: string, changes: Changes, expected: string])[] = [
+	['a complete cloud', {}, ''],
+	['a retired name beside that of the segment', inNova('n1.org', ['n1', 'n1.org+'], 'n1.org'), ''],
+	['no list of services', { change: ({ services }) => services.splice(0) }, 'hosts note'],
+	['a host in maintenance', inMaintenance('n1'), 'hosts note'],
+	['only hosts in maintenance', inMaintenance('n1', 'n2', 'n3'), 'hosts open'],
+	['no observation', { cloud: null }, 'hosts open, alarms note, checks note'],
 	[
 		'other settings on a controller',
 		found(finding('configuration-differs', 1, { controller: 'c2' })),
 		'hosts open',
 	],
-	['no alarms', { keys: { events: {} } }, 'alarms open'],
-	['only metrics', { keys: { events: {}, metrics_dir: '/m' } }, ''],
+	['only metrics', { keys: { events: {}, metrics_dir: '/m' } }, 'alarms note'],
 	['events that are not loaded', found(finding('events-not-loaded', 1, {})), 'alarms open'],
-	['undeclared disks', { keys: { vm_disks: undefined } }, 'disks open'],
-	['local disks', { keys: { vm_disks: 'local' } }, 'disks note'],
 	['vm_disks: ask', { keys: { vm_disks: 'ask' } }, 'disks note'],
 	[
 		'VMs that Nova does not list',
 		found(finding('vms-unlisted', 1, { of: 'n1', error })),
 		'disks open',
 	],
-	['no fencing', { keys: { fencing: {} }, identities: undefined }, 'bmcs note'],
-	['an unreadable BMC', found(finding('bmc-unreadable', 1, { name: 'n1', error })), 'bmcs open'],
-	["another host's BMC", found(finding('bmc-foreign', 1, { name: 'n1' })), 'bmcs open'],
 	['BMCs that were not read', { identities: undefined }, 'bmcs note'],
-	['a BMC without an identity', { identities: { verified: [], unverified: ['n1'] } }, 'bmcs note'],
 	['a foreign notification 59 min ago', otherMonitor(59), 'monitor open'],
-	['a foreign notification an hour ago', otherMonitor(60), 'monitor note'],
+	['a foreign notification an hour ago', otherMonitor(60), ''],
 	['no list of notifications', found(finding('masakari-unreadable', 2, { error })), 'monitor open'],
-	['a shortage', { capacity: shortage(1) }, 'capacity open'],
-	['a shortage only in the worst order', { capacity: shortage(0) }, 'capacity note'],
+	['a shortage only in the worst order', shortage(0), 'capacity note'],
+	['a forecast of fewer hosts', withVms([], {}, { hosts: 2 }), 'capacity note'],
 	[
 		'no forecast',
 		{ capacity: reportWithoutForecast({ kind: 'not-read', about: [] }, null) },
@@ -118,51 +335,68 @@ const rows: readonly (readonly [what: string, changes: Changes, expected: string
 	['an unknown wait', { keys: { masakari: {} } }, 'wait note'],
 	['no wait, with forced_down', waits('0s'), ''],
 	['no wait in mode observe', waits('0s', { mode: 'observe' }), 'wait note'],
-	['no wait and no fencing', waits('0s', { fencing: {} }), 'bmcs note, wait open'],
+	['a wait above service_down_time', waits('61s', noForceDown), ''],
 	[
-		'no wait, and a Nova that refuses',
-		{ ...waits('0s'), ...found(finding('nova-refuses', 1, { request: 'PUT', error })) },
-		'wait open',
+		'an unknown service_down_time',
+		waits('3m', { ...noForceDown, nova: { shared_disks_verified: true } }),
+		'wait note',
 	],
-	['a wait of 60 s without forced_down', waits('60s', noForceDown), 'wait open'],
-	['a wait of 120 s without forced_down', waits('120s', noForceDown), 'wait note'],
-	['a wait of 121 s without forced_down', waits('121s', noForceDown), ''],
+	[
+		'a check that has not run yet',
+		checkEnds('c2 fencing', { Status: 'critical', Output: '' }),
+		'checks note',
+	],
+	[
+		'a check that warns',
+		checkEnds('c2 pipeline', resultWith([finding('no-tls', 1, {})])),
+		'checks note',
+	],
+	[
+		'a BMC that KV has as repaired',
+		checkEnds('c2 fencing', resultWith([finding('bmc-unreadable', 2, { name: 'n1', error })])),
+		'checks note',
+	],
+	[
+		'a check that ran while Consul had no leader',
+		checkEnds('c2 fencing', resultWith([finding('hub-unreadable', 2, { error }), crashed])),
+		'checks note',
+	],
 ];
 
 for (const [what, changes, expected] of rows) {
-	test(`${what}: ${expected || 'all points are ok'}`, () => {
-		const { points, ready, verdict } = decide(changes);
-		const notOk = points.filter(({ state }) => state !== 'ok');
-		assert.equal(notOk.map(({ name, state }) => `${name} ${state}`).join(', '), expected);
+	test(`${what}: ${expected || 'all points are ok'}`, async () => {
+		const { points, ready, verdict } = await decide(changes);
+		const states = points.map(({ name, state }) => `${name} ${state}`);
+		const notOk = states.filter((one) => !one.endsWith(' ok') && one !== 'monitor note');
+		assert.equal(notOk.join(', '), expected);
 		assert.equal(ready, !expected.includes('open'));
 		assert.ok(verdict.startsWith(ready ? 'ready to act' : 'not ready to act'), verdict);
-		assert.ok(points.every(({ state, next }) => state !== 'open' || next));
 	});
 }
 
-test('any critical finding means not ready, and a warning does not', () => {
-	assert.deepEqual(decide(found(finding('session-refused', 2, { error }))).missing, [
-		'session-refused',
-	]);
-	assert.ok(decide(found(finding('keys-unknown', 1, { keys: ['x'] }))).ready);
+test('any critical finding means not ready, and a warning does not', async () => {
+	const { missing } = await decide(found(finding('session-refused', 2, { error })));
+	assert.deepEqual(missing, ['session-refused']);
+	assert.ok((await decide(found(finding('keys-unknown', 1, { keys: ['x'] })))).ready);
 });
 
-test('a cloud that is ready is told what keeps it from acting', () => {
-	assert.equal(decide().verdict, 'ready to act');
-	assert.match(decide({ keys: { mode: 'observe' } }).verdict, /^ready to act.* set mode: act$/);
-	assert.match(decide({ isPaused: true }).verdict, /^ready to act.* hostmonitor resume$/);
+test('a cloud that is ready is told what keeps it from acting', async () => {
+	const verdictOf = async (changes: Changes) => (await decide(changes)).verdict;
+	assert.equal(await verdictOf({}), 'ready to act');
+	assert.match(await verdictOf({ keys: { mode: 'observe' } }), /^ready to act.* set mode: act$/);
+	const change = (cloud: CheckedCloud) => cloud.run('pause', '--reason', 'work');
+	assert.match(await verdictOf({ change }), /^ready to act.* hostmonitor resume$/);
 });
 
-test('the manual shows a real checklist', () => {
-	const text = plainText(
-		checklistSection(decide({ keys: { mode: 'observe', vm_disks: undefined, masakari: {} } })),
-	);
+test('the manual shows a real checklist', async () => {
+	const keys = { mode: 'observe', vm_disks: undefined, masakari: {} };
+	const text = plainText(checklistSection(await decide({ keys })));
 	const page = readFileSync(fromRoot('docs/checklist.md'), 'utf8');
 	assert.ok(page.includes(text), text);
 });
 
-test('masakari.wait leaves the digest unchanged', () => {
-	assert.equal(minimalConfig({ masakari: { wait: '0s' } }).digest, minimalConfig().digest);
+test('masakari.wait and the section nova leave the digest unchanged', () => {
+	assert.equal(minimalConfig({ masakari: { wait: '0s' }, nova }).digest, minimalConfig().digest);
 });
 
 for (const wait of ['180', '0', 'soon', '2d']) {

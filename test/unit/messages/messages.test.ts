@@ -117,6 +117,13 @@ for (const [caveat, pattern, applies, appliesNot] of [
 		assert.doesNotMatch(adviceIn(appliesNot), pattern);
 	});
 }
+test('no finding advises turning a guard off', () => {
+	for (const { text, details } of everyFinding)
+		assert.doesNotMatch(
+			`${text} ${details}`,
+			/(agent_probe|tls|verify|force_down): false|insecure/,
+		);
+});
 test('recover is suggested only after a condition, and never for a host that is up everywhere', () => {
 	for (const { details, why } of everyFinding) {
 		if (!details.includes('hostmonitor recover')) continue;

@@ -50,6 +50,14 @@ function historyOf(records: readonly { readonly name: string; readonly closed_at
 
 const week = [evacuated('n1', 100), held('n1', 50), evacuated('gone', 30, 2), held('n2', 3)];
 
+test('a fencing test that two controllers have recorded is one outage, marked as a test', async () => {
+	const first = { ...held('n1', 3), held: { maintenance: 'ann: hostmonitor fence --test' } };
+	const second = { ...first, fell_at: first.fell_at + 1000, closed_at: first.closed_at + 1000 };
+	const rows = (await historyOf([first, second])()).match(/^\S+Z +n1 .*/gm);
+	assert.equal(rows?.length, 1);
+	assert.match(rows?.[0] ?? '', /fencing test/);
+});
+
 test('history lists every outage with its duration, VMs and outcome, the newest first', async () => {
 	assert.equal(
 		await historyOf(week)(),

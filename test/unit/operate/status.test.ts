@@ -139,7 +139,7 @@ management  23  0     0     0         0
 tenant      23  0     0     0         0
 storage     23  0     0     0         0
 controllers: c1, c2, c3, c4, c5, c9
-note: ${noteOf(planAfter(60, {}))}`,
+note: a failed host that Nova still has up needs a power-off by hand`,
 	);
 });
 

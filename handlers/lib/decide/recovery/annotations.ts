@@ -50,6 +50,9 @@ export function missingRepairAnnotation(
 	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
 }
 
+/** A forgotten host that is still in its segment after this time counts as lost again. */
+const forgottenRetentionMs = 30 * 86_400_000;
+
 /** Returns the annotations that can be deleted. */
 export function outdatedAnnotations(world: World): AnnotationId[] {
 	const { stored, now } = world;
@@ -92,6 +95,12 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 				closed?.opened_at === opened_at && now - closed.closed_at < timersMs.followAfterReturn;
 			return isRecent || currentEarlyReturns(world).some((other) => other.host === host);
 		}),
+		...outdatedOfKind(
+			'forgotten',
+			({ at }, host) =>
+				now - at < forgottenRetentionMs &&
+				world.snapshots[world.settings.hub]?.up[host] === undefined,
+		),
 		...outdatedOfKind('must-run', needsVmList),
 		...outdatedOfKind('vm-watch', needsVmList),
 		...outdatedOfKind('vm-sweep', (sweep) => !isSweepOver(sweep, now)),

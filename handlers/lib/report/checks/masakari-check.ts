@@ -30,6 +30,7 @@ import {
 	type Stored,
 	type World,
 } from '../../model/world.ts';
+import { isForgottenHost } from '../findings/coverage.ts';
 import { finding } from '../findings/findings.ts';
 
 /** The parts of the world that Masakari's data is compared with. */
@@ -289,6 +290,7 @@ function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Compari
 					name,
 					segment,
 					...(isEvacuated(host, stored) && { evacuated: true }),
+					...(isForgottenHost(host, stored) && { forgotten: true }),
 				}),
 			);
 		} else if (unseenOn.length > 0) {

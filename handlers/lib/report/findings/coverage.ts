@@ -1,9 +1,18 @@
-/** Findings about coverage: compute hosts that are not monitored, and a second host monitor. */
+/**
+ * Findings about coverage: compute hosts that are not monitored, or that Masakari has under a wrong
+ * name, and a second host monitor.
+ */
 
-import { hostsOfConsul, includedHosts, rekeyByHost } from '../../decide/network/host-match.ts';
+import {
+	hostMatcher,
+	hostsOfConsul,
+	includedHosts,
+	rekeyByHost,
+} from '../../decide/network/host-match.ts';
+import { storedServiceNames } from '../../decide/network/service-names.ts';
 import { currentSnapshots, vectorsOf } from '../../decide/network/snapshot.ts';
 import type { Finding } from '../../model/finding.ts';
-import { hostIdOf } from '../../model/names.ts';
+import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { ComputeService, MasakariFacts } from '../../model/openstack.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { finding } from './findings.ts';
@@ -24,8 +33,14 @@ export function unmonitoredFindings(
 	const consulHosts = hostsOfConsul(world);
 	if (consulHosts.size === 0) return [];
 	const monitored = vectorsOf(settings, currentSnapshots(settings, reads, stored));
+	const search = hostMatcher(consulHosts);
+	// `wrongNameFindings` judges all services of a monitored host.
+	const isJudged = (name: string) =>
+		search(name).some((host) => monitored.has(host) && masakari.hosts.has(host));
 	// Nova still lists the service of a retired host, as down and disabled.
-	const inUse = services.filter(({ isUp, isEnabled }) => isUp || isEnabled);
+	const inUse = services.filter(
+		({ host, isUp, isEnabled }) => (isUp || isEnabled) && !isJudged(host),
+	);
 	const namesByHost = new Map([
 		...rekeyByHost(new Map(inUse.map(({ host }) => [hostIdOf(host), host])), consulHosts),
 		...[...masakari.hosts].map(([host, { name }]) => [host, name] as const),
@@ -39,9 +54,29 @@ export function unmonitoredFindings(
 		if (included.has(host) && masakari.hosts.has(host)) return [];
 		const isServer = Object.values(reads).some((read) => read.ok && read.servers.has(host));
 		const missing = !included.has(host) ? 'include' : isServer ? 'servers' : 'agents';
-		return [{ ...finding('host-unmonitored', 1, { name, lacks: missing }), host }];
+		const isForgotten = isForgottenHost(host, stored);
+		const facts = {
+			name,
+			lacks: missing,
+			...(isForgotten && { forgotten: true as const }),
+		} as const;
+		return [{ ...finding('host-unmonitored', 1, facts), host }];
 	});
 }
+
+/** Whether an operator has retired the host. Nova and Masakari may have it with another domain. */
+export const isForgottenHost = (host: string, { annotations }: Stored): boolean =>
+	Object.keys(annotations.forgotten).some((forgotten) => mayBeOneHost(forgotten, host));
+
+/** Reports a host whose VMs Masakari would not find under the name in its segment. */
+export function wrongNameFinding(host: string, stored: Stored): Finding | null {
+	const { listed = host, other } = storedServiceNames(stored)[host] ?? {};
+	if (other === undefined) return null;
+	return { ...finding('segment-name-wrong', 1, { name: listed, service: other }), host };
+}
+
+export const wrongNameFindings = (stored: Stored): Finding[] =>
+	Object.keys(storedServiceNames(stored)).flatMap((host) => wrongNameFinding(host, stored) ?? []);
 
 /** A notification this close in time to one of ours is taken to be about the same failure. */
 const sameFailureMs = 600_000;

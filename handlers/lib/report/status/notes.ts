@@ -34,6 +34,10 @@ export function powerOffNotes(settings: Settings): Note[] {
 	return [{ code: 'needs-power-off', text }];
 }
 
+/** The same in one line, for every run of `status`. */
+export const shortPowerOffNote = ({ fencing }: Settings): string =>
+	`a failed host ${fencing.block && fencing.mode !== 'verify' ? 'without a BMC ' : ''}that Nova still has up needs a power-off by hand`;
+
 /** Names the check of the VMs' Ceph keys as open, unless hostmonitor has access to Ceph. */
 export function cephCapsNotes({ fencing }: Settings): Note[] {
 	const text =

@@ -17,6 +17,7 @@ import type { BmcFault } from '../../model/kv.ts';
 import { type PlanContext, type World, withoutFailures } from '../../model/world.ts';
 import { bmcFaultFinding } from '../checks/fencing-check.ts';
 import { stuckLockFindings } from '../checks/pipeline-check.ts';
+import { wrongNameFinding } from '../findings/coverage.ts';
 import { finding } from '../findings/findings.ts';
 import {
 	addressChangeFinding,
@@ -162,6 +163,12 @@ function noSpareReason(host: string, { masakari }: World): UnprotectedFinding | 
 	return { reason: 'masakari', ...finding('no-reserved-host', 1, { segment: listed.segment }) };
 }
 
+/** Masakari would accept the notification, and move none of the VMs. */
+function wrongNameReason(host: string, { stored }: World): UnprotectedFinding | null {
+	const found = wrongNameFinding(host, stored);
+	return found && { reason: 'masakari', ...found };
+}
+
 /** A host on which only a kernel answers has lost its VMs already, and is not being evacuated (I15). */
 function onlyKernelReason(host: string, plan: Plan, cloud: Situation): UnprotectedFinding | null {
 	const { name = host, onlyKernelOn: networks = [] } = plan.hosts.get(host) ?? {};
@@ -225,6 +232,7 @@ export function decideProtection(
 				runningHostReason(host, unreadable, context) ??
 				onlyKernelReason(host, plan, cloud) ??
 				cephCapsReason(host, world) ??
+				wrongNameReason(host, world) ??
 				noSpareReason(host, world);
 			return [host, unprotected];
 		}),

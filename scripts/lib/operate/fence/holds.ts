@@ -9,6 +9,7 @@
  */
 
 import { InputError } from '#core/errors.ts';
+import type { HeldOutage } from '#core/model/incident.ts';
 import type { HostOverride, Override, Pauses } from '#core/model/kv.ts';
 import { isInForce } from '#core/model/world.ts';
 import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
@@ -30,6 +31,10 @@ export const maintenanceMs = 30 * 60_000;
 
 /** The reason of the test's holds, by which it recognizes those of an interrupted test, too. */
 const reason = 'hostmonitor fence --test';
+
+/** Whether a test's holds held an outage. Compat 0.2.0: that release refuses a record with a field for it. */
+export const isHeldByTest = ({ holds }: Pick<HeldOutage, 'holds'>): boolean =>
+	holds.some(({ text }) => text.includes(reason));
 
 /** Whether this maintenance is in force, and was not set by a test. */
 export const isOperatorsMaintenance = (

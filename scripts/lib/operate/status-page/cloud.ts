@@ -10,6 +10,7 @@ import { hostIdOf } from '#core/model/names.ts';
 import type { World } from '#core/model/world.ts';
 import { powerOffNotes } from '#core/report/status/notes.ts';
 import { decideOverview, type FindingGroup } from '#core/report/status/overview.ts';
+import type { ControllerCheck } from '../../cli/controller-checks.ts';
 import { plainText } from '../../cli/output.ts';
 import { compareNaturally, racksOf } from '../../cli/racks.ts';
 import { compactDurationText } from '../../cli/tables.ts';
@@ -32,6 +33,7 @@ import { pageFindingOf, pageHostsOf } from './hosts.ts';
 
 /** One reading of the cloud. `extraFindings` are those that the plan does not contain. */
 export interface StatusReading {
+	readonly checks?: readonly ControllerCheck[];
 	readonly plan: Plan;
 	readonly extraFindings: readonly Finding[];
 	readonly kvPrefix: string;

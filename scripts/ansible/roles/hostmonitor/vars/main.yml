@@ -229,6 +229,7 @@ _hostmonitor_leftover_codes:
     host-unmonitored,
     nova-unlisted,
     link-degraded,
+    check-critical,
   ]
 # Reasons for an unprotected host that the installation has not caused, and their findings: a
 # maintenance, in Masakari or in hostmonitor, and the mode observe.

@@ -1,0 +1,118 @@
+/** The points of the checklist that ask whether an evacuation would bring all VMs back, with their data. */
+
+import type { CloudForecast, StayReason } from '#core/capacity/forecast.ts';
+import { capacityText, diskTexts, vmCountText } from '#core/messages/capacity.ts';
+import { nameListText } from '#core/messages/text.ts';
+import { shortageFindings } from '#core/report/checks/capacity-check.ts';
+import type { Config } from '#core/schema/files/config.ts';
+import { durationText } from '../../cli/tables.ts';
+import { type ChecklistFacts, firstOf, note, ok, open, type Point, pointOf } from './point.ts';
+
+export function disksPoint({ config: { vmDisks, declared }, findings }: ChecklistFacts): Point {
+	const { sharedDisksVerified, localDisks = [], resumesGuests = [] } = declared.nova;
+	const unlisted = firstOf(findings, 'vms-unlisted');
+	if (unlisted) return pointOf('open', unlisted);
+	if (vmDisks === undefined)
+		return open('unknown whether an evacuation erases them', 'set vm_disks: see docs/storage.md');
+	const local = localDisks.length > 0 ? `Seen on ${nameListText(localDisks)}` : '';
+	if (vmDisks === 'shared' && local)
+		return open(
+			`vm_disks is shared, but an evacuation erases local disks. ${local}`,
+			'set vm_disks: ask',
+		);
+	const text =
+		vmDisks === 'shared' && !sharedDisksVerified
+			? 'shared by vm_disks, but not seen on each host. An evacuation erases any that are local'
+			: [diskTexts[vmDisks], ...(local ? [local] : [])].join('. ');
+	if (resumesGuests.length > 0)
+		return note(
+			`${text}. If ${nameListText(resumesGuests)} boots during its evacuation, its VMs run twice`,
+			'set resume_guests_state_on_host_boot to false there',
+		);
+	if (vmDisks !== 'shared') return note(text);
+	return sharedDisksVerified ? ok(text) : note(text, 'verify that: see docs/storage.md');
+}
+
+/** Counts the VMs that would stay on a failed host whatever the capacity, and says why. */
+function neverMovedText(forecast: CloudForecast, { capacity }: Config): string {
+	const reasonTexts: Readonly<Record<string, string>> = {
+		unmarked: `no ${capacity.ha_enabled_instance_metadata_key}=True, while evacuate_all_instances is false`,
+		affinity: 'a server group with affinity',
+		vtpm: 'a vTPM',
+		'in-error': 'the status ERROR',
+	} satisfies Record<StayReason, string>;
+	const { vms_never_moved: count, vms, never_moved_because: reasons = [] } = forecast;
+	const why = reasons.map((reason) => reasonTexts[reason] ?? reason).join('; ');
+	return `${count} of ${vmCountText(vms)} would never be evacuated${why && ` (${why})`}`;
+}
+
+export function capacityPoint({ capacity, cloud, config }: ChecklistFacts): Point {
+	if (capacity === null) return note('no forecast without Keystone');
+	const [shortage] = shortageFindings(capacity);
+	if (shortage) return pointOf('open', shortage);
+	const [text, forecast] = [capacityText(capacity), capacity.outlook];
+	if (!forecast) return note(text);
+	if (forecast.vms_never_moved > 0) {
+		const [stays, next] = [
+			neverMovedText(forecast, config),
+			'to see which, run: hostmonitor explain HOST',
+		];
+		return forecast.vms_never_moved === forecast.vms
+			? open(stays, next)
+			: note(`${stays}. For the others: ${text}`, next);
+	}
+	const protectedCount = [...(cloud?.protection.values() ?? [])].filter((reason) => !reason).length;
+	if (forecast.hosts > 0 && forecast.hosts < protectedCount)
+		return note(
+			`${text}, but the last forecast has only ${forecast.hosts} of the ${protectedCount} hosts`,
+		);
+	const isCertain =
+		forecast.hosts > 0 && forecast.short.length === 0 && !forecast.not_counted?.length;
+	return (isCertain ? ok : note)(text);
+}
+
+/** Nova's `service_down_time`, and Masakari's wait. No API shows either. */
+const defaultMs = { serviceDown: 60_000, wait: 180_000 };
+
+const secondsText = (ms: number) => (ms === 0 ? '0s' : durationText(ms));
+
+/** Without `forced_down`, Nova refuses an evacuation until its `service_down_time` is over. */
+export function waitPoint({ config: { declared, settings }, findings }: ChecklistFacts): Point {
+	const [{ waitMs }, { serviceDownTimeMs }] = [declared.masakari, declared.nova];
+	const { fencing, mode } = settings;
+	const option = 'wait_period_after_service_update';
+	const isRefused = findings.some(
+		({ code, why }) =>
+			code === 'nova-unreadable' || (code === 'nova-refuses' && !why.request.includes('/servers/')),
+	);
+	const forcesDown = fencing.mode !== 'none' && fencing.forceDown && !isRefused;
+	const downMs = serviceDownTimeMs ?? defaultMs.serviceDown;
+	const isShort = (waitMs ?? defaultMs.wait) <= downMs;
+	const downTime = `Nova's service_down_time of ${secondsText(downMs)}`;
+	if (waitMs === undefined) {
+		const next = `set masakari.wait to its ${option}`;
+		return isShort && !forcesDown
+			? open(`unknown, and Masakari's default is too short for ${downTime}`, next)
+			: note("unknown. Masakari's default is safe with Nova's", next);
+	}
+	const wait = secondsText(waitMs);
+	if (forcesDown) {
+		if (mode === 'act') return ok(`${wait}: safe, because hosts are forced down in Nova`);
+		return isShort
+			? note(`${wait}: safe in mode act, but too short for Masakari's own host monitor`)
+			: ok(`${wait}: safe. In mode act, ${option} may be 0`);
+	}
+	if (isShort) {
+		const enough = Math.max(defaultMs.wait, downMs + 60_000) / 1000;
+		return open(
+			`${wait}: too short for ${downTime}, so evacuations fail unless a host is forced down`,
+			`set ${option} to ${enough}, and masakari.wait to ${enough}s`,
+		);
+	}
+	return serviceDownTimeMs === undefined
+		? note(
+				`${wait}: safe only if Nova's service_down_time is shorter. It is 60s by default, and 120s with openstack-ansible`,
+				'set nova.service_down_time',
+			)
+		: ok(`${wait}: longer than ${downTime}`);
+}

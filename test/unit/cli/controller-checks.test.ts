@@ -1,0 +1,71 @@
+/** Tests that `status` and `explain` believe the controllers' checks, whatever their own user can read. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { checkFencing } from '#core/checks/fencing.ts';
+import { ConfigError } from '#core/errors.ts';
+import { finding } from '#core/report/findings/findings.ts';
+import { findingLinePattern } from '#test/support/findings.ts';
+import { openCheckedCloud, resultWith } from '#test/support/memory/checked-cloud.ts';
+import { putInKv, runOneCycle } from '#test/support/memory/sandbox.ts';
+import { powerOffFencing, servers } from '#test/support/memory/world.ts';
+
+test('no host is protected if only the command can read clouds.yaml', async () => {
+	const { sandbox, run } = await openCheckedCloud();
+	for (const controller of servers)
+		putInKv(sandbox, `notifiers/${controller}`, { version: 1, faults: ['clouds.yaml: EACCES'] });
+	const status = await run('status');
+	assert.match(status, /^0 of 3 hosts/);
+	assert.match(status, findingLinePattern('masakari-unreadable', 2, 'clouds.yaml: EACCES'));
+	assert.match(await run('explain', 'n1'), /If it failed now: not evacuated.*EACCES/s);
+});
+
+test('no host is protected if only the command can read fencing.yaml', async () => {
+	const { sandbox, run } = await openCheckedCloud({ fencing: powerOffFencing });
+	const fail = () => {
+		throw new ConfigError('fencing.yaml: EACCES');
+	};
+	await assert.rejects(checkFencing(sandbox.open(), { loadAgents: fail, checkBmcs: fail }));
+	assert.match(await run('status'), /^0 of 3 hosts.*fencing\.yaml: EACCES/s);
+});
+
+test('a network that the check cannot read is unreadable for the command, too', async () => {
+	const { sandbox, run } = await openCheckedCloud();
+	sandbox.unreadable = ['storage'];
+	await runOneCycle(sandbox);
+	sandbox.unreadable = [];
+	assert.match(await run('status'), findingLinePattern('network-unreadable', 2, 'storage'));
+});
+
+test('a critical check is a finding, and any other that does not pass has a line', async () => {
+	const { results, run } = await openCheckedCloud();
+	results.set('c2 events', resultWith([finding('check-failed', 2, { check: 'events' })], 'EACCES'));
+	results.set('c1 pipeline', resultWith([finding('no-tls', 1, {})]));
+	results.set('c3 fencing', { Status: 'critical', Output: '' });
+	const status = await run('status');
+	for (const text of [status, await run('explain', 'n1')])
+		assert.match(text, findingLinePattern('check-critical', 2, 'EACCES'));
+	assert.deepEqual(status.match(/^check .*/gm), [
+		'check hostmonitor-pipeline last ended warning (no-tls) on c1',
+		'check hostmonitor-fencing has not run yet on c3',
+	]);
+});
+
+test('in mode observe, the first line also says how many hosts would be protected', async () => {
+	const { run, segment } = await openCheckedCloud({ mode: 'observe' });
+	segment.pop();
+	assert.match(
+		await run('status'),
+		/^No host is protected in mode observe\. In mode act, 2 of 3 would be\.\n/,
+	);
+});
+
+test('a forgotten host is to be deleted from its segment, and is not called lost', async () => {
+	const { sandbox, run } = await openCheckedCloud();
+	sandbox.hosts = { ...sandbox.hosts, n3: 'absent/absent/absent' };
+	await runOneCycle(sandbox);
+	assert.match(await run('forget', 'n3'), /Next: .*segment/);
+	const status = await run('status');
+	assert.match(status, /Next: .*openstack segment host delete \S+ n3/);
+	assert.doesNotMatch(status, /may be down/);
+});
