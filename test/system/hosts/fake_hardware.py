@@ -13,7 +13,7 @@ import os
 import socket
 
 real_open, real_ioctl = builtins.open, fcntl.ioctl
-GET_CHANNEL_INFO, SEND_COMMAND = 0x42, 13
+GET_CHANNEL_ACCESS, GET_CHANNEL_INFO, SEND_COMMAND = 0x41, 0x42, 13
 BUSY, INVALID_FIELD = 0xC0, 0xCC
 devices = {}
 
@@ -43,10 +43,13 @@ def respond(command, data):
         return [INVALID_FIELD]
     if channel == "busy":
         return [BUSY]
+    address, *flags = channel.split()
     if command == GET_CHANNEL_INFO:
-        return [0, data[0], 0x05 if channel == "serial" else 0x04, 1, 0x80, 0, 0, 0, 0, 0]
-    address, *source = channel.split()
-    return [0, 0x11, *(socket.inet_aton(address) if data[1] == 3 else [2 if source == ["dhcp"] else 1])]
+        medium = 0x05 if channel == "serial" else 0x06 if "other-lan" in flags else 0x04
+        return [0, data[0], medium, 1, 0x80, 0, 0, 0, 0, 0]
+    if command == GET_CHANNEL_ACCESS:
+        return [0, 0x20 if "disabled" in flags else 0x22, 4]
+    return [0, 0x11, *(socket.inet_aton(address) if data[1] == 3 else [2 if "dhcp" in flags else 1])]
 
 
 def fake_ioctl(fd, request, *args):

@@ -7,7 +7,8 @@ export interface Hardware {
 	readonly uuid?: string;
 	readonly serial?: string;
 	/**
-	 * The BMC's channels by number: an address, which ` dhcp` may follow, `serial` or `busy`. Without
+	 * The BMC's channels by number: an address, which `dhcp`, `other-lan` or `disabled` may follow,
+	 * `serial` or `busy`. Without
 	 * this key the host has no /dev/ipmi0.
 	 */
 	readonly channels?: Readonly<Record<number, string>>;

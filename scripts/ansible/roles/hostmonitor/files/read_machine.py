@@ -19,10 +19,13 @@ DEVICES = ["/dev/ipmi0", "/dev/ipmi/0", "/dev/ipmidev/0"]
 RESPONSE_TIMEOUT_SECONDS = 15
 
 # From the IPMI 2.0 specification. A command is its network function and its number.
+GET_CHANNEL_ACCESS = (0x06, 0x41)
 GET_CHANNEL_INFO = (0x06, 0x42)
 GET_LAN_PARAMETER = (0x0C, 0x02)
 CHANNELS = range(1, 12)  # Vendors differ in which of them are a LAN.
-MEDIUM_LAN = 0x04
+LAN_MEDIA = [0x04, 0x06]  # 802.3, and "other LAN", as older OpenBMC calls its port.
+ACTIVE_SETTINGS = 0x80
+UNUSABLE_ACCESS_MODES = (0, 1)  # Disabled, and only before the boot.
 IP_ADDRESS, IP_ADDRESS_SOURCE = 3, 4
 SOURCE_DHCP = 2
 SUCCESS, BUSY, TIMED_OUT, INITIALIZING = 0x00, 0xC0, 0xC3, 0xD2
@@ -92,9 +95,14 @@ def ask(device, command, data):
     raise NoAddress("its BMC is busy, or does not answer")
 
 
-def is_lan(device, channel):
+def read_medium(device, channel):
     info = ask(device, GET_CHANNEL_INFO, [channel])
-    return len(info) > 1 and info[1] & 0x7F == MEDIUM_LAN
+    return info[1] & 0x7F if len(info) > 1 else None
+
+
+def refuses_ipmi(device, channel):
+    access = ask(device, GET_CHANNEL_ACCESS, [channel, ACTIVE_SETTINGS])
+    return len(access) > 0 and access[0] & 0x07 in UNUSABLE_ACCESS_MODES
 
 
 def read_lan_parameter(device, channel, parameter):
@@ -112,18 +120,27 @@ def is_usable(address):
     )
 
 
-def read_first_address(device):
-    lan_channels = []
+def read_best_address(device):
+    """Prefers a channel that serves IPMI. Any other may still serve Redfish, which is all that many sites enable."""
+    lan_channels, candidates = [], []
     for channel in CHANNELS:
-        if not is_lan(device, channel):
+        medium = read_medium(device, channel)
+        if medium not in LAN_MEDIA:
             continue
         octets = read_lan_parameter(device, channel, IP_ADDRESS)[:4]
         address = ipaddress.IPv4Address(octets) if len(octets) == 4 else None
-        if address is not None and is_usable(address):
-            source = read_lan_parameter(device, channel, IP_ADDRESS_SOURCE)
-            is_dhcp = len(source) > 0 and source[0] & 0x0F == SOURCE_DHCP
-            return {"address": str(address), "channel": channel, "is_dhcp": is_dhcp}
-        lan_channels.append(f"channel {channel} has {'none' if address is None else address}")
+        if address is None or not is_usable(address):
+            lan_channels.append(f"channel {channel} has {'none' if address is None else address}")
+            continue
+        rank = (refuses_ipmi(device, channel), LAN_MEDIA.index(medium))
+        candidates.append((rank, channel, address))
+        if not any(rank):
+            break
+    if candidates:
+        _, channel, address = min(candidates)
+        source = read_lan_parameter(device, channel, IP_ADDRESS_SOURCE)
+        is_dhcp = len(source) > 0 and source[0] & 0x0F == SOURCE_DHCP
+        return {"address": str(address), "channel": channel, "is_dhcp": is_dhcp}
     if not lan_channels:
         raise NoAddress("its BMC has no LAN channel")
     raise NoAddress(f"its BMC has no usable IPv4 address ({', '.join(lan_channels)})")
@@ -133,7 +150,7 @@ def read_bmc():
     for path in DEVICES:
         try:
             with open(path, "r+b", buffering=0) as device:
-                return read_first_address(device.fileno())
+                return read_best_address(device.fileno())
         except FileNotFoundError:
             continue
         except NoAddress as error:

@@ -3,6 +3,8 @@
 The playbook sends this file to the host's Python on stdin. It changes nothing, and prints no other
 option and no line of a file, because those contain passwords.
 
+For nova-compute it also prints where the disks of VMs are.
+
 Arguments: ETC KOLLA_DIR ROLE..., where a role is `controller` or `compute`.
 """
 
@@ -12,6 +14,7 @@ import os
 import re
 import sys
 
+PROC = os.environ.get("HOSTMONITOR_PROC", "/proc")
 SERVICE_TYPE = ("keystone_authtoken", "service_type", "")
 
 # By kolla-ansible's name of a service: its project, the role of its hosts, and its options with their defaults.
@@ -42,6 +45,11 @@ SERVICES = {
 BOOLEANS = {**dict.fromkeys(["true", "1", "yes", "on"], True), **dict.fromkeys(["false", "0", "no", "off"], False)}
 REFERENCE = re.compile(r"\$(?:\{(?:(\w+)\.)?(\w+)\}|(?:(\w+)\.)?(\w+))")
 MAX_REFERENCE_DEPTH = 10
+
+NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "ceph", "fuse.ceph-fuse", "fuse.glusterfs", "lustre", "cifs"}
+# These have another device name on each host.
+CLUSTER_FILE_SYSTEMS = {"gfs2", "ocfs2", "gpfs"}
+LOCAL_FILE_SYSTEMS = {"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "overlay", "tmpfs"}
 
 
 class Unreadable(Exception):
@@ -112,13 +120,91 @@ def parse_value(values, section, key, default):
     return BOOLEANS[text.lower()] if isinstance(default, bool) else int(text)
 
 
-def read_options(files, options):
+def read_mount(process, path):
+    """Returns the type of the file system that a process has at `path`, and that directory's name in it."""
+    found = (None, None)
+    longest = -1
+    with open(f"{process}/mountinfo", encoding="utf-8", errors="replace") as file:
+        for line in file:
+            mount, _, source = line.partition(" - ")
+            root, point = mount.split()[3:5]
+            if os.path.commonpath([path, point]) == point and len(point) >= longest:
+                kind, device = source.split(" ")[:2]
+                longest, found = len(point), (kind, os.path.normpath(f"{device}/{root}/{path[len(point) :]}"))
+    return found
+
+
+def find_nova_compute(proc):
+    """Returns the directory of its process, whose mounts are those of its container. Ironic's has no disks."""
+    for process in glob.glob(f"{proc}/[0-9]*"):
+        try:
+            with open(f"{process}/cmdline", "rb") as file:
+                arguments = file.read().decode(errors="replace").split("\0")
+            with open(f"{process}/environ", "rb") as file:
+                is_ironic = b"nova-compute-ironic" in file.read()
+        except OSError:
+            continue
+        if not is_ironic and any(argument.endswith("bin/nova-compute") for argument in arguments[:3]):
+            return process
+    return None
+
+
+def resolve_link(process, path):
+    """Follows symbolic links as that process would, if they are absolute or stay within its root."""
+    resolved = "/"
+    for part in path.strip("/").split("/"):
+        resolved = os.path.join(resolved, part)
+        if os.path.islink(f"{process}/root{resolved}"):
+            target = os.readlink(f"{process}/root{resolved}")
+            resolved = os.path.normpath(os.path.join(os.path.dirname(resolved), target))
+    return resolved
+
+
+def read_disks(values, is_kolla):
+    """Returns `shared` with its store, `local`, `unknown`, or `files` whose file system was not seen."""
+
+    def option(section, key, default):
+        text = follow_references(values, section, values.get((section, key)) or default)
+        if re.search(r"[$\n]", text):
+            raise ValueError
+        return text
+
+    state_path = option("DEFAULT", "state_path", "/var/lib/nova")
+    path = values.get(("DEFAULT", "instances_path")) or "$state_path/instances"
+    path = os.path.normpath(re.sub(r"\$(state_path|\{state_path\})", lambda _: state_path, path))
+    images_type = option("libvirt", "images_type", "default")
+    if "libvirt" not in option("DEFAULT", "compute_driver", "libvirt").lower():
+        return {"kind": "unknown"}
+    if images_type == "rbd":
+        cluster = option("libvirt", "images_rbd_ceph_conf", "/etc/ceph/ceph.conf")
+        return {"kind": "shared", "store": f"the pool {option('libvirt', 'images_rbd_pool', 'rbd')} of {cluster}"}
+    if images_type == "lvm":
+        return {"kind": "local"}
+    if re.search(r"[$\n]", path) or not os.path.isabs(path):
+        return {"kind": "unknown"}
+    running = find_nova_compute(PROC)
+    process = running or f"{PROC}/self"
+    file_system, store = read_mount(process, resolve_link(process, path)) if running or not is_kolla else (None, None)
+    if file_system in NETWORK_FILE_SYSTEMS | CLUSTER_FILE_SYSTEMS:
+        return {"kind": "shared", "store": store if file_system in NETWORK_FILE_SYSTEMS else file_system}
+    if running:
+        return {"kind": "local" if file_system in LOCAL_FILE_SYSTEMS else "unknown"}
+    return {"kind": "files", "path": path}
+
+
+def read_options(files, options, has_disks, is_kolla):
     """Yields each option with the file that sets it. For a default, that is the first file."""
     values, origins = {}, {}
     for path in files:
         assignments = read_assignments(path)
         values.update(assignments)
         origins.update(dict.fromkeys(assignments, path))
+    if has_disks:
+        try:
+            disks = read_disks(values, is_kolla)
+        except (OSError, ValueError):
+            disks = {"kind": "unknown"}
+        yield {"key": "disks", "value": disks, "file": origins.get(("libvirt", "images_type"), files[0])}
     for section, key, default in options:
         file = origins.get((section, key), files[0])
         try:
@@ -137,7 +223,7 @@ def read_services(etc, kolla_dir, roles):
         if role not in roles or not files:
             continue
         try:
-            results = list(read_options(files, options))
+            results = list(read_options(files, options, service == "nova-compute", is_kolla))
         except Unreadable as error:
             results = [{"error": str(error)}]
         yield from ({"service": service, **result} for result in results)

@@ -77,12 +77,20 @@
     quiet: true
   run_once: true
 
+- name: Read the address that Consul takes on each interface
+  ansible.builtin.command:
+    argv: ["{{ _hostmonitor_python }}", -I, "-"]
+    stdin: "{{ lookup('ansible.builtin.file', role_path ~ '/files/read_addresses.py') }}"
+  register: _hostmonitor_bindable
+  changed_when: false
+  check_mode: false
+
 - name: Check that each network's interface has an IPv4 address
   ansible.builtin.assert:
-    that: ansible_facts[item.value | replace('-', '_')].ipv4.address is defined
+    that: item.value in _hostmonitor_bindable.stdout | from_json
     fail_msg: >-
       hostmonitor_{{ item.key }}_interface: {{ inventory_hostname }} has no interface '{{ item.value }}' with an IPv4
-      address. Set the variable to one of its interfaces: {{ ansible_facts.interfaces | difference(['lo']) | sort | join(', ') }}.
+      address. Set the variable to one of its interfaces: {{ _hostmonitor_bindable.stdout | from_json | sort | join(', ') }}.
     quiet: true
   loop: "{{ _hostmonitor_interfaces | dict2items }}"
 

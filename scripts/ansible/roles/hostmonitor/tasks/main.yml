@@ -34,7 +34,7 @@
     _hostmonitor_own_interfaces: "{{ _hostmonitor_interfaces }}"
     _hostmonitor_addresses: >-
       {{ dict(_hostmonitor_interfaces.keys() | zip(_hostmonitor_interfaces.values()
-      | map('replace', '-', '_') | map('extract', ansible_facts, ['ipv4', 'address']))) }}
+      | map('extract', _hostmonitor_bindable.stdout | from_json))) }}
   tags: always
 
 - name: Prepare the package and the credentials
