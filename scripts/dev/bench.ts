@@ -14,6 +14,8 @@
  *
  * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
  * real guests, beside masakari-monitors.
+ *
+ * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.
  */
 
 import { join } from 'node:path';
@@ -173,8 +175,19 @@ async function benchmarkGuests(): Promise<number> {
 	return exitCode;
 }
 
+async function benchmarkStorm(sizes: readonly string[]): Promise<number> {
+	const node = join(await fetchNode(), 'bin/node');
+	const { exitCode = 1 } = await execa({
+		cwd: root,
+		stdio: 'inherit',
+		reject: false,
+	})`sh test/support/bin/partition ${node} --import tsx scripts/dev/bench/storm.ts ${sizes}`;
+	return exitCode;
+}
+
 async function main(): Promise<number> {
 	if (process.argv[2] === 'guests') return await benchmarkGuests();
+	if (process.argv[2] === 'storm') return await benchmarkStorm(process.argv.slice(3));
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));
 	const printer = openPrinter({ isJson: false });

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import type { Stored } from '#core/model/world.ts';
-import type { GossipAddress } from '#test/system/attacks/gossip.ts';
+import type { GossipAddress } from '#test/support/consul/gossip.ts';
 import { makeNets, type Nets } from '#test/system/partition/nets.ts';
 import { runBundle } from '../bundle.ts';
 import { type Agent, consulBinary, consulVersion, createAgent } from '../consul/agent.ts';

@@ -29,16 +29,16 @@ import {
 } from '#test/support/clusters/rendered-cloud.ts';
 import { createAgent } from '#test/support/consul/agent.ts';
 import type { NodeCheck } from '#test/support/consul/api.ts';
-import { eventually } from '#test/support/eventually.ts';
-import { codesIn, findingLinePattern } from '#test/support/findings.ts';
-import { notifiedIncidentOf } from '#test/support/memory/world.ts';
 import {
 	aliveMessage,
 	deadMessage,
 	leaveMessage,
 	maxIncarnation,
 	sendRepeatedly,
-} from './gossip.ts';
+} from '#test/support/consul/gossip.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { codesIn, findingLinePattern } from '#test/support/findings.ts';
+import { notifiedIncidentOf } from '#test/support/memory/world.ts';
 import { isAnswered } from './rpc.ts';
 
 let cloud: RenderedCloud;

@@ -1,0 +1,154 @@
+/**
+ * The built executables on a large cloud: one controller with its three real Consul servers, hosts that
+ * exist only in gossip, and the stand-in for OpenStack. Consul runs no check, so each run can be measured.
+ */
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { fromRoot } from '#cli/repository.ts';
+import type { StoredLedger } from '#core/model/ledger.ts';
+import { closedIncidentCodec } from '#core/schema/kv/codecs/incident.ts';
+import { consulGet } from '../consul/api.ts';
+import { startCloud } from '../consul/cloud.ts';
+import { startGossipHosts, withoutGossipProbes } from '../consul/gossip-hosts.ts';
+import { notifiedIncidentOf } from '../memory/world.ts';
+import { startStandIn } from '../stand-in/openstack.ts';
+import { openHubKv } from './hub-kv.ts';
+
+/** What one run of an executable has printed and used. */
+export interface MeasuredRun {
+	readonly text: string;
+	readonly cpuSeconds: number;
+	readonly peakMb: number;
+	readonly probes: number;
+	/** Requests to Keystone, Nova and Masakari, and those of them that list all of Nova's services. */
+	readonly requests: number;
+	readonly serviceLists: number;
+	/** Entries in the hub's Raft log: writes to KV, and sessions. */
+	readonly kvWrites: number;
+}
+
+const usageReporter = `process.on('exit', () => require('node:fs').writeFileSync(process.env.USAGE_FILE, JSON.stringify(process.resourceUsage())));`;
+
+export type LargeInstallation = Awaited<ReturnType<typeof startLargeInstallation>>;
+
+export async function startLargeInstallation(hostCount: number, node = process.execPath) {
+	const names = Array.from({ length: hostCount }, (_, i) => {
+		return `compute-${String(i + 1).padStart(4, '0')}.az1.cloud.example.org`;
+	});
+	const cloud = await startCloud({ controllers: 1, computes: 0, args: withoutGossipProbes });
+	const controller = cloud.host('controller-1');
+	const hub = controller.agent(cloud.hub).http;
+	const kv = openHubKv(hub);
+	const hosts = await startGossipHosts(names, controller.agents);
+	const crashed = new Set<string>();
+	const openStack = await startStandIn({
+		hosts: names,
+		sendsHeartbeats: (host) => !crashed.has(host),
+	});
+
+	const file = (name: string) => join(cloud.dir, name);
+	mkdirSync(file('cache'), { mode: 0o700 });
+	writeFileSync(file('usage.cjs'), usageReporter);
+	// This fence agent reports every host as on.
+	writeFileSync(file('fence_on'), '#!/bin/sh\ncat >/dev/null\n', { mode: 0o755 });
+	const bmcs = names.map((name) => [name, { options: { ip: `bmc-of-${name}` } }]);
+	const fencingFile = { defaults: { agent: file('fence_on') }, hosts: Object.fromEntries(bmcs) };
+	writeFileSync(file('fencing.yaml'), JSON.stringify(fencingFile, null, 1), { mode: 0o600 });
+
+	const configure = ({ hasFencing = false, ...settings }: Readonly<Record<string, unknown>> = {}) =>
+		controller.writeConfig({
+			agent_probe: true,
+			masakari: {},
+			vm_disks: 'shared',
+			cache_dir: file('cache'),
+			metrics_dir: file('cache'),
+			...(hasFencing === true && { fencing: { mode: 'power-off', file: file('fencing.yaml') } }),
+			...settings,
+		});
+	const configFile = configure();
+
+	async function readCounters() {
+		const self = (await consulGet(hub, '/v1/agent/self')) as {
+			Stats: { raft: { last_log_index: string } };
+		};
+		const { requests, masakari } = openStack;
+		return {
+			probes: hosts.countProbes(),
+			requests: requests.length + masakari.calls.length,
+			serviceLists: requests.filter(({ url }) => /os-services(?!.*host=)/.test(url)).length,
+			kvWrites: Number(self.Stats.raft.last_log_index),
+		};
+	}
+
+	/** Runs a file of `dist/`, such as `checks/pipeline`. */
+	async function run(executable: string, ...args: string[]): Promise<MeasuredRun> {
+		const before = await readCounters();
+		const script = ['-r', file('usage.cjs'), fromRoot(`dist/${executable}.js`)];
+		const { all } = await execa(node, [...script, ...args, '--config', configFile], {
+			env: { ...openStack.env, CACHE_DIRECTORY: file('cache'), USAGE_FILE: file('usage.json') },
+			extendEnv: false,
+			stdin: 'ignore',
+			all: true,
+			reject: false,
+		});
+		const after = await readCounters();
+		const usage: NodeJS.ResourceUsage = JSON.parse(readFileSync(file('usage.json'), 'utf8'));
+		return {
+			text: all,
+			cpuSeconds: (usage.userCPUTime + usage.systemCPUTime) / 1e6,
+			peakMb: usage.maxRSS / 1024,
+			probes: after.probes - before.probes,
+			requests: after.requests - before.requests,
+			serviceLists: after.serviceLists - before.serviceLists,
+			kvWrites: after.kvWrites - before.kvWrites,
+		};
+	}
+
+	return {
+		names,
+		openStack,
+		kv,
+		configure,
+		run,
+		runCycle: () => run('checks/pipeline'),
+		runStatus: (...args: string[]) => run('scripts/hostmonitor', 'status', ...args),
+		crash(failing: readonly string[]): Promise<void> {
+			for (const host of failing) crashed.add(host);
+			return hosts.fail(failing);
+		},
+		/** The hosts run on and send heartbeats, as behind a firewall. */
+		cutOffAgents: (failing: readonly string[]) => hosts.fail(failing),
+		/** Dates all failures so far an hour back, which saves waiting for the end of a storm's window. */
+		async backdateFailures(): Promise<void> {
+			const key = `outages/${controller.name}/`;
+			const ledger: StoredLedger = JSON.parse((await kv.get(key))?.text ?? '');
+			for (const outage of Object.values(ledger.hosts).flatMap(({ outages }) => outages))
+				Object.assign(outage, { start: outage.start - 3600 });
+			await kv.put(key, JSON.stringify(ledger));
+			// The view has copies of the dates.
+			await kv.remove(`controllers/${controller.name}`);
+		},
+		/** Gives each of these hosts a recovery that ended two days ago. */
+		async addHistory(recovered: readonly string[]): Promise<void> {
+			const closed_at = Date.now() - 2 * 86_400_000;
+			for (const host of recovered) {
+				const times = { opened_at: closed_at, notified_at: closed_at };
+				const incident = notifiedIncidentOf(host, 0, { ...times, masakari_status: 'finished' });
+				const record = {
+					...incident,
+					reason: 'returned',
+					closed_at,
+					served_at: closed_at,
+				} as const;
+				const text = JSON.stringify(closedIncidentCodec.encode(record));
+				await kv.put(`history/20200101T000000Z-${host}`, text);
+			}
+		},
+		async close(): Promise<void> {
+			hosts.close();
+			await Promise.all([cloud.close(), openStack.close()]);
+		},
+	};
+}

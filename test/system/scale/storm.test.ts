@@ -1,0 +1,71 @@
+/**
+ * The built executables on real Consul servers, while more hosts are dead than a cycle can probe. CI has
+ * 200 hosts, of which 140 fail. Otherwise a third of 1,000 do.
+ */
+
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { maxProbes } from '#core/limits.ts';
+import {
+	type LargeInstallation,
+	type MeasuredRun,
+	startLargeInstallation,
+} from '#test/support/clusters/large-installation.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { codesIn } from '#test/support/findings.ts';
+
+const [hostCount, deadCount] = process.env['QUICK'] === '1' ? [200, 140] : [1000, 333];
+let cloud: LargeInstallation;
+
+/** Repeats a run until its output matches. On a busy machine, a single one may time out. */
+async function runUntil(run: () => Promise<MeasuredRun>, expected: RegExp): Promise<MeasuredRun> {
+	const attempt = async () => {
+		const result = await run();
+		assert.match(result.text, expected);
+		return result;
+	};
+	return await eventually(attempt, { everyMs: 1000, what: `${expected}` });
+}
+
+before(async () => {
+	cloud = await startLargeInstallation(hostCount);
+	cloud.configure({ confirm: '2s' });
+	await runUntil(cloud.runCycle, new RegExp(`^${hostCount} hosts on 3 networks`));
+});
+after(() => cloud?.close());
+
+test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', async () => {
+	await cloud.runCycle();
+	const { requests, kvWrites } = await runUntil(cloud.runCycle, /^\d+ hosts/);
+	assert.deepEqual({ requests, kvWrites }, { requests: 0, kvWrites: 0 });
+});
+
+test('hosts that die together are one finding, another names the limit, and status counts all', async () => {
+	await cloud.crash(cloud.names.slice(0, deadCount));
+	const { text } = await runUntil(
+		cloud.runCycle,
+		new RegExp(`^critical: ${deadCount} hosts .*held-by-together`, 'm'),
+	);
+	assert.deepEqual(codesIn(text), ['held-by-together', 'limit-reached']);
+	await runUntil(
+		cloud.runStatus,
+		new RegExp(`^${hostCount - deadCount} of ${hostCount} hosts are protected`),
+	);
+});
+
+test('a cycle in that storm sends a bounded number of probes and requests', async () => {
+	const { probes, requests, serviceLists } = await runUntil(cloud.runCycle, /held-by-together/);
+	// The servers try to reconnect to a few failed members.
+	assert.ok(probes <= maxProbes + 20, `${probes} probes`);
+	// One list of services, which a busy machine may repeat twice, and the VMs of eight hosts.
+	assert.ok(serviceLists <= 3 && requests <= 40, `${serviceLists} lists, ${requests} requests`);
+});
+
+test('a later crash is reported once, and no other host is', async () => {
+	const host = cloud.names.at(-1) ?? '';
+	const reported = () => cloud.openStack.masakari.notifications.map((row) => row.host.name);
+	await cloud.backdateFailures();
+	await cloud.crash([host]);
+	await runUntil(cloud.runCycle, /\[host-reported\]/);
+	assert.deepEqual(reported(), [host]);
+});
