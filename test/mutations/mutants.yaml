@@ -563,6 +563,12 @@
   replace: ""
   test: "a host that is not probed is not reported, even after recover (I1)"
 
+- name: slow-nova-is-absent
+  breaks: "While Nova is slow, a host is recovered without waiting for its heartbeats."
+  find: "if (services?.reason !== 'slow') return false;"
+  replace: "if (!services?.ok) return false;"
+  test: "with a slow Nova, a host that it has listed is reported only after two missed heartbeats (I1)"
+
 - name: oldest-failure-first
   breaks: "Old failures use up the probes, and a new one is never reported."
   find: "b.index - a.index"

@@ -52,13 +52,20 @@ export const heartbeatHold = (facts: HostFacts, world: World): Cause | null =>
 		? { kind: 'sends-heartbeats' }
 		: null;
 
+/** A Nova that is too slow for this cycle still answers the readers that wait for it (`refreshHeartbeats`). */
+function areHeartbeatsCounted(host: string, world: SharedWorld): boolean {
+	const { services, heartbeats, shared } = world;
+	if (services?.ok) return heartbeats.has(host);
+	if (services?.reason !== 'slow') return false;
+	return heartbeats.has(host) || mayHaveBeenListed(host, world, shared.listedHashes());
+}
+
 /**
  * Whether it is too early to know that the gate `heartbeat` stays open. It takes two intervals,
  * because after an outage of Nova's message bus the hosts reconnect one by one.
  */
-export const awaitsMissedHeartbeats = (facts: HostFacts, world: World): boolean =>
-	world.services?.ok === true &&
-	world.heartbeats.has(facts.host) &&
+export const awaitsMissedHeartbeats = (facts: HostFacts, world: SharedWorld): boolean =>
+	areHeartbeatsCounted(facts.host, world) &&
 	shouldBeSilent(facts, world) &&
 	!hasMissedHeartbeats(facts.host, world, 2);
 

@@ -15,6 +15,7 @@ import {
 	kvEntries,
 	overrideOf,
 	planAfter,
+	plannedNotifications,
 	powerOffFencing,
 	viewOf,
 	type WorldSpec,
@@ -89,6 +90,17 @@ for (const [what, services, hasAnswered, gates] of [
 		assert.deepEqual(closedGatesOf(result), gates);
 	});
 }
+
+test('with a slow Nova, a host that it has listed is reported only after two missed heartbeats (I1)', () => {
+	const reportedWith = (listed: string, heartbeats: NonNullable<WorldSpec['heartbeats']> = {}) => {
+		const world = worldWithoutN1([listed], undefined, { services: failed('slow'), heartbeats });
+		return plannedNotifications(plan(world));
+	};
+	assert.deepEqual(
+		[reportedWith('n1'), reportedWith('n1', { n1: { missed: 2 } }), reportedWith('n2')],
+		[[], ['n1'], ['n1']],
+	);
+});
 
 test('a slow reading does not end the hold for a Nova that has all other hosts down', () => {
 	const down = { ...upInNova, isUp: false };
