@@ -1,5 +1,6 @@
 /** Builds the real `Context` of an executable, from its configuration. */
 
+import { openSlownessRecord } from './io/openstack/slowness-record.ts';
 import type { Context } from './context.ts';
 import { foreignBmcOwners } from './decide/host/vote.ts';
 import { hostsOfConsul } from './decide/network/host-match.ts';
@@ -100,6 +101,7 @@ export async function openContext(
 	const kv = openKv(hub, kvPrefix);
 	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
 	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
+	const novaOptions = { signal, ...novaLimits, slowness: openSlownessRecord(config.cacheDir, 'nova') };
 	return {
 		config,
 		consulAgentOf,
@@ -116,6 +118,7 @@ export async function openContext(
 		masakari: openMasakari(config.masakari, {
 			signal,
 			getTimeoutMs: masakariGetTimeoutMs,
+			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
 			authorize,
 		}),
 		readNetworks: async (stored, { only = settings.networks, before = {} } = {}) => {
@@ -128,11 +131,10 @@ export async function openContext(
 		readReachChecks: (network, hostNames) =>
 			readReachChecks(consulAgentOf(network), hostNames, settings.nodeNames[network]),
 		probe: (address) => probe(address, signal),
-		nova: authorize ? openNova(authorize, { signal, ...novaLimits }) : null,
+		nova: authorize ? openNova(authorize, novaOptions) : null,
 		...(authorize && {
 			patientNova: openNova(authorize, {
-				signal,
-				...novaLimits,
+				...novaOptions,
 				timeoutMs: timersMs.busyNovaResponse,
 			}),
 		}),

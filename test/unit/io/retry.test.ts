@@ -43,7 +43,10 @@ test('a refused connection is repeated', async (t) => {
 });
 
 /** Starts a request whose timers fire only when the test advances the clock. */
-async function startRequest(t: TestContext, options: Partial<typeof defaults> = {}) {
+async function startRequest(
+	t: TestContext,
+	options: Partial<Parameters<typeof requestWithRetries>[0]> = {},
+) {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const server = await listen(t, 'http');
 	const nextAttemptAfter = async (ms: number) => {
@@ -97,6 +100,18 @@ test('a slow PUT gets no second attempt beside it', async (t) => {
 	first.socket.end(response(200));
 	await Promise.all([result, first.ended]);
 	assert.equal(server.peers.length, 1);
+});
+
+test('a GET to an API that is known to be slow gets no second attempt, and renews that record', async (t) => {
+	const recordSlowAnswer = t.mock.fn();
+	const slowness = { isSlow: () => true, recordSlowAnswer };
+	const { result, server, first } = await startRequest(t, { slowness });
+	t.mock.timers.tick(59_000);
+	const later = performance.now() + 59_000;
+	t.mock.method(performance, 'now', () => later);
+	first.socket.end(response(200));
+	await Promise.all([result, first.ended]);
+	assert.deepEqual([server.peers.length, recordSlowAnswer.mock.callCount()], [1, 1]);
 });
 
 test('an abort ends all attempts', async (t) => {

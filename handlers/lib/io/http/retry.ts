@@ -22,6 +22,15 @@ const hedgeAfterFraction = 1 / 3;
 /** A refused or broken connection. Other errors, such as a wrong CA, would only recur. */
 const transientCodes = ['ECONNREFUSED', 'ECONNRESET', 'ECONNABORTED', 'EPIPE'];
 
+/** No attempt is hedged sooner than this, so an API that needs longer would get each request twice. */
+const slowAnswerMs = 1000;
+
+/** Whether an API has lately been slow to answer, for any process of this controller. */
+export interface SlownessRecord {
+	isSlow(): boolean;
+	recordSlowAnswer(): void;
+}
+
 interface IdempotentRequest extends SingleRequest {
 	readonly connectTimeoutMs: number;
 	/**
@@ -29,6 +38,11 @@ interface IdempotentRequest extends SingleRequest {
 	 * service may be slow. By default only a GET is hedged, so that no write races with its own copy.
 	 */
 	readonly isHedged?: boolean;
+	/**
+	 * An API that is known to be slow is not hedged, which would only add to its load. Only an answer
+	 * shows that: a timeout may be due to one server that hangs.
+	 */
+	readonly slowness?: SlownessRecord | undefined;
 	/**
 	 * The request is repeated only once this has resolved. Parallel requests use it to let one of
 	 * them find out whether the whole service is down.
@@ -44,7 +58,8 @@ interface IdempotentRequest extends SingleRequest {
  * repeats share one `timeoutMs`, counted from the start.
  */
 export function requestWithRetries(options: IdempotentRequest): Promise<HttpResponse> {
-	const { isHedged = options.method === 'GET', retriesAfter, onRepeat, ...single } = options;
+	const { isHedged: mayHedge, slowness, retriesAfter, onRepeat, ...single } = options;
+	const isHedged = (mayHedge ?? single.method === 'GET') && !slowness?.isSlow();
 	const { timeoutMs, connectTimeoutMs } = single;
 	const cancelRest = new AbortController();
 	const signal = AbortSignal.any([single.signal, cancelRest.signal]);
@@ -100,13 +115,17 @@ export function requestWithRetries(options: IdempotentRequest): Promise<HttpResp
 			};
 			if (index > 0) onRepeat?.();
 			enter('connecting', connectTimeoutMs);
+			const startedAt = performance.now();
 			const result = request({ ...single, signal, onConnected: () => enter('waiting', timeoutMs) });
 			const outcome = await result.then(
 				({ status }) => (status < 500 ? 'answered' : 'transient'),
 				(error: unknown) => (transientCodes.includes(codeOf(error)) ? 'transient' : 'final'),
 			);
 			if (phase === 'done') return;
-			if (outcome === 'answered') return finish(result);
+			if (outcome === 'answered') {
+				if (performance.now() - startedAt > slowAnswerMs) slowness?.recordSlowAnswer();
+				return finish(result);
+			}
 			attempts[index] = 'failed';
 			lastFailure = result;
 			if (outcome === 'final') stopRepeating('final');

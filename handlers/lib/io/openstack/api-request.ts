@@ -6,7 +6,9 @@
 import { answerText } from '../../decide/recovery/notification.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
-import type { HttpResponse } from '../http/http.ts';
+import { codeOf } from '../http/connection.ts';
+import { type HttpResponse, responseTimeoutCode } from '../http/http.ts';
+import type { SlownessRecord } from '../http/retry.ts';
 
 /** The endpoints and credentials for a request. */
 export interface Authorization {
@@ -38,7 +40,8 @@ export interface RequestOptions {
 	readonly timeoutMs: number;
 	readonly connectTimeoutMs: number;
 	readonly now: () => number;
-	/** See `requestWithRetries` for these two. */
+	/** See `requestWithRetries` for these three. */
+	readonly slowness?: SlownessRecord | undefined;
 	readonly retriesAfter?: Promise<unknown>;
 	readonly onRepeat?: () => void;
 }
@@ -55,15 +58,15 @@ function isFromWrongService(response: HttpResponse): boolean {
 }
 
 /**
- * Awaits a response. If there is none, or it is from the wrong service, the catalog is refreshed
- * for the next request.
+ * Awaits a response. If the connection fails, or the response is from the wrong service, the catalog
+ * is refreshed for the next request. That takes a login, which a service that is only slow is spared.
  */
 export async function awaitOrRefreshCatalog(
 	{ refreshCatalog }: Authorization,
 	pendingResponse: Promise<HttpResponse>,
 ): Promise<HttpResponse> {
 	const response = await pendingResponse.catch(async (error: unknown) => {
-		await refreshCatalog?.();
+		if (codeOf(error) !== responseTimeoutCode) await refreshCatalog?.();
 		throw error;
 	});
 	if (isFromWrongService(response)) await refreshCatalog?.();

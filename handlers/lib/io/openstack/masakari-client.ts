@@ -3,6 +3,7 @@
  * ends a host's maintenance.
  */
 
+import type { SlownessRecord } from '../http/retry.ts';
 import {
 	classifyPostResult,
 	decidePermission,
@@ -111,17 +112,18 @@ interface MasakariOptions {
 	readonly notificationLookbackMs?: number;
 	readonly getTimeoutMs?: number;
 	readonly connectTimeoutMs?: number;
+	readonly slowness?: SlownessRecord;
 }
 
 /** Returns a Masakari client. Every request uses its own connection. */
 export function openMasakari(address: MasakariAddress, options: MasakariOptions): Masakari {
-	const { signal, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
+	const { signal, slowness, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
 	const authorize = options.authorize ?? withoutToken(address);
 	let hasFailingServer = false;
 	const onRepeat = () => {
 		hasFailingServer = true;
 	};
-	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now, onRepeat };
+	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now, onRepeat, slowness };
 	const get = openGet(authorize, requestOptions);
 	return {
 		readFacts: async (now) => {

@@ -497,6 +497,14 @@ for (const [what, onConnection] of Object.entries(oldEndpointBehaviours)) {
 	});
 }
 
+test('a Masakari that is only slow causes no login', async (t) => {
+	const { url } = await listen(t, 'http');
+	const refreshCatalog = t.mock.fn(async () => {});
+	const authorize = async () => ({ endpoint: url, headers: {}, refreshCatalog });
+	await assert.rejects(openGet(authorize, { ...limits, timeoutMs: 30 })('/segments'));
+	assert.equal(refreshCatalog.mock.callCount(), 0);
+});
+
 test('the token stays in use while Masakari and Keystone are both down', async (t) => {
 	const { file, start } = await openTestbed(t);
 	await start()();
