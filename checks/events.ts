@@ -35,7 +35,8 @@ async function check(run: Run): Promise<CheckResult> {
 		programError: whyNotExecutable(eventProgram[0] ?? '', run.env),
 		now: () => Date.now(),
 		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
-		openContext: () => openContext(run, { masakariGetTimeoutMs: 4000 }),
+		openContext: () =>
+			openContext(run, { masakariGetTimeoutMs: 4000, masakariListsTimeoutMs: 12_000 }),
 		localQueue: queueOnDisk(cacheDir, run.env),
 		deliver: async (event, vms) => {
 			const options = { ...run, timeoutMs: eventLimits.programTimeoutMs };

@@ -5,12 +5,16 @@
  * hosts to recover, and notifies Masakari. It reads everything under the prefix and every network,
  * and writes this controller's view and the incidents. It is safe to run late, twice, or in
  * parallel with another run.
+ *
+ * With the argument `patient` it is the process that a cycle starts if Masakari or Nova is slow.
  */
 
 import { runCyclesUntilIdle } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';
+import { timersMs } from './lib/model/timers.ts';
 import { openContext } from './lib/open-context.ts';
-import { readStdinJson, runHandler } from './lib/run.ts';
+import { patientLimits, runPatientCycles } from './lib/patient-cycles.ts';
+import { type Run, readStdinJson, runHandler } from './lib/run.ts';
 import { parseKv } from './lib/schema/answers/consul-answers.ts';
 import { recordHandlerRun } from './lib/store.ts';
 
@@ -19,13 +23,31 @@ import { recordHandlerRun } from './lib/store.ts';
  * run.
  */
 const maxLoopSeconds = 60;
-const limits = { latestRequestStartSeconds: maxLoopSeconds, fenceDeadlineSeconds: 85 };
+const limits = {
+	latestRequestStartSeconds: maxLoopSeconds,
+	fenceDeadlineSeconds: 85,
+	masakariListsTimeoutMs: 20_000,
+};
 
-void runHandler('aggregate-hosts', 90, async (run) => {
+async function handleWatch(run: Run): Promise<string> {
 	// Stdin is validated, but is only a hint: the current state is read below.
 	parseKv(await readStdinJson(process.stdin), 'stdin');
 	const context = await openContext(run, limits);
 	const { message, snapshotIndex } = await runCyclesUntilIdle(context, maxLoopSeconds);
 	await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 	return message;
-});
+}
+
+async function waitForOpenStack(run: Run): Promise<string> {
+	const context = await openContext(run, {
+		latestRequestStartSeconds: patientLimits.lastPost,
+		fenceDeadlineSeconds: patientLimits.fence,
+		masakariGetTimeoutMs: timersMs.busyNovaResponse,
+	});
+	await runPatientCycles(context);
+	return 'no longer waiting for OpenStack';
+}
+
+if (process.argv[2] === 'patient')
+	void runHandler('aggregate-hosts', patientLimits.timeout, waitForOpenStack);
+else void runHandler('aggregate-hosts', 90, handleWatch);

@@ -7,12 +7,13 @@
  */
 
 import { runFencingJob } from './lib/act/fencing-job.ts';
+import { timersMs } from './lib/model/timers.ts';
 import { openContext } from './lib/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
 /** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */
-const limits = { fenceDeadlineSeconds: 880 };
+const limits = { fenceDeadlineSeconds: 880, masakariGetTimeoutMs: timersMs.busyNovaResponse };
 
 void runHandler('fence-host', 900, async (run) => {
 	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');

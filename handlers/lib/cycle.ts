@@ -4,7 +4,8 @@
  * a recovery is pending. The loop of the handler `snapshot-network` is here too.
  */
 
-import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
+import { type ActResult, act } from './act/act.ts';
+import { takeDueSteps } from './act/due-steps.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { surveyForBlockAfter } from './act/survey-for-block-after.ts';
 import { trackVms } from './act/track-vms.ts';
@@ -23,6 +24,7 @@ import { cycleText } from './messages/journal.ts';
 import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
+import { handOverIfSlow } from './patient-cycles.ts';
 import { countFailedAndHeld } from './report/checks/pipeline-check.ts';
 import {
 	hasIncidentChanged,
@@ -126,6 +128,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.write({ ...world.hubOutage, isStored: true });
 		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();
+		await handOverIfSlow(cyclePlan, context);
 		const result = await act(cyclePlan, context);
 		if (isCheck && hasActedInStorm(cyclePlan, result))
 			await takeDueStepsUntilDeadline(context, world);
@@ -167,21 +170,6 @@ function nextCycleAt(
 	const next = Math.min(cyclePlan.next ?? Infinity, fencingPollAt);
 	if (next === Infinity) return null;
 	return cyclePlan.isActionScheduled ? next : Math.max(next, uptime + timers.minCycleInterval);
-}
-
-/**
- * Takes the recovery steps that are due one after the other, until one fails or notifies Masakari.
- * Each step probes the host itself, under the lock. A full cycle before each step would wait for
- * the same probes to time out twice. Returns whether it has fenced or forced down any host.
- */
-async function takeDueSteps(context: Context, { probes }: World): Promise<boolean> {
-	for (let hasActed = false; ; hasActed = true) {
-		const { steps, world } = plan(await observe(context, undefined, probes));
-		const step = recoveryStepIn(steps);
-		if (step === undefined) return hasActed;
-		const mayContinue = await takeRecoveryStep(step, world, context);
-		if (!mayContinue) return hasActed;
-	}
 }
 
 /** Notifies Masakari of the host that was just forced down, and of others while time is left. */

@@ -1,6 +1,5 @@
 /** Builds the real `Context` of an executable, from its configuration. */
 
-import { openSlownessRecord } from './io/openstack/slowness-record.ts';
 import type { Context } from './context.ts';
 import { foreignBmcOwners } from './decide/host/vote.ts';
 import { hostsOfConsul } from './decide/network/host-match.ts';
@@ -27,6 +26,8 @@ import { openConfiguredAuthorize } from './io/openstack/keystone-client.ts';
 import { openMasakari } from './io/openstack/masakari-client.ts';
 import { openNova } from './io/openstack/nova-client.ts';
 import { openNovaRecord } from './io/openstack/nova-record.ts';
+import { openSlownessRecord } from './io/openstack/slowness-record.ts';
+import { startDetached } from './io/own-program.ts';
 import { hostIdOf, hostNameOfNode } from './model/names.ts';
 import { timersMs } from './model/timers.ts';
 import { parseOptions, type Run } from './run.ts';
@@ -40,6 +41,8 @@ interface Limits {
 	/** This long after the start, the run has ended its readings, and starts no fencing round. */
 	readonly fenceDeadlineSeconds?: number;
 	readonly masakariGetTimeoutMs?: number;
+	/** For all of Masakari's lists together, of which each page and each few segments take one answer. */
+	readonly masakariListsTimeoutMs?: number;
 }
 
 /** What needs the answer of a busy Nova uses `patientNova`, outside the cycle. */
@@ -66,6 +69,7 @@ export async function openContext(
 		latestRequestStartSeconds = 0,
 		fenceDeadlineSeconds = 0,
 		masakariGetTimeoutMs = 10_000,
+		masakariListsTimeoutMs,
 	}: Limits = {},
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
 	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
@@ -101,7 +105,11 @@ export async function openContext(
 	const kv = openKv(hub, kvPrefix);
 	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
 	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
-	const novaOptions = { signal, ...novaLimits, slowness: openSlownessRecord(config.cacheDir, 'nova') };
+	const novaOptions = {
+		signal,
+		...novaLimits,
+		slowness: openSlownessRecord(config.cacheDir, 'nova'),
+	};
 	return {
 		config,
 		consulAgentOf,
@@ -118,6 +126,7 @@ export async function openContext(
 		masakari: openMasakari(config.masakari, {
 			signal,
 			getTimeoutMs: masakariGetTimeoutMs,
+			listsTimeoutMs: masakariListsTimeoutMs,
 			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
 			authorize,
 		}),
@@ -152,6 +161,8 @@ export async function openContext(
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
+		startPatientCycles: () =>
+			startDetached('aggregate-hosts', ['patient', '--config', config.file]),
 		fenceEndDeadline: startedAt + fenceDeadlineSeconds,
 		log,
 	};

@@ -3,7 +3,7 @@
 import type { Socket } from 'node:dgram';
 import { systemClock } from './clock.ts';
 import { codeOf } from './http/connection.ts';
-import { ownProgram } from './own-program.ts';
+import { startDetached } from './own-program.ts';
 
 export const kdumpPort = 7410;
 /** The two 32-bit numbers of a message, from `message.h` of fence-agents. */
@@ -84,10 +84,6 @@ export async function openKdumpReceiver<Sender>(port = kdumpPort) {
 /** Starts the executable `listen-kdump`, which outlives this run, unless the port is in use. */
 export async function startKdumpListener(configFile: string): Promise<void> {
 	if ((await kdumpPortError()) !== null) return;
-	const { spawn } = await import('node:child_process');
-	const args = [...process.execArgv, ownProgram('listen-kdump'), '--config', configFile];
-	// Without a listener the host only waits for its grace period, and the next cycle tries again.
-	spawn(process.execPath, args, { detached: true, stdio: 'ignore' })
-		.on('error', () => {})
-		.unref();
+	// Without a listener the host only waits for its grace period.
+	await startDetached('listen-kdump', ['--config', configFile]);
 }

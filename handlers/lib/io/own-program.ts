@@ -1,4 +1,4 @@
-/** Finds the executables in `handlers/` that hostmonitor starts itself. */
+/** Finds and starts the executables in `handlers/` that hostmonitor starts itself. */
 
 import { realpathSync } from 'node:fs';
 import { extname, join } from 'node:path';
@@ -7,4 +7,13 @@ import { extname, join } from 'node:path';
 export function ownProgram(name: string): string {
 	const self = realpathSync(process.argv[1] ?? '');
 	return join(self, '../../handlers', `${name}${extname(self)}`);
+}
+
+/** Starts such an executable, which outlives this run. If that fails, the next cycle tries again. */
+export async function startDetached(name: string, args: readonly string[]): Promise<void> {
+	const { spawn } = await import('node:child_process');
+	const argv = [...process.execArgv, ownProgram(name), ...args];
+	spawn(process.execPath, argv, { detached: true, stdio: 'ignore' })
+		.on('error', () => {})
+		.unref();
 }

@@ -277,10 +277,15 @@ export const timers = {
 	 */
 	novaResponse: 3,
 	/**
-	 * The time for one answer of Nova in a fencing process or a command, where no cycle waits for it.
+	 * The time for one answer of Nova or Masakari in a process of its own or a command, where no cycle waits for it.
 	 * A busy Nova has needed 13 s to list one service.
 	 */
 	busyNovaResponse: 20,
+	/**
+	 * If Masakari and Nova need this long in one observation, a process that waits for them is started.
+	 * A check observes twice before it notifies, and has 9 s for that.
+	 */
+	slowOpenStack: 2.5,
 	/**
 	 * The pause before another attempt to force a host down, short because the recovery waits for it.
 	 */

@@ -144,6 +144,8 @@ export interface World {
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
 	/** Null if no decision needs them, or Nova is not used. */
 	readonly services: ComputeServices | null;
+	/** Masakari and Nova took so long that this run may be unable to recover a host. */
+	readonly isOpenStackSlow?: boolean;
 	/** The heartbeats of the hosts that are tracked, including what `services` shows. */
 	readonly heartbeats: ReadonlyMap<string, Heartbeats>;
 	/** The last period in which this controller could not read the hub, unless its view has it. */

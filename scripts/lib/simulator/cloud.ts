@@ -12,6 +12,7 @@ import { noCephClients, withCephClients } from '#core/decide/recovery/block-addr
 import { listenForCrashKernels } from '#core/kdump-listener.ts';
 import type { Override } from '#core/model/kv.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { runPatientCycles } from '#core/patient-cycles.ts';
 import type { FencingJob } from '#core/schema/fencing-job.ts';
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { addressOn } from './agent.ts';
@@ -253,6 +254,10 @@ export class Cloud implements Environment {
 		return this.scheduler.spawn(this.controller(name), 'fenceHost', (context) =>
 			runFencingJob(job, context),
 		);
+	}
+
+	startPatientCycles(name: string): void {
+		this.scheduler.spawn(this.controller(name), 'patient', runPatientCycles);
 	}
 
 	startKdumpListener(name: string): void {

@@ -68,6 +68,8 @@ export interface Environment {
 	startFencingProcess(controller: string, job: FencingJob): Process;
 	/** Starts the executable `listen-kdump` on a controller, unless it is running. */
 	startKdumpListener?(controller: string): void;
+	/** Starts `aggregate-hosts patient` on a controller. */
+	startPatientCycles?(controller: string): void;
 }
 
 type FaultEvent =
@@ -359,6 +361,7 @@ export function openContext(
 		...(ceph && { ceph }),
 		readForecast: () => environment.nova.forecast,
 		startKdumpListener: async () => environment.startKdumpListener?.(name),
+		startPatientCycles: async () => environment.startPatientCycles?.(name),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),
 	};

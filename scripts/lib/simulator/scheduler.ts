@@ -6,6 +6,7 @@ import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { aggregateWatch } from '#core/decide/watches.ts';
 import { deviceLockFolder } from '#core/device-lock.ts';
+import { patientLimits } from '#core/patient-cycles.ts';
 import { outboxKey } from '#core/schema/kv/outbox.ts';
 import { recordHandlerRun } from '#core/store.ts';
 import { type ControllerState, type Environment, type Observer, openContext } from './context.ts';
@@ -35,6 +36,7 @@ export interface Controller extends ControllerState {
 const timeLimits = {
 	check: { timeout: 25, killed: 30, lastPost: 9, fence: 22 },
 	aggregate: { timeout: 90, killed: Infinity, lastPost: 60, fence: 85 },
+	patient: { ...patientLimits, killed: Infinity },
 	fenceHost: { timeout: 900, killed: Infinity, lastPost: 0, fence: 880 },
 	listenKdump: { timeout: 180, killed: Infinity, lastPost: 150, fence: 175 },
 	snapshot: { timeout: 20, killed: Infinity, lastPost: 0, fence: 0 },

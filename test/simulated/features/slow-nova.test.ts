@@ -10,7 +10,11 @@ import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 type Options = Parameters<typeof loadConfigFor>[0];
 
 /** Returns what is done to hosts in the five minutes after the fault, which begins at 30 s. */
-async function actionsAfter(fault: (cloud: Cloud) => void, answerSeconds: number, options: Options) {
+async function actionsAfter(
+	fault: (cloud: Cloud) => void,
+	answerSeconds: number,
+	options: Options,
+) {
 	const { settings } = await loadConfigFor(options);
 	const cloud = new Cloud(1, hostNames(6), settings);
 	const actions: string[] = [];
@@ -36,6 +40,18 @@ for (const [seconds, fencing] of [
 
 	test(`if Nova needs ${seconds} s, a dead host is reported once, with fencing: ${fencing}`, async () => {
 		const actions = await actionsAfter(crash, seconds, { fencing, features: [] });
-		assert.deepEqual(actions.filter((action) => action.startsWith('report')), ['report n01']);
+		assert.deepEqual(
+			actions.filter((action) => action.startsWith('report')),
+			['report n01'],
+		);
 	});
 }
+
+test('with vm_disks: ask, a slow Nova does not hold a host whose VMs boot from volumes', async () => {
+	const crashWithVolumes = (cloud: Cloud) => {
+		for (const vm of cloud.nova.vms) vm.hasLocalDisk = false;
+		crash(cloud);
+	};
+	const options: Options = { fencing: 'none', features: ['local-disks'] };
+	assert.deepEqual(await actionsAfter(crashWithVolumes, 8, options), ['report n01']);
+});

@@ -13,6 +13,9 @@ import { consulGet } from '../consul/api.ts';
 import { startCloud } from '../consul/cloud.ts';
 import { startGossipHosts, withoutGossipProbes } from '../consul/gossip-hosts.ts';
 import { notifiedIncidentOf } from '../memory/world.ts';
+import { CLOUD_MARK_VARIABLE, killMarked } from '../processes.ts';
+import { startDelayingProxy } from '../servers/delaying-proxy.ts';
+import { catalogOf } from '../stand-in/keystone.ts';
 import { startStandIn } from '../stand-in/openstack.ts';
 import { openHubKv } from './hub-kv.ts';
 
@@ -87,7 +90,12 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		const before = await readCounters();
 		const script = ['-r', file('usage.cjs'), fromRoot(`dist/${executable}.js`)];
 		const { all } = await execa(node, [...script, ...args, '--config', configFile], {
-			env: { ...openStack.env, CACHE_DIRECTORY: file('cache'), USAGE_FILE: file('usage.json') },
+			env: {
+				...openStack.env,
+				[CLOUD_MARK_VARIABLE]: cloud.dir,
+				CACHE_DIRECTORY: file('cache'),
+				USAGE_FILE: file('usage.json'),
+			},
 			extendEnv: false,
 			stdin: 'ignore',
 			all: true,
@@ -120,6 +128,14 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		},
 		/** The hosts run on and send heartbeats, as behind a firewall. */
 		cutOffAgents: (failing: readonly string[]) => hosts.fail(failing),
+		/** Delays every answer of Nova and Masakari. Call it before the first login. */
+		async slowDownApis(delayMs: number): Promise<void> {
+			openStack.keystone.catalog = catalogOf({
+				identity: openStack.keystoneUrl,
+				compute: await startDelayingProxy(openStack.novaUrl, delayMs),
+				'instance-ha': await startDelayingProxy(openStack.masakari.url, delayMs),
+			});
+		},
 		/** Dates all failures so far an hour back, which saves waiting for the end of a storm's window. */
 		async backdateFailures(): Promise<void> {
 			const key = `outages/${controller.name}/`;
@@ -147,6 +163,7 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 			}
 		},
 		async close(): Promise<void> {
+			killMarked(cloud.dir);
 			hosts.close();
 			await Promise.all([cloud.close(), openStack.close()]);
 		},

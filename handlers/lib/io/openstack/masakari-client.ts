@@ -3,7 +3,6 @@
  * ends a host's maintenance.
  */
 
-import type { SlownessRecord } from '../http/retry.ts';
 import {
 	classifyPostResult,
 	decidePermission,
@@ -31,6 +30,7 @@ import {
 	openConnection,
 	request,
 } from '../http/http.ts';
+import type { SlownessRecord } from '../http/retry.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import {
 	type Authorization,
@@ -111,6 +111,8 @@ interface MasakariOptions {
 	/** How far back notifications are listed; one hour by default. */
 	readonly notificationLookbackMs?: number;
 	readonly getTimeoutMs?: number;
+	/** The time for `readFacts` as a whole. By default only each of its requests has a limit. */
+	readonly listsTimeoutMs?: number | undefined;
 	readonly connectTimeoutMs?: number;
 	readonly slowness?: SlownessRecord;
 }
@@ -129,13 +131,17 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		readFacts: async (now) => {
 			const cancelRest = new AbortController();
 			const combinedSignal = allowManyListeners(AbortSignal.any([signal, cancelRest.signal]));
+			const { listsTimeoutMs } = options;
+			const timer = listsTimeoutMs && setTimeout(() => cancelRest.abort(), listsTimeoutMs);
 			const facts = await readMasakariFacts(
 				authorize,
 				{ ...requestOptions, signal: combinedSignal, now },
 				options.notificationLookbackMs,
 			);
+			const isLate = !facts.ok && cancelRest.signal.aborted;
+			clearTimeout(timer);
 			cancelRest.abort(); // if one request failed, cancel the others
-			return facts;
+			return isLate ? { ok: false, error: `its lists took over ${listsTimeoutMs} ms` } : facts;
 		},
 		listNotifications: async (hostUuid, since) => {
 			// Notifications identify a host only by uuid, and hosts that fail together share a

@@ -1,0 +1,45 @@
+/** The built executables on real Consul servers, while every answer of Nova and Masakari takes 8 s. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { startLargeInstallation } from '#test/support/clusters/large-installation.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { codesIn } from '#test/support/findings.ts';
+import { slow } from '#test/support/suites/slow.ts';
+
+test(
+	'a host that sends heartbeats is left alone, and a dead one is reported once (I1, I2)',
+	slow,
+	async (t) => {
+		const cloud = await startLargeInstallation(30);
+		t.after(cloud.close);
+		const {
+			openStack,
+			names: [running = '', dead = ''],
+		} = cloud;
+		const untilOutput = (executable: string, isExpected: (text: string) => boolean) =>
+			eventually(async () => isExpected((await cloud.run(executable)).text), {
+				everyMs: 5000,
+				timeoutMs: 400_000,
+				what: `the output of ${executable}`,
+			});
+		const untilFinding = (code: string) =>
+			untilOutput('checks/pipeline', (text) => codesIn(text).includes(code));
+		await cloud.slowDownApis(8000);
+		cloud.configure({ confirm: '2s', storm: { at_once: 10 } });
+		await untilOutput('checks/pipeline', (text) => text.startsWith('30 hosts'));
+		// This check records which hosts Nova has.
+		await untilOutput('checks/masakari', (text) => text.startsWith('30 hosts'));
+
+		await cloud.cutOffAgents([running]);
+		await untilFinding('held-by-heartbeat');
+		await cloud.crash([dead]);
+		await untilFinding('host-reported');
+
+		assert.deepEqual(
+			openStack.masakari.notifications.map(({ host }) => host.name),
+			[dead],
+		);
+		assert.equal(openStack.requests.filter(({ url }) => url.includes('/auth/tokens')).length, 1);
+	},
+);
