@@ -19,6 +19,7 @@ import {
 	overrideOf,
 	planAfter,
 	plannedNotifications,
+	powerOffFencing,
 	viewOf,
 	withSameHealth,
 	withViews,
@@ -145,6 +146,32 @@ test('recover gets a host probed and reported that was beyond the limit', async 
 	await cloud.cycleAfter(50);
 	assert.deepEqual(cloud.reported, [oldest]);
 });
+
+for (const [name, healths, readings] of [
+	['have lost storage', withoutStorage, 2],
+	['are unreachable', dead, 10],
+] as const) {
+	test(`held hosts that ${name} and have power are read ${readings} times in five minutes, and other cycles write nothing`, async () => {
+		const cloud = new LargeCloud(6, { fencing: powerOffFencing });
+		const [host = '', other = ''] = cloud.hosts;
+		cloud.fail([host, other], healths);
+		for (let i = 0; i < 16; i++) await cloud.cycleAfter(10);
+		const { effects } = cloud.sandbox;
+		const cycles: string[][] = [];
+		for (let i = 0; i < 30; i++) {
+			effects.length = 0;
+			await cloud.cycleAfter(10);
+			cycles.push([...effects]);
+		}
+		assert.equal(cycles.filter((cycle) => cycle.includes('fence')).length, readings);
+		assert.ok(cycles.filter((cycle) => cycle.includes('putCas')).length <= 2 * readings);
+
+		cloud.power = 'off';
+		cloud.fail([host, other]);
+		for (let i = 0; i < 40 && cloud.reported.length === 0; i++) await cloud.cycleAfter(10);
+		assert.equal(cloud.reported.length, 1, 'a power loss is still noticed');
+	});
+}
 
 test('while the ledger is full no host is protected, and a finding says why', () => {
 	const many = withSameHealth(hostNames(1600, 'w'.repeat(240)), dead);

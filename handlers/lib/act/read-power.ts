@@ -11,6 +11,7 @@ import {
 	bmcsToReadEarly,
 	bmcsToReadInStorm,
 	decideReadingAfterWait,
+	isReadingPutOff,
 	skipsStormReading,
 } from '../decide/recovery/power-polling.ts';
 import { openDeviceLocks } from '../device-lock.ts';
@@ -66,7 +67,9 @@ async function countHostsOnDevices(hosts: readonly string[], { fence }: Context)
  */
 export async function recordPowerInStorm({ view, world }: Plan, context: Context): Promise<void> {
 	const { clock } = context;
-	const polled = bmcsToReadInStorm(view, world);
+	const polled = bmcsToReadInStorm(view, world).filter(
+		(host) => !isReadingPutOff(host, view, world),
+	);
 	if (polled.length === 0) return;
 	// Hosts of which Masakari was notified count too. Otherwise the last host on a PDU would seem to
 	// have it to itself, and every controller would start a new series of readings of that host.

@@ -238,6 +238,13 @@ export const timers = {
 	 * cycle. It leaves time for one missed cycle within `powerReadingLifetime`.
 	 */
 	sharedDeviceReadingInterval: 20,
+	/**
+	 * The same for an unreachable host that has been on for `stormWindow`. A power loss is noticed this
+	 * much later, and the readings still never expire.
+	 */
+	poweredHostReadingInterval: 30,
+	/** The same for a host that is up on some network. It is below `maxPowerReadingGap`. */
+	runningHostReadingInterval: 150,
 
 	// Crash kernels
 

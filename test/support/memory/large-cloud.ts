@@ -12,6 +12,7 @@ import type { Health, NodeReading } from '#core/model/health.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { timersMs } from '#core/model/timers.ts';
+import { noFence } from './no-fence.ts';
 import { createSandbox, putInKv, type Sandbox } from './sandbox.ts';
 import { networks, notifiedIncidentOf, now, readingOf, withSameHealth } from './world.ts';
 
@@ -36,6 +37,8 @@ export class LargeCloud {
 	readonly sandbox: Sandbox;
 	/** The hosts whose VM has a local disk. */
 	readonly withLocalDisk = new Set<string>();
+	/** What all BMCs report. */
+	power: 'on' | 'off' = 'on';
 	readonly #faults = new Map<string, Fault>();
 	#checkIndex = 100;
 
@@ -148,6 +151,10 @@ export class LargeCloud {
 			probe: (address) =>
 				this.sandbox.effect('probe', () => (alive.has(address) ? 'answered' : 'silent')),
 			nova: this.#openNova(),
+			fence: {
+				...noFence,
+				readPower: () => this.sandbox.effect('fence', () => ({ kind: this.power })),
+			},
 		});
 	}
 

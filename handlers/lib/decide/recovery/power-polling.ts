@@ -7,6 +7,7 @@ import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { gracePeriodMs } from '../host/outage.ts';
 import { hasLongBeenOff } from '../host/power.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
+import { isUpInCatalog } from '../host/signs-of-life.ts';
 import {
 	awaitsNotification,
 	emptyState,
@@ -67,6 +68,24 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 				offSeriesPriority(b) - offSeriesPriority(a) || lastReadAt(a) - lastReadAt(b),
 		)
 		.map(([host]) => host);
+}
+
+/**
+ * Whether a held host's BMC has been read recently enough. Each reading costs a login and several writes
+ * to Raft. Only readings of `off` lead to a proof, and those are never put off.
+ */
+export function isReadingPutOff(
+	host: string,
+	{ hosts }: Pick<View, 'hosts'>,
+	world: World,
+): boolean {
+	const power = hosts.get(host)?.power;
+	if (!power || power.answer === 'off') return false;
+	const ageSeconds = world.uptime - power.lastAt;
+	// A network would show a power loss, and the readings then go on at once.
+	if (isUpInCatalog(host, world)) return ageSeconds < timers.runningHostReadingInterval;
+	const hasLongBeenOn = power.answer === 'on' && power.lastAt - power.firstAt >= timers.stormWindow;
+	return hasLongBeenOn && ageSeconds < timers.poweredHostReadingInterval;
 }
 
 /** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
