@@ -11,6 +11,7 @@
 
 import { runCyclesUntilIdle } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';
+import { allowManyListeners } from './lib/io/clock.ts';
 import { timersMs } from './lib/model/timers.ts';
 import { openContext } from './lib/open-context.ts';
 import { patientLimits, runPatientCycles } from './lib/patient-cycles.ts';
@@ -39,12 +40,19 @@ async function handleWatch(run: Run): Promise<string> {
 }
 
 async function waitForOpenStack(run: Run): Promise<string> {
-	const context = await openContext(run, {
-		latestRequestStartSeconds: patientLimits.lastPost,
-		fenceDeadlineSeconds: patientLimits.fence,
-		masakariGetTimeoutMs: timersMs.busyNovaResponse,
-	});
-	await runPatientCycles(context);
+	// A list that is still being read at the end would keep the process alive.
+	const ended = new AbortController();
+	const signal = allowManyListeners(AbortSignal.any([run.signal, ended.signal]));
+	const context = await openContext(
+		{ ...run, signal },
+		{
+			latestRequestStartSeconds: patientLimits.lastPost,
+			fenceDeadlineSeconds: patientLimits.fence,
+			masakariGetTimeoutMs: timersMs.busyNovaResponse,
+			masakariPostTimeoutMs: timersMs.busyNovaResponse,
+		},
+	);
+	await runPatientCycles(context).finally(() => ended.abort());
 	return 'no longer waiting for OpenStack';
 }
 

@@ -4,8 +4,7 @@
  * a recovery is pending. The loop of the handler `snapshot-network` is here too.
  */
 
-import { type ActResult, act } from './act/act.ts';
-import { takeDueSteps } from './act/due-steps.ts';
+import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { surveyForBlockAfter } from './act/survey-for-block-after.ts';
 import { trackVms } from './act/track-vms.ts';
@@ -13,8 +12,9 @@ import type { Context } from './context.ts';
 import { kdumpCandidatesByAddress } from './decide/host/crash-kernel.ts';
 import { withFailedRead } from './decide/host/observation-gaps.ts';
 import { isHeldBy } from './decide/host/state.ts';
+import { mayNeedRecovery } from './decide/needs.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
-import { contextOf, mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
+import { contextOf, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
 import { isProvenOffInStorm } from './decide/recovery/power-loss.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
@@ -23,9 +23,10 @@ import { ConsulError, messageOf, WriteError } from './errors.ts';
 import { cycleText } from './messages/journal.ts';
 import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
-import { observe } from './observe.ts';
-import { handOverIfSlow } from './patient-cycles.ts';
+import { observe, observeRoutinely } from './observe.ts';
+import { handOverIfSlow, withoutSlowSteps } from './patient-cycles.ts';
 import { countFailedAndHeld } from './report/checks/pipeline-check.ts';
+import { isPatientLockHeld } from './schema/kv/patient-locks.ts';
 import {
 	hasIncidentChanged,
 	putHeartbeats,
@@ -68,7 +69,7 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 	const { clock, hubOutage } = context;
 	const startedAt = clock.uptime();
 	try {
-		return await observe(context);
+		return await observeRoutinely(context);
 	} catch (error) {
 		const failed = { began: startedAt, ended: clock.uptime() };
 		if (error instanceof ConsulError) hubOutage.write(withFailedRead(hubOutage.read(), failed));
@@ -129,12 +130,12 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (world.hubOutage) context.hubOutage.write({ ...world.hubOutage, isStored: true });
 		if (kdumpCandidatesByAddress(world).size > 0) await context.startKdumpListener?.();
 		await handOverIfSlow(cyclePlan, context);
-		const result = await act(cyclePlan, context);
+		const result = await act(withoutSlowSteps(cyclePlan), context);
 		if (isCheck && hasActedInStorm(cyclePlan, result))
 			await takeDueStepsUntilDeadline(context, world);
 		const asked = isCheck
 			? Promise.allSettled([
-					trackVms(cyclePlan, context, 'urgent'),
+					isPatientLockHeld(world, 'nova') ? null : trackVms(cyclePlan, context, 'urgent'),
 					surveyForBlockAfter(cyclePlan, context),
 				])
 			: null;
@@ -170,6 +171,21 @@ function nextCycleAt(
 	const next = Math.min(cyclePlan.next ?? Infinity, fencingPollAt);
 	if (next === Infinity) return null;
 	return cyclePlan.isActionScheduled ? next : Math.max(next, uptime + timers.minCycleInterval);
+}
+
+/**
+ * Takes the recovery steps that are due one after the other, until one fails or notifies Masakari.
+ * Each step probes the host itself, under the lock. A full cycle before each step would wait for
+ * the same probes to time out twice. Returns whether it has fenced or forced down any host.
+ */
+async function takeDueSteps(context: Context, { probes }: World): Promise<boolean> {
+	for (let hasActed = false; ; hasActed = true) {
+		const { steps, world } = plan(await observe(context, undefined, probes));
+		const step = recoveryStepIn(steps);
+		if (step === undefined) return hasActed;
+		const mayContinue = await takeRecoveryStep(step, world, context);
+		if (!mayContinue) return hasActed;
+	}
 }
 
 /** Notifies Masakari of the host that was just forced down, and of others while time is left. */

@@ -41,6 +41,7 @@ interface Limits {
 	/** This long after the start, the run has ended its readings, and starts no fencing round. */
 	readonly fenceDeadlineSeconds?: number;
 	readonly masakariGetTimeoutMs?: number;
+	readonly masakariPostTimeoutMs?: number;
 	/** For all of Masakari's lists together, of which each page and each few segments take one answer. */
 	readonly masakariListsTimeoutMs?: number;
 }
@@ -69,6 +70,7 @@ export async function openContext(
 		latestRequestStartSeconds = 0,
 		fenceDeadlineSeconds = 0,
 		masakariGetTimeoutMs = 10_000,
+		masakariPostTimeoutMs,
 		masakariListsTimeoutMs,
 	}: Limits = {},
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
@@ -126,6 +128,7 @@ export async function openContext(
 		masakari: openMasakari(config.masakari, {
 			signal,
 			getTimeoutMs: masakariGetTimeoutMs,
+			postTimeoutMs: masakariPostTimeoutMs,
 			listsTimeoutMs: masakariListsTimeoutMs,
 			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
 			authorize,

@@ -13,7 +13,7 @@ import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import { trustedWallTime, type World } from '../model/world.ts';
-import { observe } from '../observe.ts';
+import { observeRoutinely } from '../observe.ts';
 import { checkOutput, passingTexts } from '../report/checks/check-output.ts';
 import {
 	controllerAllClear,
@@ -92,7 +92,7 @@ export async function checkEvents(machine: EventCheckMachine): Promise<CheckResu
 	let eventObservation = observationOf();
 	try {
 		const context = await machine.openContext();
-		const observed = { context, world: await observe(context) };
+		const observed = { context, world: await observeRoutinely(context) };
 		sender = senderOf(machine, observed);
 		eventObservation = decideTriggers(plan(observed.world), kvPrefix);
 		findings.push(

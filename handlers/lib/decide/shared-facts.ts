@@ -24,9 +24,10 @@ function once<T>(compute: () => T): () => T {
 /** The facts are those of this very world. Call it again for a copy with other readings or records. */
 export function withSharedFacts(world: World): SharedWorld {
 	const { settings, stored, snapshots, services, masakari, self } = world;
+	const nova = once(() => summarizeNova(services, world));
 	const shared = {
-		nova: once(() => summarizeNova(services, world)),
-		controllersWithoutNova: once(() => controllersWithoutNova(world)),
+		nova,
+		controllersWithoutNova: once(() => controllersWithoutNova(world, nova())),
 		listedHashes: once(() => listedHashes(stored)),
 		rateLimitedHosts: once(() => hostsCountedInRateLimit(world)),
 		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),

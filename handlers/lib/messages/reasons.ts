@@ -80,6 +80,7 @@ export const reasons = {
 	neverProvenOff: 'it was evacuated without being powered off',
 	evacuationOver: 'its evacuation has ended, or began over two hours ago',
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
+	novaIsSlow: 'Nova is slow, and another process waits for its answer',
 	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',
 	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',

@@ -63,6 +63,8 @@ export interface Stored {
 	readonly totals: Entry<Totals> | null;
 	/** When the lock's holder took it, in wall ms by its own clock; null if the lock is free. */
 	readonly lockedAt: number | null;
+	/** The held keys of the processes that wait for a slow OpenStack. Absent if there are none. */
+	readonly patientLocks?: readonly string[];
 	readonly unreadable: readonly Unreadable[];
 	/** Only for `actualKey` in `schema/kv/stored-keys.ts`. */
 	readonly legacyKeys?: ReadonlyMap<string, string>;

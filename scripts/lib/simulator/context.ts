@@ -108,12 +108,16 @@ interface ProcessRun {
 	readonly machine: ControllerState;
 	readonly process: Process;
 	readonly observer: Observer;
+	/** How long the process waits for Masakari, in seconds: for one answer, and for all its lists. */
+	readonly masakariLimits?: { readonly answer: number; readonly lists: number } | undefined;
 }
 
 /**
  * The timeout of the product's Masakari client, and the longest time that a request is in transit.
  */
 const [masakariTimeoutSeconds, maxTransitSeconds] = [15, 30];
+/** Masakari's lists take this many answers in a row: the segments, a page of hosts, and an empty one. */
+const answersForLists = 3;
 /** How long the probes of one cycle take in total. */
 const probeSeconds = 0.4;
 const unanswered = { ok: false, error: 'no answer' } as const;
@@ -210,7 +214,7 @@ function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 			observer.sawFault?.('POSTs reset');
 			isReset = true;
 		};
-		process.after(masakariTimeoutSeconds, () => {
+		process.after(Math.max(masakariTimeoutSeconds, run.masakariLimits?.answer ?? 0), () => {
 			reset();
 			finish({ kind: 'failed', phase: 'written', error: 'no answer within 15 s' });
 		});
@@ -228,7 +232,7 @@ function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 				machine.name,
 			);
 			if (outcome === null || time.chance(lostAnswer)) return;
-			process.after(0.02, () => finish(outcome));
+			process.after(0.02 + masakari.answerSeconds, () => finish(outcome));
 		});
 	});
 }
@@ -236,10 +240,22 @@ function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 function openMasakari(run: ProcessRun): Masakari {
 	const { environment, process, observer } = run;
 	const { masakari } = environment;
-	const request = <T>(apply: () => T): Promise<T | null> =>
+	const reach = <T>(apply: () => T): Promise<T | null> =>
 		process.effect(canReachMasakari(run) ? apply : () => null).catch(() => null);
+	/** A slow Masakari sends what it had when it was asked. */
+	const requestSlowly = async <T>(apply: () => T, answerCount: number) => {
+		const { answer, lists } = run.masakariLimits ?? { answer: 10, lists: Infinity };
+		const { answerSeconds } = masakari;
+		const [result, seconds] = [await reach(apply), answerCount * answerSeconds];
+		const limit = answerSeconds > answer ? answer : lists;
+		await process.sleep(Math.min(seconds, limit));
+		return seconds > limit ? null : result;
+	};
+	const request = <T>(apply: () => T, answerCount = 1) =>
+		masakari.answerSeconds > 0 ? requestSlowly(apply, answerCount) : reach(apply);
 	return {
-		readFacts: async (now) => (await request(() => masakari.facts(now))) ?? unanswered,
+		readFacts: async (now) =>
+			(await request(() => masakari.facts(now), answersForLists)) ?? unanswered,
 		listNotifications: async (uuid = '', since) => {
 			const rows = await request(() => {
 				observer.lookedUp?.(uuid);
@@ -255,7 +271,7 @@ function openMasakari(run: ProcessRun): Masakari {
 		endMaintenance: async ({ name }) =>
 			(await request(() => masakari.endMaintenance(name))) ?? unanswered,
 		connect: async () => {
-			if (!(await request(() => true))) return unanswered;
+			if (!(await reach(() => true))) return unanswered;
 			observer.waited?.();
 			return {
 				ok: true,

@@ -6,6 +6,7 @@ import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { aggregateWatch } from '#core/decide/watches.ts';
 import { deviceLockFolder } from '#core/device-lock.ts';
+import { timers } from '#core/model/timers.ts';
 import { patientLimits } from '#core/patient-cycles.ts';
 import { outboxKey } from '#core/schema/kv/outbox.ts';
 import { recordHandlerRun } from '#core/store.ts';
@@ -46,6 +47,14 @@ const timeLimits = {
 	command: { timeout: 700, killed: Infinity, lastPost: 0, fence: 0 },
 };
 export type Executable = keyof typeof timeLimits;
+/** The executables that do not give Masakari 10 s for each answer. */
+const masakariLimits: Partial<Record<Executable, { answer: number; lists: number }>> = {
+	check: { answer: 4, lists: 12 },
+	events: { answer: 4, lists: 12 },
+	aggregate: { answer: 10, lists: 20 },
+	patient: { answer: timers.busyNovaResponse, lists: Infinity },
+	fenceHost: { answer: timers.busyNovaResponse, lists: Infinity },
+};
 const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
 /** The KV prefix that `aggregate-hosts` watches. Every other watch is named after its network. */
 export const snapshotsPrefix = 'networks/';
@@ -91,6 +100,7 @@ export class Scheduler {
 			machine: controller,
 			process,
 			observer: this.#cloud.observerOf(controller),
+			masakariLimits: masakariLimits[executable],
 		};
 		controller.runningProcesses.add(process);
 		process.onEnd(() => controller.runningProcesses.delete(process));

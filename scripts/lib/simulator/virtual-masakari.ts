@@ -56,6 +56,8 @@ export const isUnfinished = ({ status }: NotificationRow): boolean =>
 export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
 	isUnreachable = false;
+	/** How long its API takes for an answer. */
+	answerSeconds = 0;
 	/** What `postWithIrregularAnswer` picks from. */
 	irregularAnswers = irregularAnswers;
 	/** Hands an accepted notification to the engine. */

@@ -46,6 +46,23 @@ test('a dark rack is blocked in one round, and then reported although that excee
 	assert.equal(timesOf('report').length, 3);
 });
 
+test('a slow Nova does not keep a dark rack from being blocked and reported', async () => {
+	const { actions } = await playDarkRack(
+		({ nova }) => Object.assign(nova, { answerSeconds: 8 }),
+		700,
+	);
+	const countOf = (name: string) => actions.filter(({ action }) => action === name).length;
+	assert.deepEqual([countOf('block'), countOf('report')], [3, 3]);
+});
+
+test('a dark rack is left alone while a slow Nova receives no heartbeats at all', async () => {
+	const { actions } = await playDarkRack(({ nova, time }) => {
+		nova.answerSeconds = 8;
+		time.at(250, () => Object.assign(nova, { isBrokerAway: true }));
+	});
+	assert.deepEqual(actions, []);
+});
+
 test("block_after counts from the last answer of a rack's BMCs", async () => {
 	const silentFrom = 450;
 	const { actions } = await playDarkRack(({ power, time }) => {

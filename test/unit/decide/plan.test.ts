@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mayNeedRecovery, needsMasakari, plan } from '#core/decide/plan.ts';
+import { mayNeedRecovery, needsMasakari } from '#core/decide/needs.ts';
+import { plan } from '#core/decide/plan.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import {
 	deepFreeze,

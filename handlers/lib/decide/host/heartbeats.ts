@@ -85,24 +85,26 @@ export const isInServiceInNova = (host: string, world: Tracked): boolean =>
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
 	service.isUp || (beats !== undefined && sendsHeartbeats(beats));
 
+type StoredWorld = Pick<World, 'stored' | 'settings'>;
 type Services = readonly (readonly [host: string, service: ComputeService])[];
 
 export const servicesOf = (services: ComputeServices | null): Services =>
 	services?.ok ? [...services.byHost] : [];
 
-/** Returns what the services say about the cloud as a whole. A failed reading says nothing. */
-export function summarizeNova(
-	services: ComputeServices | null,
-	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
-): NovaSummary {
-	const all = servicesOf(services);
+/** Whether Nova has every host down that Consul has up, as it does without its message bus. */
+function receivesNoHeartbeats(all: Services, { stored, settings }: StoredWorld): boolean {
 	const upInConsul = stored.snapshots[settings.hub]?.value.up ?? {};
-	const expected = all.filter(
-		([host, { isForcedDown }]) => Object.hasOwn(upInConsul, host) && !isForcedDown,
-	);
+	const isExpected = ([host, { isForcedDown }]: Services[number]) =>
+		Object.hasOwn(upInConsul, host) && !isForcedDown;
+	return all.some(isExpected) && !all.some((entry) => entry[1].isUp && isExpected(entry));
+}
+
+/** Returns what the services say about the cloud as a whole. A failed reading says nothing. */
+export function summarizeNova(services: ComputeServices | null, world: StoredWorld): NovaSummary {
+	const all = servicesOf(services);
 	return {
 		upHosts: new Set(all.flatMap(([host, { isUp }]) => (isUp ? host : []))),
-		receivesNoHeartbeats: expected.length > 0 && expected.every(([, { isUp }]) => !isUp),
+		receivesNoHeartbeats: receivesNoHeartbeats(all, world),
 	};
 }
 
@@ -110,10 +112,11 @@ export function summarizeNova(
 export function hasNoOtherHostUp(
 	host: string,
 	byHost: ReadonlyMap<string, ComputeService>,
-	{ upHosts, receivesNoHeartbeats }: NovaSummary,
+	nova: NovaSummary,
 ): boolean {
+	const { upHosts } = nova;
 	const hasOthers = (hosts: typeof byHost | typeof upHosts) => hosts.size > Number(hosts.has(host));
-	return (hasOthers(byHost) && !hasOthers(upHosts)) || receivesNoHeartbeats;
+	return (hasOthers(byHost) && !hasOthers(upHosts)) || nova.receivesNoHeartbeats;
 }
 
 // Tracking
@@ -208,7 +211,7 @@ export const storedHeartbeats = ({ annotations }: Stored) =>
 export function trackHeartbeats(
 	unreachable: readonly string[],
 	services: ComputeServices | null,
-	world: Pick<World, 'stored' | 'settings'> & Partial<World>,
+	world: StoredWorld & Partial<World>,
 ): World['heartbeats'] {
 	const { stored, settings, snapshots, hubOutage, self = '', bootId } = world;
 	const followsGap = !!hubOutage || stored.views[self]?.value.bootId !== bootId;
@@ -230,8 +233,7 @@ export function trackHeartbeats(
 		.filter(([host, { isUp }]) => isUp && !hosts.has(host))
 		.sort(([, a], [, b]) => (a.updatedAt ?? 0) - (b.updatedAt ?? 0));
 	const positions = new Map(oldestFirst.map(([host], position) => [host, position]));
-	const { receivesNoHeartbeats } = summarizeNova(services, world);
-	const candidates = receivesNoHeartbeats ? null : { oldestFirst, positions };
+	const candidates = receivesNoHeartbeats(all, world) ? null : { oldestFirst, positions };
 	const ofThisOutage = new Map(
 		last.filter(([host, { is_lost }]) => is_lost !== false || !isDownOnHub(host)),
 	);
@@ -248,9 +250,23 @@ export function trackHeartbeats(
 	);
 }
 
+/**
+ * The same for a reading that is older than `stored`. KV may have a later one, and the difference would
+ * look like a heartbeat. So its records stay, without the heartbeats from before our last action.
+ */
+export const withEarlierReading: typeof trackHeartbeats = (unreachable, services, world) => {
+	const heartbeats = new Map(trackHeartbeats(unreachable, services, world));
+	for (const [host, beats] of trackHeartbeats(unreachable, null, world)) {
+		const after = lastActionAt(host, world.stored);
+		heartbeats.set(host, beats.after >= after ? beats : { ...beats, after, received: 0 });
+	}
+	return heartbeats;
+};
+
 /** Returns the controllers for which Nova could move no VM, after this one's reading. */
 export function controllersWithoutNova(
 	world: Pick<World, 'self' | 'settings' | 'stored' | 'services'>,
+	nova = summarizeNova(world.services, world),
 ): readonly string[] {
 	const { self, stored, services } = world;
 	const last = stored.annotations.heartbeats[heartbeatsKey]?.value.away_for ?? [];
@@ -259,7 +275,6 @@ export function controllersWithoutNova(
 	const failed = [...(stored.views[self]?.value.hosts ?? [])].filter(([, state]) =>
 		isLastKnownFailed(state),
 	);
-	const nova = summarizeNova(services, world);
 	const isAway = services.ok
 		? nova.receivesNoHeartbeats ||
 			failed.some(([host]) => hasNoOtherHostUp(host, services.byHost, nova))

@@ -13,7 +13,7 @@ import { countBefore } from '../../model/selection.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import { type HostFacts, type SharedWorld, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { hasRecentHeartbeat } from '../host/heartbeats.ts';
+import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
 import {
 	graceStartOf,
 	isLastKnownFailed,
@@ -74,9 +74,19 @@ export function tooManyHostsDown({ settings, snapshots }: World): string | null 
 	return 3 * downCount > total ? reasons.tooManyHostsDown(downCount, total) : null;
 }
 
+/** Whether the readers that wait for a slow Nova have found the host silent, and other hosts up. */
+function isSilentInSlowNova(host: string, world: SharedWorld): boolean {
+	const { services, heartbeats, shared, self } = world;
+	const beats = heartbeats.get(host);
+	const isSlow = services?.ok === false && services.reason === 'slow';
+	return (
+		isSlow && !!beats && isLongSilent(beats) && !shared.controllersWithoutNova().includes(self)
+	);
+}
+
 function novaObjection(host: string, world: SharedWorld): string | null {
 	const { services } = world;
-	if (!services?.ok) return reasons.novaDoesNotAnswer;
+	if (!services?.ok) return isSilentInSlowNova(host, world) ? null : reasons.novaDoesNotAnswer;
 	const { upHosts, receivesNoHeartbeats } = world.shared.nova();
 	if (upHosts.size === 0 || receivesNoHeartbeats) return reasons.novaHasNoHost;
 	const isUp = services.byHost.get(host)?.isUp !== false || hasRecentHeartbeat(host, world);

@@ -111,6 +111,7 @@ interface MasakariOptions {
 	/** How far back notifications are listed; one hour by default. */
 	readonly notificationLookbackMs?: number;
 	readonly getTimeoutMs?: number;
+	readonly postTimeoutMs?: number | undefined;
 	/** The time for `readFacts` as a whole. By default only each of its requests has a limit. */
 	readonly listsTimeoutMs?: number | undefined;
 	readonly connectTimeoutMs?: number;
@@ -225,12 +226,10 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 					ok: true,
 					close: connection.close,
 					post: async (notification) => {
-						const outcome = await writeNotification(
-							connection,
-							authorization,
-							notification,
+						const outcome = await writeNotification(connection, authorization, notification, {
 							signal,
-						);
+							timeoutMs: options.postTimeoutMs ?? postTimeoutMs,
+						});
 						if (outcome.kind === 'answered' && outcome.status === 401)
 							authorization.discardToken?.();
 						return classifyPostResult(outcome);
@@ -285,7 +284,7 @@ const postHeaders = {
 
 /**
  * A POST hangs if Masakari's message broker is down. The notification is already stored by then, so
- * waiting longer gains nothing.
+ * waiting longer gains nothing. Only the process that waits for a slow Masakari does.
  */
 const postTimeoutMs = 15_000;
 
@@ -294,7 +293,7 @@ async function writeNotification(
 	connection: Connection,
 	authorization: Authorization,
 	notification: Notification,
-	signal: AbortSignal,
+	limits: { readonly signal: AbortSignal; readonly timeoutMs: number },
 ): Promise<PostResult> {
 	try {
 		const response = await connection.request({
@@ -302,8 +301,7 @@ async function writeNotification(
 			path: `${new URL(authorization.endpoint).pathname.replace(/\/+$/, '')}/notifications`,
 			headers: { ...postHeaders, ...authorization.headers },
 			body: JSON.stringify(notification),
-			timeoutMs: postTimeoutMs,
-			signal,
+			...limits,
 		});
 		return toPostResult(response);
 	} catch (error) {

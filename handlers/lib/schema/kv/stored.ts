@@ -45,6 +45,7 @@ import {
 	upgradeSnapshot,
 	upgradeView,
 } from './legacy.ts';
+import { patientLockPrefix } from './patient-locks.ts';
 import { annotationKey, groupEntries, roleOfKey } from './stored-keys.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
@@ -113,6 +114,9 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		else history[key] = { ...entry, value };
 	}
 	const standalone = <T>(key: string, parse: Parse<T>) => folder(key, parse)[''] ?? null;
+	const patientLocks = entries.flatMap(({ Key, Session }) =>
+		Session && Key.startsWith(patientLockPrefix) ? Key : [],
+	);
 	return {
 		index,
 		snapshots,
@@ -133,6 +137,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		notifyPermissions: standalone('right-to-notify', parseNotifyPermissions),
 		totals: standalone('totals', parseTotals),
 		lockedAt: lockedAt(entries.find(({ Key }) => Key === 'lock')),
+		...(patientLocks.length > 0 && { patientLocks }),
 		unreadable: unreadable.map((value) => ({ ...value, role: roleOfKey(value.key, legacyKeys) })),
 		...(legacyKeys.size > 0 && { legacyKeys }),
 	};

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { needsMasakari } from '#core/decide/plan.ts';
+import { needsMasakari } from '#core/decide/needs.ts';
 import type { ClosedIncident } from '#core/model/incident.ts';
 import { decidePipelineFindings } from '#core/report/checks/pipeline-check.ts';
 import {
