@@ -13,7 +13,7 @@ import { type RecoveryStep, recoveryStepIn, type StepOf, stepsOf } from '../deci
 import { MasakariError, messageOf, WriteError } from '../errors.ts';
 import { type Lock, tryTakeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
-import { batchesOf } from '../model/selection.ts';
+import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
 import { hasIncidentChanged, putAnnotation, recordAttemptOutcome } from '../store.ts';
 import { liftBlock } from './block.ts';
@@ -36,18 +36,10 @@ export interface ActResult {
 	readonly failures: readonly string[];
 }
 
-/**
- * Runs `each` on all items, in parallel batches. Returns the error messages: a failure does not
- * stop the other items.
- */
-async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void>) {
-	const failures: string[] = [];
-	for (const batch of batchesOf(items)) {
-		const results = await Promise.allSettled(batch.map(each));
-		for (const result of results)
-			if (result.status === 'rejected') failures.push(messageOf(result.reason));
-	}
-	return failures;
+/** Runs `each` on all items. Returns the error messages: a failure does not stop the other items. */
+async function tryEach<T>(items: readonly T[], each: (item: T) => Promise<void>) {
+	const errorsOf = (item: T): Promise<string | string[]> => each(item).then(() => [], messageOf);
+	return (await mapWithLimit(items, maxParallelRequests, errorsOf)).flat();
 }
 
 /**
@@ -75,7 +67,7 @@ async function actLocked(
 	const refenced = refence && (await startRefenceRound(refence, world, lock, context));
 	// Attach a handler at once: an unhandled rejection would end the process.
 	const completionOf = (start: StartResult | null | undefined) =>
-		inBatches(start?.completion ? [start.completion] : [], (promise) => promise);
+		tryEach(start?.completion ? [start.completion] : [], (promise) => promise);
 	const refenceRound = completionOf(refenced);
 	const recovery = recoveryStepIn(steps);
 	const notification =
@@ -89,10 +81,10 @@ async function actLocked(
 	const recoveryHosts = recovery ? [recovery.host.host] : [];
 	const round = completionOf(started);
 	const closed: string[] = [];
-	const closeFailures = await inBatches(stepsOf(steps, 'close'), async (step) => {
+	const closeFailures = await tryEach(stepsOf(steps, 'close'), async (step) => {
 		if (await closeIncident(step, lock, world, context)) closed.push(step.host);
 	});
-	const historyFailures = await inBatches(stepsOf(steps, 'record-held'), (step) =>
+	const historyFailures = await tryEach(stepsOf(steps, 'record-held'), (step) =>
 		recordHeldOutage(step, lock, context),
 	);
 	return {
@@ -131,7 +123,7 @@ export async function takeRecoveryStep(
 	world: World,
 	context: Context,
 ): Promise<boolean> {
-	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
+	const baselines = tryEach([step], (recovery) => recordBaseline(recovery, world, context));
 	const lock = await tryTakeLock(context);
 	const { backgroundFailures, attemptedFenceOrForceDown } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
@@ -147,10 +139,10 @@ export async function takeRecoveryStep(
 export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const { steps, world } = plan;
 	// The baseline is read in parallel, so that a slow Nova does not delay the recovery.
-	const baselines = inBatches(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
+	const baselines = tryEach(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
 		recordBaseline(step, world, context),
 	);
-	const lookUpFailures = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
+	const lookUpFailures = await tryEach(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		resolveAttempt(step, world, context),
 	);
 	const recovery = recoveryStepIn(steps);
@@ -161,24 +153,24 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 		recovery && (await hasIncidentChanged(context.kv, world.stored, recovery.host.host));
 	const lock = needsLock && !isStepTaken ? await tryTakeLock(context) : null;
 	const locked = lock ? await actLocked(plan, lock, context).finally(lock.release) : nothingDone;
-	const returnFailures = await inBatches(stepsOf(steps, 'record-return'), (step) =>
+	const returnFailures = await tryEach(stepsOf(steps, 'record-return'), (step) =>
 		recordEarlyReturn(step, world, context),
 	);
-	const notifyUpFailures = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
+	const notifyUpFailures = await tryEach(stepsOf(steps, 'notify-up'), (step) =>
 		notifyHostStarted(step, world.masakari, context),
 	);
-	const followFailures = await inBatches(stepsOf(steps, 'follow'), (step) =>
+	const followFailures = await tryEach(stepsOf(steps, 'follow'), (step) =>
 		followRecovery(step, world, context),
 	);
-	const unblockFailures = await inBatches(stepsOf(steps, 'unblock'), async ({ host }) => {
+	const unblockFailures = await tryEach(stepsOf(steps, 'unblock'), async ({ host }) => {
 		const obstacle = await liftBlock(host, world.stored, context);
 		if (obstacle) throw new WriteError(`${host}: ${obstacle.why}`);
 	});
-	const annotationFailures = await inBatches([...plan.hosts.values()], async (facts) => {
+	const annotationFailures = await tryEach([...plan.hosts.values()], async (facts) => {
 		const annotation = missingRepairAnnotation(facts, plan.view.hosts.get(facts.host), world);
 		if (annotation) await putAnnotation(context, world.stored, 'in-repair', facts.host, annotation);
 	});
-	const trimFailures = await inBatches([world], (current) => deleteOutdatedKeys(current, context));
+	const trimFailures = await tryEach([world], (current) => deleteOutdatedKeys(current, context));
 	const backgroundFailures = [...(await locked.backgroundFailures), ...(await baselines)];
 	const { notified, closed, attemptedFenceOrForceDown, failures } = locked;
 	return {

@@ -17,6 +17,7 @@ import {
 import { openDeviceLocks } from '../device-lock.ts';
 import { maxParallelFenceAgents } from '../io/fence/device-queue.ts';
 import { escapeForKey } from '../model/names.ts';
+import { mapWithLimit } from '../model/selection.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { Period } from '../model/world.ts';
 import { readStored, updateView } from '../store.ts';
@@ -36,7 +37,6 @@ export async function readBmcs(
 ) {
 	const readings = new Map<string, PowerReading | null>();
 	const runs = new Map<string, Period[]>();
-	const waiting = [...hosts];
 	const read = async (host: string) => {
 		const remainingMs = (fenceEndDeadline - clock.uptime()) * 1000;
 		if (remainingMs <= 0) return null;
@@ -44,11 +44,9 @@ export async function readBmcs(
 		const reading = await fence.readPower(host, remainingMs, { isRoutine: true, onAnswer });
 		return reading.kind === 'error' && reading.isDeviceBusy ? null : reading;
 	};
-	const worker = async () => {
-		for (let host = waiting.shift(); host !== undefined; host = waiting.shift())
-			readings.set(host, await read(host));
-	};
-	await Promise.all(Array.from({ length: maxHostsInProgress }, worker));
+	await mapWithLimit([...hosts], maxHostsInProgress, async (host) => {
+		readings.set(host, await read(host));
+	});
 	return { readings, runs };
 }
 

@@ -5,7 +5,7 @@ import { currentEvacuations } from '../decide/vms/evacuations.ts';
 import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/states.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
-import { batchesOf } from '../model/selection.ts';
+import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import { isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe.ts';
 
@@ -23,21 +23,20 @@ type ReadContext = Pick<Context, 'clock' | 'settings' | 'latestRequestStart'> & 
 	readonly nova: Nova;
 };
 
-/** Asks about each item, a few at a time. It ends with the first batch that has a failure. */
+/** Asks about each item, a few at a time. None is begun after a failure, or when the time is up. */
 async function readEach<T>(
 	keys: readonly string[],
 	read: (key: string) => Promise<NovaResult<T>>,
 	{ clock, latestRequestStart }: ReadContext,
 ): Promise<Map<string, T>> {
 	const answers = new Map<string, T>();
-	for (const batch of batchesOf(keys)) {
-		const ask = async (key: string) => {
-			const answer = await read(key);
-			if (answer.ok) answers.set(key, answer.value);
-		};
-		await Promise.all(batch.map(ask));
-		if (!batch.every((key) => answers.has(key)) || clock.uptime() > latestRequestStart) break;
-	}
+	let isOver = false;
+	await mapWithLimit(keys, maxParallelRequests, async (key) => {
+		if (isOver) return;
+		const answer = await read(key);
+		if (answer.ok) answers.set(key, answer.value);
+		isOver ||= !answer.ok || clock.uptime() > latestRequestStart;
+	});
 	return answers;
 }
 

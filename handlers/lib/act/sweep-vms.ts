@@ -15,7 +15,7 @@ import {
 import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../io/openstack/nova-client.ts';
 import { hostIdOf } from '../model/names.ts';
 import { stoppedStatuses, type Vm } from '../model/openstack.ts';
-import { batchesOf } from '../model/selection.ts';
+import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import type { VmSweep } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { failureReasonOf } from '../observe.ts';
@@ -46,19 +46,14 @@ async function listBootedHosts(
 ): Promise<boolean> {
 	const suspects = suspectsAmong(vms, sweep, world);
 	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
+		if (context.clock.uptime() > context.latestRequestStart) return true;
 		const onHost = await context.nova.readVms(suspect.name);
 		const list = onHost.ok && listOfUnseenOutage(suspect, onHost.value, sweep, world);
 		if (list)
 			await updateVmList({ facts: evaluateHost(suspect.host, world), list }, world, context);
 		return list !== null;
 	};
-	let hasFound = false;
-	for (const batch of batchesOf(suspects)) {
-		if (context.clock.uptime() > context.latestRequestStart) return true;
-		const found = await Promise.all(batch.map(listIfBooted));
-		hasFound ||= found.includes(true);
-	}
-	return hasFound;
+	return (await mapWithLimit(suspects, maxParallelRequests, listIfBooted)).includes(true);
 }
 
 const progressAfter = (failure: NovaFailure): SweepProgress => ({

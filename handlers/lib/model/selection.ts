@@ -1,13 +1,21 @@
 /** Selects from lists that grow with the cloud, so that the work on them stays bounded. */
 
 /** At most this many requests of one kind are under way at once. */
-const maxParallelRequests = 8;
+export const maxParallelRequests = 8;
 
-/** Splits items into the batches whose requests run in parallel. */
-export function batchesOf<T>(items: readonly T[]): T[][] {
-	return Array.from({ length: Math.ceil(items.length / maxParallelRequests) }, (_, i) =>
-		items.slice(i * maxParallelRequests, (i + 1) * maxParallelRequests),
-	);
+/** Like `Promise.all(items.map(work))`, with at most `limit` items in progress. */
+export async function mapWithLimit<T, R>(
+	items: readonly T[],
+	limit: number,
+	work: (item: T) => Promise<R>,
+): Promise<R[]> {
+	const results: R[] = [];
+	const waiting = items.entries();
+	const worker = async () => {
+		for (const [i, item] of waiting) results[i] = await work(item);
+	};
+	await Promise.all(items.slice(0, limit).map(worker));
+	return results;
 }
 
 /**

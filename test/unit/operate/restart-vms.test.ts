@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mapWithLimit } from '#cli/cli/parallel.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import { dispatch } from '#cli/main.ts';
 import { decideFencingProof, type FencingEvidence } from '#cli/operate/vms/fencing-proof.ts';
 import { decideRestart, type VmCase } from '#cli/operate/vms/restart-decision.ts';

@@ -3,7 +3,7 @@
 import { generatedTimeAt } from '../../decide/recovery/notification.ts';
 import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
-import { batchesOf } from '../../model/selection.ts';
+import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import {
 	type Page,
 	parseHosts,
@@ -136,19 +136,17 @@ export async function readMasakariFacts(
 async function readHosts(get: Get, segments: readonly Segment[]) {
 	const hosts = new Map<string, SegmentHost>();
 	const responses: HttpResponse[] = [];
-	for (const batch of batchesOf(segments)) {
-		const lists = batch.map(async (listed) => {
-			const { uuid, name, enabled, recoveryMethod } = listed;
-			const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
-			const hasSpare = found.items.some((host) => host.reserved && !host.on_maintenance);
-			const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
-			const segment = { segment: name, segment_enabled: enabled };
-			return { segment: { ...segment, ...(lacksSpare && { lacksSpare }) }, ...found };
-		});
-		for (const { segment, items, responses: segmentResponses } of await Promise.all(lists)) {
-			responses.push(...segmentResponses);
-			for (const host of items) hosts.set(host.name.toLowerCase(), { ...host, ...segment });
-		}
+	const lists = await mapWithLimit(segments, maxParallelRequests, async (listed) => {
+		const { uuid, name, enabled, recoveryMethod } = listed;
+		const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
+		const hasSpare = found.items.some((host) => host.reserved && !host.on_maintenance);
+		const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
+		const segment = { segment: name, segment_enabled: enabled };
+		return { segment: { ...segment, ...(lacksSpare && { lacksSpare }) }, ...found };
+	});
+	for (const { segment, items, responses: segmentResponses } of lists) {
+		responses.push(...segmentResponses);
+		for (const host of items) hosts.set(host.name.toLowerCase(), { ...host, ...segment });
 	}
 	return { hosts, responses };
 }

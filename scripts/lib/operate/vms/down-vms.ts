@@ -15,7 +15,7 @@ import {
 	type VmList,
 } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
-import { mapWithLimit } from '../../cli/parallel.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 
 /** A host's list. Without a `reading` it is the stored one, and `error` says why if Nova has failed. */
 export interface HostVms {

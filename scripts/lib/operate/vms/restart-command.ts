@@ -17,7 +17,7 @@ import {
 } from '../../cli/options.ts';
 import { type Output, spaced } from '../../cli/output.ts';
 import { operatorUserName, parseOptionalReason } from '../../cli/override-arguments.ts';
-import { mapWithLimit } from '../../cli/parallel.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import { printToStdout } from '../../cli/terminal.ts';
 import { diskLossLines } from '../capacity.ts';
 import {
