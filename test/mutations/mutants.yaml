@@ -569,6 +569,18 @@
   replace: "if (!services?.ok) return false;"
   test: "with a slow Nova, a host that it has listed is reported only after two missed heartbeats (I1)"
 
+- name: patient-ignores-new-settings
+  breaks: "The process that waits for a slow OpenStack goes on acting after a change to mode: observe."
+  find: "if (hasOutdatedSettings(current.world)) return;"
+  replace: ""
+  test: "mode: observe also stops the process that is waiting for slow APIs"
+
+- name: earlier-heartbeats-contradict
+  breaks: "With a slow Nova, heartbeats from before a power-off contradict it."
+  find: "beats.after >= after ? beats : { ...beats, after, received: 0 }"
+  replace: "beats"
+  test: "a reading that is older than KV adds no heartbeat, and none from before a power-off counts (I14)"
+
 - name: oldest-failure-first
   breaks: "Old failures use up the probes, and a new one is never reported."
   find: "b.index - a.index"

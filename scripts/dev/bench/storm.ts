@@ -25,10 +25,22 @@ interface Row extends Record<(typeof executables)[number], MeasuredRun> {
 	readonly isLoaded: boolean;
 }
 
+/** Repeats a run that has timed out, as it may on a busy machine. */
+async function untilComplete(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
+	for (let tries = 1; ; tries++) {
+		const result = await run();
+		const [failure] =
+			/\[(hub-silent|check-failed|check-late)\]|^hostmonitor.*:/.exec(result.text) ?? [];
+		if (failure === undefined) return result;
+		if (tries === 4) throw new Error(`this machine may be too busy: ${result.text}`);
+	}
+}
+
 /** Returns the cheaper of two runs, because the first may compile code or store what has changed. */
 async function cheaperOf(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
-	const [first, second] = [await run(), await run()];
-	return first.cpuSeconds < second.cpuSeconds ? first : second;
+	const [first, second] = [await untilComplete(run), await untilComplete(run)];
+	const cheaper = first.cpuSeconds < second.cpuSeconds ? first : second;
+	return { ...cheaper, peakMb: Math.max(first.peakMb, second.peakMb) };
 }
 
 async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean): Promise<Row> {
@@ -37,13 +49,20 @@ async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean
 	cloud.configure({ hasFencing: isLoaded, confirm: '10m' });
 	if (isLoaded) await cloud.addHistory(names.slice(-200));
 	else await kv.remove('history/?recurse');
-	const [cycle, status] = [await cheaperOf(cloud.runCycle), await cheaperOf(cloud.runStatus)];
-	const hasFailed = /\[(hub-silent|check-failed|check-late)\]/.test(cycle.text);
-	if (hasFailed || !/^\d+ of \d+ hosts/.test(status.text))
-		throw new Error(
-			`a run has failed, this machine may be too busy: ${cycle.text}\n${status.text}`,
-		);
-	return { hosts: names.length, dead, isLoaded, cycle, status };
+	// A cycle that reads BMCs is measured by itself, because its cost is that of starting fence agents.
+	const cycle = await cheaperOf(async () => {
+		if (isLoaded) await cloud.recordBmcsAsRead();
+		return cloud.runCycle();
+	});
+	return { hosts: names.length, dead, isLoaded, cycle, status: await cheaperOf(cloud.runStatus) };
+}
+
+/** Returns the line about the first cycle of a storm that reads BMCs. */
+async function measureBmcReadings(cloud: LargeInstallation): Promise<string> {
+	cloud.configure({ hasFencing: true, confirm: '10m' });
+	const { bmcLogins, cpuSeconds, peakMb, kvWrites } = await cloud.runCycle();
+	const cost = `${cpuSeconds.toFixed(2)} s, ${peakMb.toFixed(0)} MB, ${kvWrites} KV writes`;
+	return `  a cycle that reads ${bmcLogins} BMCs: ${cost}`;
 }
 
 const header = [
@@ -53,6 +72,7 @@ const header = [
 	'cycle: s',
 	'MB',
 	'probes',
+	'logins',
 	'requests',
 	'KV writes',
 	'status: s',
@@ -64,7 +84,7 @@ const printCells = (cells: readonly (string | number)[]) =>
 
 function printRow({ hosts, dead, isLoaded, cycle, status }: Row): void {
 	const cost = ({ cpuSeconds, peakMb }: MeasuredRun) => [cpuSeconds.toFixed(2), peakMb.toFixed(0)];
-	const counts = [cycle.probes, cycle.requests, cycle.kvWrites];
+	const counts = [cycle.probes, cycle.bmcLogins, cycle.requests, cycle.kvWrites];
 	printCells([hosts, dead, isLoaded ? 'yes' : 'no', ...cost(cycle), ...counts, ...cost(status)]);
 }
 
@@ -75,6 +95,7 @@ async function measureCloud(hostCount: number): Promise<Row[]> {
 	try {
 		for (const dead of [...counts].sort((a, b) => a - b)) {
 			await cloud.crash(cloud.names.slice(rows.at(-1)?.dead ?? 0, dead));
+			if (dead === Math.round(hostCount / 3)) console.log(await measureBmcReadings(cloud));
 			for (const isLoaded of [false, true]) {
 				const row = await measure(cloud, dead, isLoaded);
 				printRow(row);

@@ -4,11 +4,14 @@
  */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import type { StoredLedger } from '#core/model/ledger.ts';
 import { closedIncidentCodec } from '#core/schema/kv/codecs/incident.ts';
+import { viewText } from '#core/schema/kv/codecs/view.ts';
+import { parseView } from '#core/schema/kv/stored.ts';
 import { consulGet } from '../consul/api.ts';
 import { startCloud } from '../consul/cloud.ts';
 import { startGossipHosts, withoutGossipProbes } from '../consul/gossip-hosts.ts';
@@ -25,6 +28,7 @@ export interface MeasuredRun {
 	readonly cpuSeconds: number;
 	readonly peakMb: number;
 	readonly probes: number;
+	readonly bmcLogins: number;
 	/** Requests to Keystone, Nova and Masakari, and those of them that list all of Nova's services. */
 	readonly requests: number;
 	readonly serviceLists: number;
@@ -33,6 +37,14 @@ export interface MeasuredRun {
 }
 
 const usageReporter = `process.on('exit', () => require('node:fs').writeFileSync(process.env.USAGE_FILE, JSON.stringify(process.resourceUsage())));`;
+
+/** Logs each action beside itself, and reports a host as on until it has been switched off. */
+const fenceAgent = `#!/bin/sh
+while IFS== read -r key value; do case $key in ip) ip=$value ;; action) action=$value ;; esac; done
+echo "$action $ip" >>"$0.log"
+[ "$action" != off ] || { : >"$0.$ip"; exit 0; }
+[ ! -e "$0.$ip" ] || { echo 'Status: OFF'; exit 2; }
+`;
 
 export type LargeInstallation = Awaited<ReturnType<typeof startLargeInstallation>>;
 
@@ -54,10 +66,12 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 	const file = (name: string) => join(cloud.dir, name);
 	mkdirSync(file('cache'), { mode: 0o700 });
 	writeFileSync(file('usage.cjs'), usageReporter);
-	// This fence agent reports every host as on.
-	writeFileSync(file('fence_on'), '#!/bin/sh\ncat >/dev/null\n', { mode: 0o755 });
+	writeFileSync(file('fence_test'), fenceAgent, { mode: 0o755 });
+	writeFileSync(file('fence_test.log'), '');
+	const bmcActions = () => readFileSync(file('fence_test.log'), 'utf8').split('\n').slice(0, -1);
+	const env: Record<string, string> = { ...openStack.env, CACHE_DIRECTORY: file('cache') };
 	const bmcs = names.map((name) => [name, { options: { ip: `bmc-of-${name}` } }]);
-	const fencingFile = { defaults: { agent: file('fence_on') }, hosts: Object.fromEntries(bmcs) };
+	const fencingFile = { defaults: { agent: file('fence_test') }, hosts: Object.fromEntries(bmcs) };
 	writeFileSync(file('fencing.yaml'), JSON.stringify(fencingFile, null, 1), { mode: 0o600 });
 
 	const configure = ({ hasFencing = false, ...settings }: Readonly<Record<string, unknown>> = {}) =>
@@ -73,15 +87,17 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 	const configFile = configure();
 
 	async function readCounters() {
-		const self = (await consulGet(hub, '/v1/agent/self')) as {
+		// A test may have stopped the hub.
+		const self = (await consulGet(hub, '/v1/agent/self').catch(() => null)) as {
 			Stats: { raft: { last_log_index: string } };
-		};
+		} | null;
 		const { requests, masakari } = openStack;
 		return {
 			probes: hosts.countProbes(),
+			bmcLogins: bmcActions().length,
 			requests: requests.length + masakari.calls.length,
 			serviceLists: requests.filter(({ url }) => /os-services(?!.*host=)/.test(url)).length,
-			kvWrites: Number(self.Stats.raft.last_log_index),
+			kvWrites: Number(self?.Stats.raft.last_log_index),
 		};
 	}
 
@@ -91,9 +107,8 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		const script = ['-r', file('usage.cjs'), fromRoot(`dist/${executable}.js`)];
 		const { all } = await execa(node, [...script, ...args, '--config', configFile], {
 			env: {
-				...openStack.env,
+				...env,
 				[CLOUD_MARK_VARIABLE]: cloud.dir,
-				CACHE_DIRECTORY: file('cache'),
 				USAGE_FILE: file('usage.json'),
 			},
 			extendEnv: false,
@@ -108,6 +123,7 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 			cpuSeconds: (usage.userCPUTime + usage.systemCPUTime) / 1e6,
 			peakMb: usage.maxRSS / 1024,
 			probes: after.probes - before.probes,
+			bmcLogins: after.bmcLogins - before.bmcLogins,
 			requests: after.requests - before.requests,
 			serviceLists: after.serviceLists - before.serviceLists,
 			kvWrites: after.kvWrites - before.kvWrites,
@@ -119,7 +135,13 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		openStack,
 		kv,
 		configure,
+		file,
+		/** The environment of later runs, which a test may change. */
+		env,
 		run,
+		readCounters,
+		poweredOff: () => bmcActions().flatMap((line) => /^off bmc-of-(.*)/.exec(line)?.[1] ?? []),
+		stopHub: () => controller.agent(cloud.hub).kill(),
 		runCycle: () => run('checks/pipeline'),
 		runStatus: (...args: string[]) => run('scripts/hostmonitor', 'status', ...args),
 		crash(failing: readonly string[]): Promise<void> {
@@ -145,6 +167,17 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 			await kv.put(key, JSON.stringify(ledger));
 			// The view has copies of the dates.
 			await kv.remove(`controllers/${controller.name}`);
+		},
+		/** Records that the BMCs of all failed hosts have been on for minutes, and have just been read. */
+		async recordBmcsAsRead(): Promise<void> {
+			const key = `controllers/${controller.name}`;
+			const entry = await kv.get(key);
+			if (!entry) return;
+			const view = parseView(JSON.parse(entry.text), key);
+			const lastAt = Math.floor(uptime());
+			const power = { answer: 'on', firstAt: Math.max(0, lastAt - 300), lastAt } as const;
+			const states = [...view.hosts].map(([host, state]) => [host, { ...state, power }] as const);
+			await kv.put(key, viewText({ ...view, hosts: new Map(states) }));
 		},
 		/** Gives each of these hosts a recovery that ended two days ago. */
 		async addHistory(recovered: readonly string[]): Promise<void> {

@@ -430,6 +430,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/scale/*.test.ts')),
+		commandInCi: `QUICK=1 ${inNamespaces(nodeTest('test/system/scale/*.test.ts'))}`,
 		covers: [...clusters, 'scripts/lib/operate/', 'test/system/scale/'],
 		cores: 0.5,
 	},

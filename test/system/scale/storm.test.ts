@@ -14,7 +14,8 @@ import {
 import { eventually } from '#test/support/eventually.ts';
 import { codesIn } from '#test/support/findings.ts';
 
-const [hostCount, deadCount] = process.env['QUICK'] === '1' ? [200, 140] : [1000, 333];
+const isQuick = process.env['QUICK'] === '1';
+const [hostCount, deadCount] = isQuick ? [200, 140] : [1000, 333];
 let cloud: LargeInstallation;
 
 /** Repeats a run until its output matches. On a busy machine, a single one may time out. */
@@ -25,6 +26,17 @@ async function runUntil(run: () => Promise<MeasuredRun>, expected: RegExp): Prom
 		return result;
 	};
 	return await eventually(attempt, { everyMs: 1000, what: `${expected}` });
+}
+
+const reported = () => cloud.openStack.masakari.notifications.map(({ host }) => host.name);
+
+/** Crashes a host, and returns the seconds until Masakari has its notification. */
+async function timeRecovery(host: string): Promise<number> {
+	const startedAt = performance.now();
+	await cloud.crash([host]);
+	const isReported = () => cloud.runCycle().then(() => reported().includes(host));
+	await eventually(isReported, { everyMs: 1000, what: `the notification of ${host}` });
+	return (performance.now() - startedAt) / 1000;
 }
 
 before(async () => {
@@ -40,16 +52,27 @@ test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', as
 	assert.deepEqual({ requests, kvWrites }, { requests: 0, kvWrites: 0 });
 });
 
+let secondsInHealthyCloud = 0;
+
+test('a crash in that cloud is reported', async () => {
+	secondsInHealthyCloud = await timeRecovery(cloud.names.at(-1) ?? '');
+	await cloud.backdateFailures();
+});
+
 test('hosts that die together are one finding, another names the limit, and status counts all', async () => {
 	await cloud.crash(cloud.names.slice(0, deadCount));
 	const { text } = await runUntil(
 		cloud.runCycle,
 		new RegExp(`^critical: ${deadCount} hosts .*held-by-together`, 'm'),
 	);
-	assert.deepEqual(codesIn(text), ['held-by-together', 'limit-reached']);
+	assert.deepEqual(codesIn(text).toSorted(), [
+		'held-by-together',
+		'host-reported',
+		'limit-reached',
+	]);
 	await runUntil(
 		cloud.runStatus,
-		new RegExp(`^${hostCount - deadCount} of ${hostCount} hosts are protected`),
+		new RegExp(`^${hostCount - deadCount - 1} of ${hostCount} hosts are protected`),
 	);
 });
 
@@ -61,11 +84,13 @@ test('a cycle in that storm sends a bounded number of probes and requests', asyn
 	assert.ok(serviceLists <= 3 && requests <= 40, `${serviceLists} lists, ${requests} requests`);
 });
 
-test('a later crash is reported once, and no other host is', async () => {
-	const host = cloud.names.at(-1) ?? '';
-	const reported = () => cloud.openStack.masakari.notifications.map((row) => row.host.name);
+test('a later crash is reported once and about as fast, and no other host is', async (t) => {
 	await cloud.backdateFailures();
-	await cloud.crash([host]);
-	await runUntil(cloud.runCycle, /\[host-reported\]/);
-	assert.deepEqual(reported(), [host]);
+	const seconds = await timeRecovery(cloud.names.at(-2) ?? '');
+	await cloud.runCycle();
+	assert.deepEqual(reported().toSorted(), cloud.names.slice(-2));
+	const times = `${seconds.toFixed(1)} s, and ${secondsInHealthyCloud.toFixed(1)} s in the healthy cloud`;
+	t.diagnostic(times);
+	// The load of CI's machine varies by more than that.
+	assert.ok(isQuick || seconds <= secondsInHealthyCloud + 15, times);
 });

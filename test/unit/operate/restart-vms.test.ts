@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mapWithLimit } from '#core/model/selection.ts';
 import { dispatch } from '#cli/main.ts';
 import { decideFencingProof, type FencingEvidence } from '#cli/operate/vms/fencing-proof.ts';
 import { decideRestart, type VmCase } from '#cli/operate/vms/restart-decision.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 

@@ -6,6 +6,7 @@ import { evaluateHost, evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { currentVmList } from '#core/decide/vms/lifecycle.ts';
 import type { VmReading } from '#core/decide/vms/states.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import { isAcknowledged, vmLists } from '#core/model/stored-vm-lists.ts';
 import {
 	downVmsOf,
@@ -15,7 +16,6 @@ import {
 	type VmList,
 } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
-import { mapWithLimit } from '#core/model/selection.ts';
 
 /** A host's list. Without a `reading` it is the stored one, and `error` says why if Nova has failed. */
 export interface HostVms {

@@ -3,6 +3,7 @@
 import { isPattern } from '#core/decide/network/host-match.ts';
 import { InputError, MasakariError, UsageError } from '#core/errors.ts';
 import { countText, nameListText, pauseText } from '#core/messages/text.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import { isUnread } from '#core/model/vm-list.ts';
 import { isInForce, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe.ts';
@@ -17,7 +18,6 @@ import {
 } from '../../cli/options.ts';
 import { type Output, spaced } from '../../cli/output.ts';
 import { operatorUserName, parseOptionalReason } from '../../cli/override-arguments.ts';
-import { mapWithLimit } from '#core/model/selection.ts';
 import { printToStdout } from '../../cli/terminal.ts';
 import { diskLossLines } from '../capacity.ts';
 import {

@@ -6,11 +6,11 @@ import { currentEvacuations, isOpenEvacuation } from '#core/decide/vms/evacuatio
 import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe.ts';
 import { hostsInKv } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
-import { mapWithLimit } from '#core/model/selection.ts';
 import { type DownVm, type HostVms, type MasakariProgress, maxHostsAtOnce } from './down-vms.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './restart-decision.ts';

@@ -2,11 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { trackHeartbeats } from '#core/decide/host/heartbeats.ts';
+import { readingOf, trackHeartbeats, withEarlierReading } from '#core/decide/host/heartbeats.ts';
 import type { Heartbeats } from '#core/model/annotations.ts';
+import type { Incident } from '#core/model/incident.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 import { upInNova } from '#test/support/memory/fencing.ts';
-import { healthyExcept, kvEntries, worldOf } from '#test/support/memory/world.ts';
+import {
+	healthyExcept,
+	kvEntries,
+	notifiedIncidentOf,
+	worldOf,
+} from '#test/support/memory/world.ts';
 
 /** The dates of n1 and of the witness n2 in seconds, and their other fields. Null if Nova is away. */
 type Reading =
@@ -146,3 +152,23 @@ test('a service without a date is silent', () =>
 
 for (const [title, readings, expected] of cases)
 	test(title, () => assert.deepEqual(countsAfter(readings), expected));
+
+test('a reading that is older than KV adds no heartbeat, and none from before a power-off counts (I14)', () => {
+	const world = worldOf(healthyExcept({ n1: 'down/down/down' }));
+	const n1 = { ...readingOf({ ...upInNova, updatedAt: 20_000 }), after: 0, received: 2, missed: 0 };
+	const heartbeats = kvEntries({
+		nova: { version: 1 as const, hosts: { n1: { ...n1, witnesses: {} } } },
+	});
+	const services = {
+		ok: true as const,
+		byHost: new Map([['n1', { ...upInNova, updatedAt: 10_000 }]]),
+	};
+	const receivedWith = (incidents: Record<string, Incident>) => {
+		const annotations = { ...world.stored.annotations, heartbeats };
+		const stored = { ...world.stored, annotations, incidents: kvEntries(incidents) };
+		return withEarlierReading(['n1'], services, { ...world, stored }).get('n1')?.received;
+	};
+	const fencing = { round: 1, offs: 1, readings: 3, failures: 0, proven_at: 30_000 };
+	const provenOff = notifiedIncidentOf('n1', 0, { fencing } as Partial<Incident>);
+	assert.deepEqual([receivedWith({}), receivedWith({ n1: provenOff })], [2, 0]);
+});
