@@ -17,6 +17,9 @@ export interface ConnectOptions {
 	readonly signal: AbortSignal;
 }
 
+/** The code of an error that the caller's own signal has caused. */
+export const abortCode = 'ABORT_ERR';
+
 /** A connected socket that can be reset, so that the kernel delivers nothing afterwards. */
 export interface ResettableSocket {
 	/** The socket that carries HTTP: the TLS socket, or the plain one. */
@@ -92,7 +95,7 @@ export async function openResettableSocket(
 			reset();
 			reject(new HttpError(url.host, 'connect', reason, code));
 		};
-		const onAbort = () => fail('aborted while connecting');
+		const onAbort = () => fail('aborted while connecting', abortCode);
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
 		const onClose = () => fail('connection closed by the server', 'ECONNRESET');
 		const timer = setTimeout(() => {

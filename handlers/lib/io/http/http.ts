@@ -9,6 +9,7 @@ import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { isTooDeep, tooDeepMessage } from '../../schema/parse.ts';
 import {
+	abortCode,
 	type ConnectOptions,
 	codeOf,
 	describeNetworkError,
@@ -156,7 +157,7 @@ export function sendAndReceive(
 			link.reset();
 			reject(new HttpError(target, phase, reason, code));
 		};
-		const onAbort = () => fail('aborted');
+		const onAbort = () => fail('aborted', abortCode);
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
 		const onClose = () => fail('connection closed by the server', 'ECONNRESET');
 		const timer = setTimeout(() => {

@@ -6,7 +6,7 @@
 import { answerText } from '../../decide/recovery/notification.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
-import { codeOf } from '../http/connection.ts';
+import { abortCode, codeOf } from '../http/connection.ts';
 import { type HttpResponse, responseTimeoutCode } from '../http/http.ts';
 import type { SlownessRecord } from '../http/retry.ts';
 
@@ -66,7 +66,8 @@ export async function awaitOrRefreshCatalog(
 	pendingResponse: Promise<HttpResponse>,
 ): Promise<HttpResponse> {
 	const response = await pendingResponse.catch(async (error: unknown) => {
-		if (codeOf(error) !== responseTimeoutCode) await refreshCatalog?.();
+		// If one of several parallel requests times out, the others are aborted.
+		if (![responseTimeoutCode, abortCode].includes(codeOf(error))) await refreshCatalog?.();
 		throw error;
 	});
 	if (isFromWrongService(response)) await refreshCatalog?.();

@@ -502,6 +502,8 @@ test('a Masakari that is only slow causes no login', async (t) => {
 	const refreshCatalog = t.mock.fn(async () => {});
 	const authorize = async () => ({ endpoint: url, headers: {}, refreshCatalog });
 	await assert.rejects(openGet(authorize, { ...limits, timeoutMs: 30 })('/segments'));
+	const signal = AbortSignal.timeout(30);
+	await assert.rejects(openGet(authorize, { ...limits, signal })('/segments'));
 	assert.equal(refreshCatalog.mock.callCount(), 0);
 });
 
