@@ -95,8 +95,9 @@ async function measureCloud(hostCount: number): Promise<Row[]> {
 	try {
 		for (const dead of [...counts].sort((a, b) => a - b)) {
 			await cloud.crash(cloud.names.slice(rows.at(-1)?.dead ?? 0, dead));
-			if (dead === Math.round(hostCount / 3)) console.log(await measureBmcReadings(cloud));
 			for (const isLoaded of [false, true]) {
+				if (isLoaded && dead === Math.round(hostCount / 3))
+					console.log(await measureBmcReadings(cloud));
 				const row = await measure(cloud, dead, isLoaded);
 				printRow(row);
 				rows.push(row);
