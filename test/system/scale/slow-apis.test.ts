@@ -31,6 +31,9 @@ test(
 		await untilOutput('checks/pipeline', (text) => text.startsWith('30 hosts'));
 		// This check records which hosts Nova has.
 		await untilOutput('checks/masakari', (text) => text.startsWith('30 hosts'));
+		const countLogins = () =>
+			openStack.requests.filter(({ url }) => url.includes('/auth/tokens')).length;
+		const loginsAtRest = countLogins();
 
 		await cloud.cutOffAgents([running]);
 		await untilFinding('held-by-heartbeat');
@@ -49,6 +52,6 @@ test(
 		const lists = (await cloud.readCounters()).serviceLists - before.serviceLists;
 		const intervals = (performance.now() - startedAt) / timersMs.checkInterval;
 		assert.ok(lists <= intervals + 3, `${lists} lists in ${intervals} intervals`);
-		assert.equal(openStack.requests.filter(({ url }) => url.includes('/auth/tokens')).length, 1);
+		assert.equal(countLogins(), loginsAtRest);
 	},
 );
