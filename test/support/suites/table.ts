@@ -327,12 +327,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 		tier: 'ci',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/existing-consul/*.test.ts'),
-		covers: [
-			...hosts,
-			'docs/existing-consul.md',
-			'docs/reachability.md',
-			'test/system/existing-consul/',
-		],
+		covers: [...hosts, 'test/system/existing-consul/'],
 		cores: 0.5,
 		exclusive: 'hosts',
 	},
