@@ -5,6 +5,7 @@
 
 import { accessSync, constants } from 'node:fs';
 import { ConfigError, ConsulError } from '#core/errors.ts';
+import { defaultVmUsers } from '#core/io/ceph/ceph-command.ts';
 import { codeOf } from '#core/io/http/connection.ts';
 import { configPath, loadCephAccess, loadConfig, loadFencing } from '#core/io/load-config.ts';
 import { textWithCode } from '#core/messages/findings.ts';
@@ -96,6 +97,16 @@ function fencingWarnings({ settings: { fencing }, fencingFile }: Config): string
 	);
 }
 
+/** cinder-volume connects only for each operation, so no test of the installation would see it. */
+function cinderWarnings({ fencingFile }: Config): string[] {
+	const access = fencingFile === undefined ? undefined : loadCephAccess(fencingFile);
+	if (!access || access.other_addresses) return [];
+	if (!(access.vm_users ?? defaultVmUsers).some((user) => user.includes('cinder'))) return [];
+	return [
+		`${fencingFile}: block has no other_addresses, so each operation of cinder-volume can raise block-unsafe, and prevent a block. List the addresses of its hosts there, or set [] if it runs only on monitored hosts`,
+	];
+}
+
 function unknownAgentNotes({ fencingFile }: Config): Note[] {
 	const entries = fencingFile === undefined ? [] : [...loadFencing(fencingFile).values()];
 	const paths = new Set(entries.flatMap(allAgentsOf).map(({ agent }) => agent));
@@ -147,6 +158,7 @@ async function validateFile(
 		...confirmWarnings(config),
 		...matrixWarnings(config),
 		...fencingWarnings(config),
+		...cinderWarnings(config),
 		...eventWarnings(config),
 		...masakari.warnings,
 	];

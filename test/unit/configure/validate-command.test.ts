@@ -352,6 +352,16 @@ test('block must be in both files, and then no host needs a BMC', async () => {
 	await assert.rejects(validateWithFencing('hosts: {}\n', withBlock), /has no section block/);
 });
 
+test("a block with Cinder's user is a warning until other_addresses is set", async () => {
+	const withBlock = 'mode: power-off, file: agents.yaml, block: storage';
+	const validateBlock = (keys: string) =>
+		validateWithFencing(`block: { mon_host: m, username: u, key: c2VjcmV0, ${keys} }\n`, withBlock);
+	for (const keys of ['', 'vm_users: [cinder-ssd]'])
+		assert.match(await validateBlock(keys), /no other_addresses/);
+	for (const keys of ['other_addresses: []', 'vm_users: [nova]'])
+		assert.doesNotMatch(await validateBlock(keys), /other_addresses/);
+});
+
 test('the limits of a configuration are notes, and not warnings', async () => {
 	const output = await validateText(withoutKeystone);
 	assert.match(output, /^notes\n .*only after a power-off.*\n Not checked.*'profile rbd'/m);

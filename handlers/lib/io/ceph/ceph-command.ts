@@ -26,7 +26,7 @@ const daySeconds = 86_400;
 const [blockSeconds, minSeconds] = [3650 * daySeconds, 365 * daySeconds];
 const [connectSeconds, commandTimeoutMs] = [10, 15_000];
 /** The users with which kolla-ansible, openstack-ansible and Ceph's guide let VMs open their disks. */
-const defaultVmUsers = ['nova', 'cinder'];
+export const defaultVmUsers = ['nova', 'cinder'];
 
 const oldCommandHint = 'If this ceph is older than the cluster, set block.command to a newer one';
 
