@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
-import { cp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -68,6 +68,24 @@ async function writeManifests(folder: string, version: string): Promise<void> {
 	});
 }
 
+/**
+ * In a checkout, Ansible finds the role's filters in its own folder. In a collection it finds them
+ * only in `plugins/filter`, and only by their full names.
+ */
+async function moveFilters(folder: string): Promise<void> {
+	const role = join(folder, 'roles/hostmonitor');
+	await mkdir(join(folder, 'plugins'));
+	await rename(join(role, 'filter_plugins'), join(folder, 'plugins/filter'));
+	for (const path of await readdir(role, { recursive: true })) {
+		if (!/\.(yml|j2)$/.test(path)) continue;
+		const text = await readFile(join(role, path), 'utf8');
+		await writeFile(
+			join(role, path),
+			text.replaceAll(/(?<=\| )(?=hostmonitor_)/g, `${namespace}.${name}.`),
+		);
+	}
+}
+
 interface CollectionOptions {
 	readonly version: string;
 	/** The paths of the .deb and .rpm files, among which the role chooses. */
@@ -79,8 +97,10 @@ interface CollectionOptions {
 
 export async function packCollection(options: CollectionOptions): Promise<string> {
 	const { version, packages, workDir, outDir } = options;
+	const filter = (path: string) => basename(path) !== '__pycache__';
 	for (const [path, source] of Object.entries(sources))
-		await cp(join(root, source), join(workDir, path), { recursive: true });
+		await cp(join(root, source), join(workDir, path), { recursive: true, filter });
+	await moveFilters(workDir);
 	for (const file of packages)
 		await cp(file, join(workDir, 'roles/hostmonitor/files', basename(file)));
 	await writeManifests(workDir, version);

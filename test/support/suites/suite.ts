@@ -20,6 +20,7 @@ export const setups = {
 	sushy: 'sh test/support/setup/sushy',
 	ceph: 'sh test/support/setup/ceph',
 	ansible: 'sh test/support/setup/ansible',
+	ansibleRange: 'sh test/support/setup/ansible-range',
 	machine: 'sh test/support/setup/machine',
 	namespaces: 'sh test/support/bin/partition true',
 	openstack: 'sh test/support/bin/openstack true',

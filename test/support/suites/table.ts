@@ -90,7 +90,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	hosts: {
 		proves: 'The package and the Ansible play work on Debian hosts with systemd',
 		tier: 'ci',
-		setup: ['consul', 'build', 'ansible', 'openstack', 'fencing'],
+		setup: ['consul', 'build', 'ansible', 'ansibleRange', 'openstack', 'fencing'],
 		command: nodeTest('test/system/hosts/*.test.ts'),
 		commandInCi: `QUICK=1 ${nodeTest('test/system/hosts/*.test.ts')}`,
 		covers: [

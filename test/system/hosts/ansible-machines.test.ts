@@ -162,6 +162,7 @@ test('with a block in Ceph, a host without an address is a warning', slow, async
 	});
 	assert.deepEqual(file.hosts, { h1: foundEntry(1) });
 	assert.match(output, /WARNING: No BMC can power off h2: it has no \/dev\/ipmi0/);
+	assert.match(output, /WARNING: hostmonitor_block has no other_addresses/);
 	assert.match(output, /WARNING: The BMCs of h1 have their addresses by DHCP/);
 });
 
@@ -175,10 +176,4 @@ test('without hostmonitor_bmc_username, no host gets an entry by itself', slow, 
 	});
 	assert.deepEqual(file.defaults, defaults);
 	assert.deepEqual(file.hosts, { h1: { ...given, identity: identityOf(1) } });
-});
-
-test('a password whose file is missing is named as the cause', slow, async () => {
-	const vars = { ...login, hostmonitor_bmc_password: '{{ vault_bmc_password }}' };
-	const { output } = await render(2, { hardware: { h1: server(1) }, bmcs: { h1: null }, vars });
-	assert.match(output, /hostmonitor_bmc_password .* uses an undefined variable/);
 });

@@ -1,6 +1,7 @@
 /**
  * Tests the Ansible collection on real Debian hosts: from bare hosts to a protected cloud in one
- * playbook run, and back. The playbook has only Ansible, ssh and the built files.
+ * playbook run, and back. The playbook has only Ansible, ssh and the built files. Some runs take the
+ * oldest or the newest ansible-core, and all have variables that only a deployment tool can evaluate.
  */
 
 import assert from 'node:assert/strict';
@@ -15,6 +16,12 @@ import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
+import {
+	type AnsibleRelease,
+	ansibleBinDir,
+	installAnsibleReleases,
+	unevaluableVariables,
+} from './ansible-releases.ts';
 import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-'));
@@ -48,13 +55,14 @@ const env = {
 	// Ansible refuses to run without a UTF-8 locale.
 	LC_ALL: 'C.UTF-8',
 	ANSIBLE_VAULT_PASSWORD_FILE: join(workDir, 'vault-password'),
-	PATH: [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
+	PATH: [ansibleBinDir(), process.env['PATH']].join(delimiter),
 	OSA_CONFIG_DIR: join(workDir, 'openstack_deploy'),
 	PYTHONWARNINGS: 'ignore',
 };
 
 /** The operator's PATH: Ansible, and the programs that every Linux has. */
-const operatorPath = [join(root, '.cache/ansible/bin'), join(workDir, 'bin')].join(delimiter);
+const operatorPath = (release?: AnsibleRelease) =>
+	[ansibleBinDir(release), join(workDir, 'bin')].join(delimiter);
 const basicPrograms = 'ssh sftp scp sh cat chmod head mkdir mv rm sleep'.split(' ');
 
 function writeJson(path: string, value: object): void {
@@ -64,7 +72,11 @@ function writeJson(path: string, value: object): void {
 
 /** Writes the variable files of both deployment tools. In each, a later file corrects an earlier one. */
 function writeDeploymentFiles(): void {
-	writeJson('globals.yml', { network_interface: 'bond0', nova_backend_ceph: 'no' });
+	writeJson('globals.yml', {
+		network_interface: 'bond0',
+		nova_backend_ceph: 'no',
+		glance_url: unevaluableVariables.keystone_url,
+	});
 	writeJson('globals.d/network.yml', { network_interface: 'host0' });
 	writeJson('globals.d/network.yml.old', { network_interface: 'bond1' });
 	writeJson('globals.d/hostmonitor.yaml', {
@@ -75,8 +87,10 @@ function writeDeploymentFiles(): void {
 	writeJson('openstack_deploy/user_variables.yml', {
 		management_bridge: 'host0',
 		nova_nfs_client: [{ local_path: '/var/lib/nova/images' }],
+		nova_nova_conf_overrides: { keystone: { url: unevaluableVariables.keystone_url } },
 		hostmonitor_config: { storm },
 	});
+	writeJson('openstack_deploy/group_vars/all.yml', {});
 }
 
 const hostGroup = (names: readonly string[]) => {
@@ -141,19 +155,25 @@ function writeInventory({ vars, children }: Inventory = kollaInventory(computes)
 		hostmonitor_clouds: join(workDir, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
 	};
-	const all = { vars: { ...vars, ...roleVars }, children };
+	const all = { vars: { ...unevaluableVariables, ...vars, ...roleVars }, children };
 	writeFileSync(join(workDir, 'inventory.yml'), JSON.stringify({ all }));
 }
 
-async function runPlaybook(...args: readonly string[]) {
+const runPlaybook = (...args: readonly string[]) => runPlaybookWith('usual', ...args);
+
+async function runPlaybookWith(release: AnsibleRelease, ...args: readonly string[]) {
 	const command = ['ansible-playbook', '-i', 'inventory.yml', 'hostmonitor.deploy.site', ...args];
-	const [file = '', ...rest] = hosts.commandOnBridge('env', `PATH=${operatorPath}`, ...command);
+	const [file = '', ...rest] = hosts.commandOnBridge(
+		'env',
+		`PATH=${operatorPath(release)}`,
+		...command,
+	);
 	return await execa(file, rest, { cwd: workDir, env, input: '', all: true, reject: false });
 }
 
 async function installCollection(version: string): Promise<void> {
 	const args = ['collection', 'install', `hostmonitor-deploy-${version}.tar.gz`];
-	await execa('ansible-galaxy', args, { cwd: workDir, env: { ...env, PATH: operatorPath } });
+	await execa('ansible-galaxy', args, { cwd: workDir, env: { ...env, PATH: operatorPath() } });
 }
 
 /** Returns the hosts that the playbook's recap lists as changed. */
@@ -161,7 +181,7 @@ const changedHosts = (output: string) =>
 	[...output.matchAll(/^(\w+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
 
 before(async () => {
-	await execa(join(root, 'test/support/setup/ansible'));
+	await installAnsibleReleases();
 	for (const version of ['1.0.0', nextVersion]) {
 		const make = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', version];
 		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
@@ -221,7 +241,7 @@ test("the playbook and the role pass ansible-lint's production profile", async (
 	await execa('ansible-lint', args, { cwd: join(root, 'scripts/ansible'), env, all: true });
 });
 
-test("the role's scripts and the fake hardware pass ruff", async () => {
+test("the role's scripts and filters, and the Python of their tests, pass ruff", async () => {
 	const args =
 		'--no-cache --config scripts/ansible/ruff.toml scripts/ansible test/system/hosts'.split(' ');
 	await execa('ruff', ['check', ...args], { cwd: root, env, all: true });
@@ -263,7 +283,7 @@ const invalidVariables = [
 ] as const;
 for (const [index, [variable, expectedError]] of invalidVariables.entries()) {
 	// The first rows stop it within seconds.
-	test(`${variable} stops the playbook before it changes anything`, slowIf(index > 3), async () => {
+	test(`${variable} stops the playbook before it changes anything`, slowIf(index > 2), async () => {
 		writeInventory();
 		const { exitCode, all } = await runPlaybook('-e', variable);
 		assert.equal(exitCode, 2, all);
@@ -271,6 +291,20 @@ for (const [index, [variable, expectedError]] of invalidVariables.entries()) {
 		assert.deepEqual(changedHosts(all), []);
 	});
 }
+
+test('a limit without the controllers is refused, with one that works', slow, async () => {
+	const { exitCode, all } = await runPlaybook('--limit', 'h5');
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /Use: --limit control,h5"/);
+});
+
+test('an input that only tasks with no_log read is named with the cause', slow, async () => {
+	const keys = join(workDir, 'foreign-vault.keys');
+	writeFileSync(keys, '$ANSIBLE_VAULT;1.1;AES256\n36310a36310a3631\n');
+	const { exitCode, all } = await runPlaybook('-e', `hostmonitor_keys=${keys}`);
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /hostmonitor_keys: \S+ cannot be evaluated: it is encrypted/);
+});
 
 test('a rotation without a host stops the playbook before it changes anything', async () => {
 	const { exitCode, all } = await runPlaybook('--limit', 'all:!h4', '-e', 'hostmonitor_rotate=ca');
@@ -301,11 +335,12 @@ test('agents that were configured by hand stop the playbook before it changes an
 });
 
 /** Runs the playbook, asserts success, and returns its output. */
-async function runPlaybookOk(...args: readonly string[]): Promise<string> {
-	const { exitCode, all } = await runPlaybook(...args);
+async function runPlaybookOkWith(release: AnsibleRelease, ...args: readonly string[]) {
+	const { exitCode, all } = await runPlaybookWith(release, ...args);
 	assert.equal(exitCode, 0, all);
 	return all;
 }
+const runPlaybookOk = (...args: readonly string[]) => runPlaybookOkWith('usual', ...args);
 
 /**
  * Asserts that the playbook ended with these hosts protected, and waits until another controller
@@ -327,7 +362,7 @@ const assertProtected = async (output: string, count: number) => {
 
 test('the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys', async () => {
 	const withoutVault = ['-e', '_hostmonitor_vault_file='];
-	const output = await runPlaybookOk('--tags', 'preflight', '-vvv', ...withoutVault);
+	const output = await runPlaybookOkWith('oldest', '--tags', 'preflight', '-vvv', ...withoutVault);
 	// Without pipelining, Ansible uploads each module with its arguments under this name.
 	assert.ok(!output.includes('AnsiballZ_'), 'pipelining is off');
 	assert.ok(output.includes('ServerAliveInterval=5'), 'ssh has no keepalives');
@@ -404,7 +439,9 @@ test("a second run changes nothing, even with openstack-ansible's files and a ho
 	setMaintenance('set', 'h6');
 	t.after(() => setMaintenance('clear', 'h6'));
 	writeInventory(openstackAnsibleInventory(computes));
-	const output = await runPlaybookOk('--tags', 'install');
+	const output = await runPlaybookOkWith('newest', '--tags', 'install');
+	assert.match(output, /WARNING: nova_nova_conf_overrides cannot be evaluated: .* kolla_url\./);
+	assert.match(output, /WARNING: \S+group_vars was not read, .* -i \S+_deploy\/inventory\.ini/);
 	assert.deepEqual(changedHosts(output), []);
 	assert.match(output, /2 of 3 hosts are protected/);
 });

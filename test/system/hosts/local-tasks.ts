@@ -7,6 +7,7 @@ import { delimiter, join } from 'node:path';
 import { after, before } from 'node:test';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
+import { type AnsibleRelease, ansibleBinDir } from './ansible-releases.ts';
 
 export const roleDir = join(root, 'scripts/ansible/roles/hostmonitor');
 export const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-tasks-'));
@@ -27,7 +28,12 @@ export async function runTasks(
 	expectedExitCode: 0 | 2,
 	file: string,
 	vars: object,
-	{ hosts = ['h1'], inventory = {}, postTasks = [] as readonly object[] } = {},
+	{
+		hosts = ['h1'],
+		inventory = {},
+		postTasks = [] as readonly object[],
+		release = 'usual' as AnsibleRelease,
+	} = {},
 ): Promise<string> {
 	const role = { name: roleDir, tasks_from: file, rolespec_validate: false };
 	const play = { hosts, gather_facts: false, tasks: [{ import_role: role }, ...postTasks] };
@@ -44,7 +50,7 @@ export async function runTasks(
 			ANSIBLE_HOME: workDir,
 			ANSIBLE_TASK_TIMEOUT: '120',
 			LC_ALL: 'C.UTF-8',
-			PATH: [workDir, join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
+			PATH: [workDir, ansibleBinDir(release), process.env['PATH']].join(delimiter),
 		},
 		all: true,
 		reject: false,

@@ -57,8 +57,7 @@ function writeInventory(): void {
 		hostmonitor_config: { storm: { per_hour: 50 } },
 	};
 	const at = (number: number) => ({ ansible_host: `10.77.0.${number + 1}` });
-	// Debian 13 has a package for each fence agent, and the image has this one.
-	const h4 = { ...at(4), hostmonitor_fence_packages: ['fence-agents-ipmilan'] };
+	const h4 = at(4);
 	const groups = {
 		control: { hosts: { h1: at(1), h2: at(2), h4 } },
 		compute: { hosts: { h3: at(3), h4 } },

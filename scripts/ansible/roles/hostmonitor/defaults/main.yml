@@ -93,9 +93,9 @@ hostmonitor_block: {}
 hostmonitor_block_after: ""
 # How long a host that is down on all networks waits for its recovery, such as `110s`. Empty means 45 s.
 hostmonitor_grace_period: ""
-# The packages with the fence agents. The controllers get them if fencing is enabled and a host has
-# a BMC.
-hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.get('pkg_mgr') == 'apt' else ['fence-agents-all'] }}"
+# The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC.
+# By default they are those of the agents in use, such as `fence-agents-ipmilan`, without recommended packages.
+hostmonitor_fence_packages: "{{ _hostmonitor_agent_packages | list }}"
 # The path of a custom matrix on the control node. It is copied to the controllers.
 hostmonitor_matrix: ""
 # The program that is run for each event, followed by its arguments: the setting `events.run`.
@@ -114,6 +114,6 @@ hostmonitor_batch: 20
 # Evacuations are paused while the playbook changes an existing installation. If the playbook fails,
 # the pause expires after this time.
 hostmonitor_pause: 30m
-# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, a BMC is another
-# host's, or a failed host has not been reported yet. Set `false` to use the playbook to repair an installation.
+# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, a BMC is another host's
+# or would stop working, or a failed host has not been reported yet. `false` is only for a run that repairs an installation.
 hostmonitor_look_first: true

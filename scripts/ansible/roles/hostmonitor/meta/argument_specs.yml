@@ -122,7 +122,8 @@ argument_specs:
         description: How long a host that is down on all networks waits for its recovery, such as C(110s). Empty means 45 s.
         type: str
       hostmonitor_fence_packages:
-        description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC.
+        description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC. By
+          default they are those of the agents in use, such as C(fence-agents-ipmilan), without recommended packages.
         type: list
       hostmonitor_matrix:
         description: The path of a custom matrix on the control node. It is copied to the controllers.
@@ -152,8 +153,8 @@ argument_specs:
         default: 30m
       hostmonitor_look_first:
         description: If C(true), the playbook changes nothing while C(hostmonitor validate --online) fails, a BMC is another
-          host's, or a failed host has not been reported yet. Set C(false) to use the playbook to repair an
-          installation.
+          host's or would stop working, or a failed host has not been reported yet. C(false) is only for a run that
+          repairs an installation.
         type: bool
         default: true
   fencing-file:

@@ -123,7 +123,7 @@
           The package ceph-common stays on the controllers, because removing it can delete /etc/ceph.
           {% endif %}
           {% if _hostmonitor_revoked.rc | default(0) != 0 %}
-          The application credential was not deleted: {{ _hostmonitor_revoked.stderr | trim }}
+          The application credential was not deleted: {{ _hostmonitor_revoked | hostmonitor_failure }}
           Run the playbook again, or delete it with: openstack application credential delete NAME
           {% elif _hostmonitor_left_out %}
           Not removed from {{ _hostmonitor_left_out | join(', ') }}. Run the playbook again when they are reachable.

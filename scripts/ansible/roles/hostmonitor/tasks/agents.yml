@@ -33,8 +33,8 @@
 
 - name: Check that the installer scripts were generated
   ansible.builtin.assert:
-    that: _hostmonitor_installers.rc == 0
-    fail_msg: "{{ _hostmonitor_installers.stderr | default(_hostmonitor_installers.msg) }}"
+    that: _hostmonitor_installers.rc | default(1) == 0
+    fail_msg: "{{ _hostmonitor_installers | hostmonitor_failure }}"
     quiet: true
   run_once: true
 

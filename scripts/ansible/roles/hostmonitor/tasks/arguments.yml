@@ -21,8 +21,6 @@
 - name: Check that --skip-tags leaves the preflight checks in
   ansible.builtin.assert:
     that: "'preflight' not in ansible_skip_tags"
-    fail_msg: >-
-      The installation needs the results of the tag preflight. To change a cloud that has a problem, use:
-      -e hostmonitor_look_first=false
+    fail_msg: The installation needs the results of the tag preflight. Remove it from --skip-tags.
     quiet: true
   run_once: true

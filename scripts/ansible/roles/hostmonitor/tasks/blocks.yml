@@ -21,8 +21,7 @@
 
 - name: Judge the controllers' answers
   vars:
-    _hostmonitor_facts: "{{ hostmonitor_controllers | map('extract', hostvars) | list }}"
-    _hostmonitor_results: "{{ _hostmonitor_facts | map(attribute='_hostmonitor_block_status') | selectattr('rc', 'defined') | list }}"
+    _hostmonitor_results: "{{ hostmonitor_controllers | map('extract', hostvars, '_hostmonitor_block_status') | selectattr('rc', 'defined') | list }}"
     # With exit code 65 the status is complete, except for the KV keys that stderr names.
     _hostmonitor_answers: "{{ _hostmonitor_results | selectattr('rc', 'in', [0, 65]) | selectattr('stdout') | list }}"
   block:
@@ -51,5 +50,5 @@
         quiet: true
       when:
         - not hostmonitor_blocks_lifted | bool
-        - 0 in _hostmonitor_facts | map(attribute='_hostmonitor_block_setting.rc') | list
+        - 0 in hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_block_setting', 'rc']) | list
       run_once: true

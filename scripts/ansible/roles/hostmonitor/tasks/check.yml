@@ -1,14 +1,26 @@
 # Validates the variables before anything is changed. A message about a variable begins with its name.
+- name: Check that --limit includes all controllers
+  ansible.builtin.assert:
+    that: _hostmonitor_excluded | length == 0
+    fail_msg: >-
+      --limit excludes {{ _hostmonitor_excluded | sort | join(', ') }}, but every run needs all controllers. Nothing was changed. Use:
+      --limit {{ ansible_play_hosts_all | hostmonitor_limit_with_controllers(hostmonitor_controllers, groups, ansible_limit | default('')) | quote }}
+    quiet: true
+  vars:
+    _hostmonitor_excluded: "{{ hostmonitor_controllers | difference(ansible_play_hosts_all) }}"
+  run_once: true
+
 - name: Check that every host is reachable
   ansible.builtin.assert:
     that: _hostmonitor_unreachable | length == 0
     fail_msg: >-
-      Unreachable, or excluded by --limit: {{ _hostmonitor_unreachable | join(', ') }}. Nothing was changed. Check the
-      inventory and SSH access. Every run needs all controllers. To skip a compute host that is powered off, add:
-      --limit 'all:!NAME'
+      Unreachable: {{ _hostmonitor_unreachable | join(', ') }}. Nothing was changed. Check the inventory and SSH access.
+      {{ 'Every run needs all controllers.' if _hostmonitor_unreachable | intersect(hostmonitor_controllers)
+      else 'To skip compute hosts that are powered off, use: --limit '
+      ~ _hostmonitor_unreachable | hostmonitor_limit_without(ansible_limit | default('')) | quote }}
     quiet: true
   vars:
-    _hostmonitor_unreachable: "{{ ansible_play_hosts_all | union(hostmonitor_controllers) | difference(ansible_play_hosts) }}"
+    _hostmonitor_unreachable: "{{ ansible_play_hosts_all | difference(ansible_play_hosts) | sort }}"
   run_once: true
 
 # Only now, because a variable may use a host's facts.
@@ -30,7 +42,7 @@
     quiet: true
   vars:
     _hostmonitor_absent: >-
-      {{ ansible_play_hosts | map('extract', hostvars) | selectattr('_hostmonitor_own_state', 'eq', 'absent')
+      {{ ansible_play_hosts | hostmonitor_host_values(['_hostmonitor_own_state']) | selectattr('_hostmonitor_own_state', 'eq', 'absent')
       | map(attribute='inventory_hostname') | list }}
   run_once: true
 
@@ -64,6 +76,26 @@
       hostmonitor_keys: {{ _hostmonitor_path.keys_file }} is encrypted, and the playbook may have to update it. Set
       ANSIBLE_VAULT_PASSWORD_FILE, or vault_password_file in ansible.cfg, to the file that holds the vault password.
     quiet: true
+  run_once: true
+
+# Only tasks with `no_log` use them, and would fail without a cause.
+- name: Check that the inputs with secrets can be read
+  ansible.builtin.assert:
+    that: _hostmonitor_faults | length == 0
+    fail_msg: "{{ _hostmonitor_faults | join(' ') }} Nothing was changed."
+    quiet: true
+  vars:
+    _hostmonitor_faults: >-
+      {{ {'_hostmonitor_keys_text': 'hostmonitor_keys: ' ~ _hostmonitor_path.keys_file,
+      '_hostmonitor_clouds_text': 'hostmonitor_clouds: ' ~ _hostmonitor_path.clouds,
+      '_hostmonitor_matrix_base64': 'hostmonitor_matrix: ' ~ _hostmonitor_path.matrix,
+      '_hostmonitor_has_block': 'hostmonitor_block'} | hostmonitor_unevaluable }}
+  run_once: true
+
+- name: Find the deployment's variables that cannot be evaluated without its tool
+  ansible.builtin.set_fact:
+    _hostmonitor_ignored_variables: >-
+      {{ _hostmonitor_scheduler_variables | hostmonitor_unevaluable + _hostmonitor_disk_variables | hostmonitor_unevaluable(hostmonitor_computes) }}
   run_once: true
 
 # `off` is refused even as text, which it is in an INI inventory and after -e.

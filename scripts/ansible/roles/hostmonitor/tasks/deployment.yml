@@ -28,9 +28,9 @@
     - name: Report the unreadable file
       ansible.builtin.fail:
         msg: >-
-          hostmonitor_deployment_dir: cannot read one of these files, which the task above took in this order:
-          {{ _hostmonitor_read_paths | join(', ') }}. Check the permissions and the YAML syntax. For an encrypted file, give
-          Ansible its vault password. To read no files, set hostmonitor_deployment_dir to "".
+          hostmonitor_deployment_dir: cannot read one of {{ _hostmonitor_read_paths | join(', ') }}.
+          {{ _hostmonitor_read_paths | hostmonitor_file_faults | join(' ') }}
+          To read no files, set hostmonitor_deployment_dir to "".
 
 # Their BMCs and disks are part of the configuration, too.
 - name: Read the variable files for the compute hosts that --limit leaves out
@@ -46,4 +46,4 @@
 - name: Use kolla-ansible's default interface
   ansible.builtin.set_fact:
     network_interface: eth0 # noqa: var-naming[no-role-prefix]
-  when: _hostmonitor_is_kolla | bool and network_interface is not defined
+  when: _hostmonitor_is_kolla | bool and q('ansible.builtin.varnames', '^network_interface$') | length == 0

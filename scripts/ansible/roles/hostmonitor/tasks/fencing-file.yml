@@ -69,3 +69,9 @@
     _hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if _hostmonitor_bmc_hosts or _hostmonitor_has_block | bool else '' }}"
   run_once: true
   no_log: true
+
+- name: List the fence agents in use
+  ansible.builtin.set_fact:
+    _hostmonitor_fence_agents: "{{ _hostmonitor_fencing_text | hostmonitor_used_agents }}"
+  when: _hostmonitor_bmc_hosts | length > 0
+  run_once: true

@@ -13,7 +13,7 @@
   throttle: "{{ 1 if _hostmonitor_role == 'controller' else 0 }}"
   no_log: true
   register: _hostmonitor_installed
-  changed_when: _hostmonitor_installed.stdout | length > 0
+  changed_when: _hostmonitor_installed.stdout | default('') | length > 0
   failed_when: false
   check_mode: false
 

@@ -46,15 +46,15 @@
   run_once: true
   no_log: true
   register: _hostmonitor_all_keys
-  changed_when: _hostmonitor_all_keys.stderr is search(_hostmonitor_change_code)
+  changed_when: _hostmonitor_all_keys.stderr | default('') is search(_hostmonitor_change_code)
   failed_when: false
   check_mode: false
 
 - name: Check that the keys were created, and show the changes in OpenStack
   ansible.builtin.assert:
-    that: _hostmonitor_all_keys.rc == 0
-    success_msg: "{{ _hostmonitor_all_keys.stderr_lines }}"
-    fail_msg: "{{ _hostmonitor_all_keys.stderr | default(_hostmonitor_all_keys.msg) }}"
+    that: _hostmonitor_all_keys.rc | default(1) == 0
+    success_msg: "{{ _hostmonitor_all_keys.stderr_lines | default([]) }}"
+    fail_msg: "{{ _hostmonitor_all_keys | hostmonitor_failure }}"
     quiet: "{{ not _hostmonitor_all_keys.stderr | default('') }}"
   run_once: true
 

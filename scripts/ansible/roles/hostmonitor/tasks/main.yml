@@ -19,7 +19,7 @@
 
 - name: Gather host names and addresses
   ansible.builtin.setup:
-    gather_subset: ["!all", "!min", network, platform, pkg_mgr, python]
+    gather_subset: ["!all", "!min", distribution, network, platform, pkg_mgr, python]
   tags: always
 
 - name: Check the variables

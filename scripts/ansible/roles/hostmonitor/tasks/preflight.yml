@@ -29,7 +29,7 @@
       {{ 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
       if _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input else 'The configuration could not be checked.' }}
       Nothing was installed.
-      {{ _hostmonitor_preflight.stdout | default('') }} {{ _hostmonitor_preflight.stderr | default(_hostmonitor_preflight.msg) }}
+      {{ _hostmonitor_preflight.stdout | default('') }} {{ _hostmonitor_preflight | hostmonitor_failure }}
     quiet: true
   vars:
     _hostmonitor_invalid_input: [65, 78] # the exit codes of `hostmonitor validate`

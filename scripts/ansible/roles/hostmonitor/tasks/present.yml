@@ -18,16 +18,22 @@
       ansible.builtin.meta: end_play
       when: ansible_check_mode and _hostmonitor_before.rc != 0
 
-- name: Record what the hosts lack, for a later removal
-  ansible.builtin.import_tasks: record.yml
-  any_errors_fatal: true
+# A slow or broken mirror must not prolong the pause.
+- name: Prepare the hosts while recoveries go on
   tags: install
-
-- name: Install and try the fence agents
-  ansible.builtin.import_tasks: fence-agents.yml
-  when: _hostmonitor_has_fencing | bool
   any_errors_fatal: true
-  tags: install
+  block:
+    - name: Record what the hosts lack, for a later removal
+      ansible.builtin.import_tasks: record.yml
+    - name: Install the distribution's packages
+      ansible.builtin.import_tasks: programs.yml
+    - name: Try the fence agents
+      ansible.builtin.import_tasks: fence-agents.yml
+      when: _hostmonitor_has_fencing | bool
+    - name: Install Consul on all hosts
+      ansible.builtin.import_tasks: consul.yml
+    - name: Retire removed hosts and old names
+      ansible.builtin.import_tasks: retire.yml
 
 - name: Pause recoveries
   ansible.builtin.import_tasks: pause.yml
@@ -36,7 +42,7 @@
 - name: Change the hosts
   tags: install
   block:
-    - name: Install the packages
+    - name: Install hostmonitor and its files
       ansible.builtin.import_tasks: packages.yml
     - name: Set up or remove the sender for kdump
       ansible.builtin.import_tasks: kdump.yml

@@ -1,4 +1,14 @@
 # Validates the installed cloud, and ends the pause of recoveries.
+
+# Otherwise a host would stay unprotected for up to five minutes, by what the check found before this run.
+- name: Run the check of the BMCs on each controller
+  ansible.builtin.command:
+    cmd: timeout 120 runuser -u consul -- bin/node checks/fencing.js
+    chdir: /usr/lib/hostmonitor
+  when: _hostmonitor_role == 'controller' and _hostmonitor_before.rc == 0 and _hostmonitor_has_fencing | bool
+  changed_when: false
+  failed_when: false
+
 - name: Run hostmonitor validate --online
   ansible.builtin.command: runuser -u consul -- hostmonitor validate --online
   delegate_to: "{{ _hostmonitor_first }}"
@@ -11,23 +21,6 @@
       _hostmonitor_final_validation.rc != 69
       or _hostmonitor_final_validation.stderr_lines | reject('search', 'ceph-caps-missing') | list | length > 0
   changed_when: false
-
-- name: Find hosts that have left the Consul clusters
-  ansible.builtin.command: hostmonitor status --json
-  delegate_to: "{{ _hostmonitor_first }}"
-  run_once: true
-  register: _hostmonitor_status
-  changed_when: false
-  check_mode: false
-
-# With --limit it is unknown which hosts are missing.
-- name: Forget hosts that have left and are no longer in the inventory
-  ansible.builtin.command: hostmonitor forget {{ item | quote }} --reason 'no longer in the inventory'
-  loop: "{{ _hostmonitor_gone }}"
-  when: hostmonitor_controllers | union(hostmonitor_computes) | difference(ansible_play_hosts_all) | length == 0
-  delegate_to: "{{ _hostmonitor_first }}"
-  run_once: true
-  changed_when: true
 
 - name: End the playbook's pause of recoveries
   ansible.builtin.command: hostmonitor resume ansible

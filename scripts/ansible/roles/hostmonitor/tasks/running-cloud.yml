@@ -19,32 +19,28 @@
   failed_when: false
   check_mode: false
 
+# This run may be the repair of a BMC's entry, so fence-agents.yml judges those findings with the new configuration.
 - name: Check that the running cloud has no critical problem
   ansible.builtin.assert:
-    that: _hostmonitor_validation.rc == 0
+    that: >-
+      _hostmonitor_validation.rc == 0
+      or (_hostmonitor_validation.rc == 69 and _hostmonitor_validation.stderr_lines | hostmonitor_without_fencing_findings | length == 0)
     fail_msg: >-
-      {{ _hostmonitor_validation.stderr }} Nothing was changed. Fix this problem first. Only if this run is meant to fix it,
-      skip the check with: -e hostmonitor_look_first=false
+      {{ _hostmonitor_validation.stderr }} Nothing was changed. Fix this problem first. If only the playbook can fix it, see
+      docs/ansible-playbook.md#repair-an-installation.
     quiet: true
   when: _hostmonitor_validation is not skipped
   run_once: true
 
-- name: Read the status of the hosts
-  ansible.builtin.command: hostmonitor status --json
-  when: _hostmonitor_before.rc == 0 and hostmonitor_look_first | bool
-  delegate_to: "{{ _hostmonitor_first }}"
-  run_once: true
-  register: _hostmonitor_status
+- name: Read the name that each compute host has in Consul
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      sed -n 's/.*"node_name": *"\([^"]*\)".*/\1/p' /etc/consul.d/management/local.json 2>/dev/null || true
+  when: _hostmonitor_before.rc == 0 and _hostmonitor_role == 'compute'
+  register: _hostmonitor_agent_name
   changed_when: false
   check_mode: false
 
-- name: Check that no failed host is waiting for recovery
-  ansible.builtin.assert:
-    that: _hostmonitor_dead | length == 0
-    fail_msg: >-
-      Failed, and not yet reported to Masakari: {{ _hostmonitor_dead | join(', ') }}. Nothing was changed, because the
-      playbook pauses recoveries and would delay the evacuation. Run it again after the recovery. To follow the
-      recovery, run on {{ _hostmonitor_first }}: hostmonitor status
-    quiet: true
-  when: _hostmonitor_status is not skipped
-  run_once: true
+- name: Check that no recovery is due
+  ansible.builtin.import_tasks: status.yml

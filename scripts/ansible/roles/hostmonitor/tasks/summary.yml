@@ -25,7 +25,7 @@
     # One value for each compute host. An NFS share counts only if Nova's instances are on it. A
     # directory of kolla-ansible's may or may not be an NFS mount.
     _hostmonitor_disks: >-
-      {% for host in hostmonitor_computes | map('extract', hostvars) %}
+      {% for host in hostmonitor_computes | hostmonitor_host_values(_hostmonitor_disk_variables + ['network_interface', 'provider_networks']) %}
       {% set home = host.nova_system_home_folder | default('/var/lib/nova') %}
       {% set mounts = host.nova_nfs_client | default([], true) | map(attribute='local_path', default='') | map('regex_replace', '/+$', '') %}
       {% if mounts | intersect([home, home ~ '/instances']) %} nfs:{{ home }}/instances

@@ -1,52 +1,34 @@
 # Values that the tasks share. Internal names begin with an underscore, because the role refuses
-# every `hostmonitor_*` that is not in defaults/main.yml.
+# every `hostmonitor_*` that is not in defaults/main.yml. Filters with that prefix are in filter_plugins/.
+# No value may contain a whole entry of `hostvars`: see variables.py there.
 _hostmonitor_specs: "{{ (lookup('ansible.builtin.file', role_path ~ '/meta/argument_specs.yml') | from_yaml).argument_specs }}"
 _hostmonitor_known: "{{ _hostmonitor_specs.values() | map(attribute='options') | map('list') | flatten }}"
 # Only kolla-ansible's inventory has a group of this name.
 _hostmonitor_is_kolla: >-
-  {{ 'nova-api' in groups or kolla_internal_vip_address is defined
+  {{ 'nova-api' in groups or q('ansible.builtin.varnames', '^kolla_internal_vip_address$') | length > 0
   or _hostmonitor_read_paths | map('basename') | select('eq', 'globals.yml') | list | length > 0 }}
 _hostmonitor_deployment_dirs: >-
   {{ [hostmonitor_deployment_dir] | select | list if hostmonitor_deployment_dir != 'auto'
   else [lookup('ansible.builtin.env', 'KOLLA_CONFIG_PATH'), inventory_dir | default(''), '/etc/kolla'] | select | list if 'nova-api' in groups
   else [lookup('ansible.builtin.env', 'OSA_CONFIG_DIR'), '/etc/openstack_deploy'] | select | list if 'compute_hosts' in groups
   else [] }}
-# The variable files of the first of those directories that has any.
-_hostmonitor_deployment_files: >-
-  {%- set found = [] -%}
-  {%- for dir in _hostmonitor_deployment_dirs | map('expanduser') | map('realpath') if dir is ansible.builtin.directory -%}
-  {%- set more = q('ansible.builtin.fileglob', dir ~ '/globals.d/*') if (dir ~ '/globals.d') is ansible.builtin.directory else [] -%}
-  {%- set _ = found.append(q('ansible.builtin.fileglob', dir ~ '/globals.yml')
-  + more | select('search', '[.](ya?ml|json)$') | sort(case_sensitive=true)
-  + q('ansible.builtin.fileglob', dir ~ '/user_*.yml') | sort(case_sensitive=true)) -%}
-  {%- endfor -%}
-  {{ found | select | first | default([]) }}
+_hostmonitor_deployment_files: "{{ _hostmonitor_deployment_dirs | hostmonitor_variable_files }}"
+# The deployment's variables from which the role derives settings. It ignores those that cannot be evaluated, and warns.
+_hostmonitor_scheduler_variables:
+  [nova_nova_conf_overrides, nova_scheduler_default_filters, nova_scheduler_extra_filters, nova_max_instances_per_host, provider_networks]
+_hostmonitor_disk_variables:
+  - nova_backend_ceph
+  - nova_libvirt_images_rbd_pool
+  - nova_nfs_client
+  - nova_system_home_folder
+  - nova_instance_datadir_volume
+  - enable_nova_libvirt_container
 _hostmonitor_interfaces:
   management: "{{ hostmonitor_management_interface }}"
   tenant: "{{ hostmonitor_tenant_interface }}"
   storage: "{{ hostmonitor_storage_interface }}"
-# openstack-ansible's bridge for each network. With pods or zones, the address queues have names such
-# as pod1_tunnel or tunnel_az1, and `reference_group` names their hosts.
-_hostmonitor_bridges: >-
-  {%- set bridges = {} -%}
-  {%- for network in provider_networks | default([]) | map(attribute='network') | reverse
-  if network.ip_from_q is defined and network.container_bridge is defined
-  and network.reference_group | default('all') in group_names + ['all'] -%}
-  {%- set kind = 'management' if network.is_management_address | default(network.is_container_address) | default(false) | bool
-  else 'tunnel' if 'tunnel' in network.ip_from_q or network.type | default('') in ['vxlan', 'geneve']
-  else 'storage' if 'storage' in network.ip_from_q else network.ip_from_q -%}
-  {%- if network.ip_from_q == kind or kind not in bridges -%}
-  {%- set _ = bridges.update({kind: network.container_bridge}) -%}
-  {%- endif -%}
-  {%- endfor -%}
-  {{ bridges }}
-# openstack-ansible enables a filter that limits the VMs on a host, by default to 50.
-_hostmonitor_max_instances: >-
-  {%- set overrides = nova_nova_conf_overrides.filter_scheduler | default({}) -%}
-  {%- set filters = overrides.enabled_filters | default([nova_scheduler_default_filters | default('NumInstancesFilter'),
-  nova_scheduler_extra_filters | default([])]) -%}
-  {{ overrides.max_instances_per_host | default(nova_max_instances_per_host) | default(50)
-  if provider_networks is defined and 'NumInstancesFilter' in filters | string else '' }}
+_hostmonitor_bridges: "{{ ['provider_networks'] | hostmonitor_own_values | hostmonitor_bridges(group_names) }}"
+_hostmonitor_max_instances: "{{ _hostmonitor_scheduler_variables | hostmonitor_own_values | hostmonitor_max_instances }}"
 _hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
 _hostmonitor_settings: >-
   {{ lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) }}
@@ -81,6 +63,9 @@ _hostmonitor_installed_fencing: /etc/hostmonitor/fencing.yaml
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
 _hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
+_hostmonitor_keys_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}"
+# An empty matrix becomes a comment, to tell it from none.
+_hostmonitor_matrix_base64: "{{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix else '' }}"
 _hostmonitor_left_out: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) | sort }}"
 _hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 # A directory in the first controller's memory, which exists while the play runs. It keeps secrets off the disk.
@@ -95,6 +80,14 @@ _hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | d
 _hostmonitor_has_block: "{{ hostmonitor_block | length > 0 }}"
 _hostmonitor_keeps_block: >-
   {{ _hostmonitor_settings.fencing.block | default('', true) | length > 0 and _hostmonitor_settings.fencing.mode | default('') in ['power-off', 'off'] }}
+# These three map a package to the programs that it is needed for. A host that has them does not get it.
+_hostmonitor_agent_packages: >-
+  {{ _hostmonitor_fence_agents | default([])
+  | hostmonitor_agent_packages(ansible_facts.distribution | default(''), ansible_facts.distribution_major_version | default('')) }}
+_hostmonitor_event_packages: >-
+  {{ ({'curl': ['/usr/bin/curl'], 'ca-certificates': []} if hostmonitor_events_curl else {})
+  | combine({'apprise': ['apprise']} if hostmonitor_events_apprise else {}) }}
+_hostmonitor_link_packages: "{{ {'fping': ['fping']} if _hostmonitor_settings.measure_links | default(true) | bool else {} }}"
 _hostmonitor_fence_packages: >-
   {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
@@ -111,22 +104,14 @@ _hostmonitor_sends_kdump: >-
   {{ _hostmonitor_settings.fencing.kdump | default(false) | bool and inventory_hostname in hostmonitor_computes
   and ansible_facts.pkg_mgr == 'apt' }}
 _hostmonitor_kdump_units: [hostmonitor-kdump-drop.service, hostmonitor-kdump-send.service]
-# The RPC port of each network that has agents of its own. The next port is used for gossip.
-_hostmonitor_rpc_ports: >-
-  {%- set settings = _hostmonitor_settings -%}
-  {%- set ports = {} -%}
-  {%- for name in settings.networks | sort if 'same_as' not in settings.networks[name] -%}
-  {%- set _ = ports.update({name: settings.agents.networks[name].port | default(8300 + 10 * loop.index0, true) | int}) -%}
-  {%- endfor -%}
-  {{ ports }}
+_hostmonitor_rpc_ports: "{{ _hostmonitor_settings | hostmonitor_rpc_ports }}"
 # Sent to the first controller and deleted there afterwards: fencing.yaml, the matrix, OpenStack's
-# CA, the keys from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment,
-# to tell it from none.
+# CA, the keys from this machine, and an operator's clouds.yaml.
 _hostmonitor_input_files: |
   fencing.yaml:{{ _hostmonitor_fencing_text | default('') | b64encode }}
-  matrix.yaml:{{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix else '' }}
+  matrix.yaml:{{ _hostmonitor_matrix_base64 }}
   openstack-ca.pem:{{ _hostmonitor_ca_text | default('') | b64encode }}
-  {{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}
+  {{ _hostmonitor_keys_text }}
   ---
   {{ _hostmonitor_clouds_text | replace(_hostmonitor_ca_path, _hostmonitor_installed_ca) if _hostmonitor_ca_text is defined else _hostmonitor_clouds_text }}
 # The exit code of a script that failed before it could run hostmonitor. Its stderr then names the cause.
@@ -194,18 +179,15 @@ _hostmonitor_protect: |
     {{ '--renew' if hostmonitor_admin and hostmonitor_renew_credential | bool else '' }} \
     {{ hosts | map(attribute='_hostmonitor_host') | join(' ') }} >&2
   {% endfor %}
-_hostmonitor_compute_facts: "{{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars) }}"
-_hostmonitor_dead: >-
-  {%- set status = _hostmonitor_status.stdout | from_json -%}
-  {%- set planned = status.protection | dict2items | selectattr('value')
-  | selectattr('value.reason', 'in', ['leaving', 'maintenance', 'overdue']) | map(attribute='key') -%}
-  {{ status.hosts | dict2items | selectattr('value.verdict', 'eq', 'recovery') | rejectattr('value.incident')
-  | map(attribute='key') | difference(planned) }}
-_hostmonitor_gone: >-
-  {%- set networks = (_hostmonitor_status.stdout | from_json).networks.values() -%}
-  {{ networks | sum(attribute='left', start=[]) | unique | difference(networks | sum(attribute='up', start=[]))
-  | difference(networks | sum(attribute='down', start=[]))
-  | difference(ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower')) }}
+_hostmonitor_compute_facts: >-
+  {{ hostmonitor_computes | intersect(ansible_play_hosts) | hostmonitor_host_values(['_hostmonitor_own_segment', '_hostmonitor_host']) }}
+# By inventory name: the host names in the installed fencing.yaml, and the names that renamed hosts still have in Consul.
+_hostmonitor_earlier_names: "{{ dict(_hostmonitor_installed_bmcs.stdout_lines | select('match', '[^{].* ') | map('split')) }}"
+_hostmonitor_old_names: "{{ ansible_play_hosts | hostmonitor_host_values(['_hostmonitor_agent_name', '_hostmonitor_host']) | hostmonitor_old_names }}"
+_hostmonitor_retired: >-
+  {{ _hostmonitor_status.stdout | hostmonitor_left_hosts
+  | hostmonitor_retired_hosts(ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | list, _hostmonitor_left_out,
+  _hostmonitor_earlier_names | combine(_hostmonitor_old_names)) if _hostmonitor_status.stdout | default('') else [] }}
 # Findings that are expected before the agents are installed, or that another task reports.
 _hostmonitor_bare_codes:
   [
@@ -240,12 +222,7 @@ _hostmonitor_compute_names: >-
   {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, '_hostmonitor_host') | join(' ') }}
 # Hosts whose agents were not installed, and why. A host that failed inside a block still counts as
 # part of the play.
-_hostmonitor_failed_installs: >-
-  {%- set comma = joiner('; ') -%}
-  {%- for host in _hostmonitor_expected if hostvars[host]._hostmonitor_installed.rc | default(1) != 0 -%}
-  {%- set result = hostvars[host]._hostmonitor_installed | default({}) -%}
-  {{ comma() }}{{ host }}: {{ result.stderr | default(result.msg) | default('the host is unreachable') }}
-  {%- endfor -%}
+_hostmonitor_failed_installs: "{{ _hostmonitor_expected | hostmonitor_host_values(['_hostmonitor_installed']) | hostmonitor_failed_installs }}"
 _hostmonitor_networks: "{{ _hostmonitor_interfaces | list | union(_hostmonitor_settings.networks | list) | sort | map('quote') | join(' ') }}"
 _hostmonitor_must_ask: >-
   {{ not ansible_check_mode and not hostmonitor_delete_kv | bool

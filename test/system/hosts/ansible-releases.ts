@@ -1,0 +1,20 @@
+/** The releases of ansible-core that the tests run, as the set-ups `ansible` and `ansible-range` install them. */
+
+import { execa } from 'execa';
+import { fromRoot } from '#cli/repository.ts';
+
+const folders = { usual: 'ansible', oldest: 'ansible-oldest', newest: 'ansible-newest' };
+export type AnsibleRelease = keyof typeof folders;
+
+export const ansibleBinDir = (release: AnsibleRelease = 'usual'): string =>
+	fromRoot(`.cache/${folders[release]}/bin`);
+
+export const installAnsibleReleases = () => execa(fromRoot('test/support/setup/ansible-range'));
+
+/** Variables as deployment tools have them: only their own plugins and roles can evaluate them. */
+export const unevaluableVariables = {
+	keepalived_scripts: "{{ haproxy_services | default([]) | tool_query('[*].name') }}",
+	keystone_url: "{{ 'keystone' | kolla_url('https', 5000) }}",
+	global_pins: "{{ lookup('tool_pins', 'all') }}",
+	nova_service_url: '{{ defined_by_a_role }}/v2.1',
+};
