@@ -1,6 +1,6 @@
 /**
  * `npm run picture`: makes the manual's screenshots anew, from simulated clouds. It also updates the
- * README's excerpt of the text report of `rehearse`.
+ * manual's excerpt of the text report of `rehearse`.
  */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -23,7 +23,7 @@ import {
 	statusAt,
 } from '#test/support/page/simulated-status.ts';
 
-const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
+const failuresInExcerpt = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const width = 1320;
 
 /** Saves the page down to the end of an element, whose height depends on its texts. */
@@ -35,18 +35,18 @@ async function saveDownTo(page: Page, last: Locator, name: string): Promise<void
 }
 
 async function pictureRehearsal(page: Page, dir: string): Promise<void> {
-	const [html, readme] = [join(dir, 'rehearse.html'), join(root, 'README.md')];
+	const [html, guide] = [join(dir, 'rehearse.html'), join(root, 'docs/rehearse.md')];
 	const argv = ['rehearse', ...writeInventedCloud(dir), '--html', html, '--json'];
 	const report: Report = JSON.parse(
 		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
 	);
 	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
 	await saveDownTo(page, page.getByRole('navigation'), 'rehearse.png');
-	const failures = report.failures.filter(({ id }) => failuresInReadme.includes(id));
+	const failures = report.failures.filter(({ id }) => failuresInExcerpt.includes(id));
 	const lines = plainText(resultTable({ set: [], failures }));
 	await writeFile(
-		readme,
-		(await readFile(readme, 'utf8')).replace(/^a host crashes {2}[^`]*/m, `${lines}\n`),
+		guide,
+		(await readFile(guide, 'utf8')).replace(/^a host crashes {2}[^`]*/m, `${lines}\n`),
 	);
 }
 

@@ -3,7 +3,7 @@
  * its evaluation for one host. The functions at the end interpret the wall times in that input,
  * which come from clocks that can differ or be set back.
  *
- * The invariants (I1, I2, …), which comments cite, are listed in `docs/development/code.md`.
+ * The invariants (I1, I2, …), which comments cite, are listed in `docs/development/invariants.md`.
  */
 
 import type { Annotations, Heartbeats } from './annotations.ts';

@@ -1,5 +1,5 @@
 /**
- * Checks the invariants (numbered in `docs/development/code.md`) at each commit and each POST of a
+ * Checks the invariants (numbered in `docs/development/invariants.md`) at each commit and each POST of a
  * simulation. It uses none of the product's decision code. Instead it observes every request,
  * tracks what each controller has published, and compares that with the ground truth about the
  * hosts.

@@ -9,17 +9,13 @@ import { readSources, readText } from '#test/support/repository.ts';
 import { bundleRunner } from '#test/support/simulator/bundle.ts';
 import { keptFiles, readStory } from './kept.ts';
 
-const invariants = readText('docs/development/code.md').match(/^\| I(4|6|1[0-3]) \|.*/gm) ?? [];
-const names = invariants.flatMap(
-	(row) =>
-		row
-			.split('|')
-			.at(-2)
-			?.match(/[a-z-]+/g) ?? [],
-);
+const invariants = readText('docs/development/invariants.md')
+	.split(/^## /m)
+	.filter((section) => /^I(4|6|1[0-3])\./.test(section));
+const names = invariants.flatMap((section) => section.split('Mutants:')[1]?.match(/[a-z-]+/g) ?? []);
 const sources = readSources();
 
-test('all six invariants are found in their table', () => assert.equal(invariants.length, 6));
+test('all six invariants are found on their page', () => assert.equal(invariants.length, 6));
 
 for (const mutant of readMutants().filter(({ name }) => names.includes(name))) {
 	test(`a story kills ${mutant.name}`, async (t) => {

@@ -196,8 +196,9 @@ test("the reviewer's path names every decision and action of the kernel, and no 
 test('each invariant names functions and mutants that exist', () => {
 	const code = [...sources.values()].join();
 	const mutants = readMutants().map(({ name }) => name);
-	const rows = [...guide.matchAll(/^\| I\d+ \|.*\| (`.*`) \| (`.*`) \|$/gm)];
-	assert.equal(rows.length, guide.match(/^\| I\d+ /gm)?.length);
+	const invariants = readText('docs/development/invariants.md');
+	const rows = [...invariants.matchAll(/^Kept by (`.*`)\. Mutants: (`.*`)\.$/gm)];
+	assert.equal(rows.length, invariants.match(/^## I\d+\. /gm)?.length);
 	const unknown = rows.flatMap(([, functions, names]) => [
 		...codeIn(functions).filter((name) => !new RegExp(`(function|const) ${name}\\b`).test(code)),
 		...codeIn(names).filter((name) => !mutants.includes(name)),

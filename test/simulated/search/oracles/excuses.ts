@@ -5,6 +5,7 @@
 
 const failures = 'docs/failure-handling.md';
 const oneHost = `${failures}#what-happens-if-one-host-fails`;
+const knownLimits = 'docs/reference/edge-cases.md#known-limits';
 const vmLimits = 'docs/vms.md#limits';
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
 const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
@@ -44,9 +45,9 @@ export const excuses = {
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,
-	'fails-again-after-another-host': `${failures}#known-limits`,
-	'port-stays-down': `${failures}#known-limits`,
-	'switch-fails-port-by-port': `${failures}#known-limits`,
+	'fails-again-after-another-host': knownLimits,
+	'port-stays-down': knownLimits,
+	'switch-fails-port-by-port': knownLimits,
 
 	// Proofs
 	'no-proof': notPoweredOff,
