@@ -9,6 +9,7 @@ import { helpOf } from '#cli/cli/help.ts';
 import { commands, generalHelp } from '#cli/main.ts';
 import { readRepositoryFile, root } from '#cli/repository.ts';
 import { findingCodes, findingLine, levelNames, textWithCode } from '#core/messages/findings.ts';
+import { sentences } from '#core/messages/parts.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { openFaults } from '#test/simulated/search/open-faults.ts';
 import { alertsTable } from './alerts.ts';
@@ -39,9 +40,12 @@ function findingsTable(samples: readonly Finding[]): string {
 		if (!sample) throw new Error(`${findingCode} has no sample in every-finding.ts`);
 		if (!heading) throw new Error(`${findingCode} has no heading in docs/runbook.md`);
 		const link = `[${code(findingCode)}](../runbook.md#${anchorOf(heading)})`;
-		return [`<a id="${findingCode}"></a>${link}`, levelNames[sample.level], plainText(sample.text)];
+		// All held hosts have the same summary. Only the outlook tells the holds apart.
+		const isHold = findingCode.startsWith('held-by-');
+		const summary = sentences(sample.summary, isHold && sample.outlook);
+		return [`<a id="${findingCode}"></a>${link}`, levelNames[sample.level], plainText(summary)];
 	});
-	return table(['Code', 'Level', 'Example'], rows);
+	return table(['Code', 'Level', 'Summary'], rows);
 }
 
 /** Compat 0.5.0: the runbook was `checks/README.md`, so each of its anchors leads on from there. */
