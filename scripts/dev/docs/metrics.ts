@@ -42,10 +42,9 @@ export const metricSources: Readonly<
 export function metricsTable(): string {
 	const rows = Object.entries(metricSources).map(([name, [check, ...labels]]) => [
 		code(`hostmonitor_${name}`),
-		name.endsWith('_total') ? 'counter' : 'gauge',
 		labels.map(code).join(', '),
 		check,
 		plainText(helpTexts[name as MetricName]),
 	]);
-	return table(['Metric', 'Type', 'Labels', 'Check', 'Meaning'], rows);
+	return table(['Metric', 'Labels', 'Check', 'Meaning'], rows);
 }
