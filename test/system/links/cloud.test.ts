@@ -136,20 +136,22 @@ after(async () => {
 });
 
 test('with a smaller MTU and with ICMP filtered, nothing is stored, and validate has only a note', async () => {
+	// On a busy machine, a round may end before it has read Consul.
 	const check = await eventually(
 		async () => {
 			const found = await readCheck('links');
-			return found?.Output ? found : null;
+			assert.match(found?.Output ?? '', /^6 links measured; 3 /);
+			return found;
 		},
 		{ everyMs: 1000 },
 	);
 	assert.equal(check.Status, 'passing');
-	assert.match(check.Output, /^6 links measured; 3 /);
 	assert.deepEqual(
 		await cloud.until('KV', ({ annotations }) => Object.keys(annotations.links)),
 		[],
 	);
-	const { notes } = JSON.parse(await hostmonitor('validate', '--online', '--json'));
+	const validate = () => hostmonitor('validate', '--online', '--json');
+	const { notes } = JSON.parse(await eventually(validate, { everyMs: 1000 }));
 	const texts = notes.flatMap(({ code, text }: Record<string, string>) =>
 		code === 'links-unmeasured' ? text : [],
 	);
