@@ -26,9 +26,9 @@ export interface Suspect {
 export type Result = Measurement & { readonly quirk?: Omit<LinkQuirk, 'at'> };
 
 async function confirmLoss(link: Link, fault: LinkFault, tools: LinkTools): Promise<Result> {
-	return isConfirmedByTcp(fault, await tools.timeHandshakes(link, handshakes))
-		? { kind: 'bad', fault }
-		: { kind: 'good', quirk: { is_limited: true } };
+	const isConfirmed = isConfirmedByTcp(fault, await tools.timeHandshakes(link, handshakes));
+	if (isConfirmed === null) return { kind: 'silent' };
+	return isConfirmed ? { kind: 'bad', fault } : { kind: 'good', quirk: { is_limited: true } };
 }
 
 /** No full-size ping was answered. `isFiltered`: neither was one of `minMtu`. */

@@ -116,7 +116,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fping'],
 		command: inNamespaces(nodeTest('test/system/links/*.test.ts')),
-		commandInCi: `QUICK=1 ${inNamespaces(nodeTest('test/system/links/*.test.ts'))}`,
+		// The cloud with real agents waits for minutes, so it is left to the nightly tier.
+		commandInCi: `QUICK=1 ${inNamespaces(nodeTest('test/system/links/check.test.ts test/system/links/measurement.test.ts'))}`,
 		covers: [
 			...clusters,
 			'test/system/links/',

@@ -12,6 +12,7 @@ import { fromRoot } from '#cli/repository.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { passingTexts } from '#core/report/checks/check-output.ts';
 import { hostNames, networks } from '#test/support/memory/world.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { childrenCpuSeconds } from '#test/support/processes.ts';
 import { slow } from '#test/support/suites/slow.ts';
 
@@ -56,6 +57,13 @@ function runCheck(settings: object, env: Record<string, string> = {}, hub = sock
 	return execa(process.execPath, [fromRoot('dist/checks/links.js'), '--config', file], options);
 }
 
+/** Repeats a run in which a request to the agent has timed out, as it may on a busy machine. */
+const runCheckWithAgent = (env: Record<string, string> = {}) =>
+	eventually(async () => {
+		const result = await runCheck({}, env);
+		return !result.stdout.includes('no complete response') && result;
+	});
+
 before(() => once(agent.listen(socket), 'listening'));
 after(() => {
 	agent.close();
@@ -69,13 +77,13 @@ describe('the check passes', { concurrency: true }, () => {
 	});
 
 	test('without fping', async () => {
-		const { exitCode, stdout } = await runCheck({}, { PATH: dir });
+		const { exitCode, stdout } = await runCheckWithAgent({ PATH: dir });
 		assert.equal(exitCode, 0);
 		assert.match(stdout, /fping is not installed/);
 	});
 
 	test('with 1,000 hosts at rest, and writes nothing', async () => {
-		const { exitCode, stdout } = await runCheck({});
+		const { exitCode, stdout } = await runCheckWithAgent();
 		assert.deepEqual([exitCode, stdout, writes], [0, '3000 links measured', []]);
 	});
 

@@ -9,10 +9,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
-import { measureLinks, type Result } from '#core/checks/measure-links.ts';
+import { measureLinks, type Result, type Suspect } from '#core/checks/measure-links.ts';
 import { openLinkTools, PingError } from '#core/io/links/link-tools.ts';
 import type { Link } from '#core/report/links/schedule.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { withParentDeathSignal } from '#test/support/processes.ts';
 
 interface Case {
@@ -125,11 +127,17 @@ before(async () => {
 		});
 		// A new link drops packets until its neighbours are known.
 		await tools.ping(links, { bytes: () => 84, count: 50 });
-		const suspects = [];
+		let suspects: Suspect[] = [];
 		for (const link of links)
 			suspects.push({ link, mtu: (await tools.readLocalMtu(link)) ?? 0, isBad: false });
-		for (const [{ host }, result] of await measureLinks(suspects, tools))
-			results.set(`${family} ${host}`, result);
+		// On a busy machine a measurement may show nothing, and the check then repeats it, too.
+		const measure = async () => {
+			const measured = await measureLinks(suspects, tools);
+			for (const [{ host }, result] of measured) results.set(`${family} ${host}`, result);
+			suspects = suspects.filter(({ link }) => isDeepStrictEqual(measured.get(link), { kind: 'silent' }));
+			return suspects.length === 0;
+		};
+		await eventually(measure, { what: 'a result for each link' });
 	}
 });
 after(() => {

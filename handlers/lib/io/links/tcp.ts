@@ -5,11 +5,9 @@
 
 import { connect, type Socket } from 'node:net';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import type { Pings } from '../../report/links/pings.ts';
+import { handshakeTimeoutMs, type Pings } from '../../report/links/pings.ts';
 import type { Link } from '../../report/links/schedule.ts';
 
-/** Linux repeats a lost SYN after a second, so a handshake within this time has lost no packet. */
-const handshakeTimeoutMs = 900;
 const handshakePeriodMs = 40;
 /** This allows for a lost packet, and for a busy agent. */
 const responseTimeoutMs = 3000;

@@ -42,9 +42,17 @@ export function suspectedFault(
 	return { kind: 'loss', ...measured, loss_percent, is_useless };
 }
 
+/** Linux repeats a lost SYN after a second, so a handshake within this time has lost no packet. */
+export const handshakeTimeoutMs = 900;
+
 /**
  * Whether TCP handshakes confirm a loss of pings. A link loses both alike, and a rate limit for ICMP
- * loses no handshake. A third allows for chance.
+ * loses no handshake. A third allows for chance. A busy controller sees handshakes too late to tell
+ * whether they were repeated: if those would decide, the result is null.
  */
-export const isConfirmedByTcp = ({ loss_percent }: LinkFault, handshakes: Pings): boolean =>
-	3 * lossPercent(handshakes) >= loss_percent;
+export function isConfirmedByTcp({ loss_percent }: LinkFault, handshakes: Pings): boolean | null {
+	const confirms = (times: Pings) => 3 * lossPercent(times) >= loss_percent;
+	if (confirms(handshakes)) return true;
+	const timely = handshakes.map((ms) => (ms !== null && ms <= handshakeTimeoutMs ? ms : null));
+	return confirms(timely) ? null : false;
+}
