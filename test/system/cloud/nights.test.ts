@@ -105,6 +105,9 @@ const readFiringAlerts = async () =>
  * has failed.
  */
 const expectedPanels: Readonly<Record<string, readonly string[]>> = {
+	// This cloud does not measure its links.
+	'Packet loss: each network, and degraded links': [],
+	'Round trip to the hosts': [],
 	'Protected hosts': ['2'],
 	'Unprotected hosts': ['1'],
 	'Working controllers': ['3'],
