@@ -12,7 +12,9 @@ import { keptFiles, readStory } from './kept.ts';
 const invariants = readText('docs/development/invariants.md')
 	.split(/^## /m)
 	.filter((section) => /^I(4|6|1[0-3])\./.test(section));
-const names = invariants.flatMap((section) => section.split('Mutants:')[1]?.match(/[a-z-]+/g) ?? []);
+const names = invariants.flatMap(
+	(section) => section.split('Mutants:')[1]?.match(/[a-z-]+/g) ?? [],
+);
 const sources = readSources();
 
 test('all six invariants are found on their page', () => assert.equal(invariants.length, 6));

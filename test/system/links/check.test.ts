@@ -11,8 +11,8 @@ import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { passingTexts } from '#core/report/checks/check-output.ts';
-import { hostNames, networks } from '#test/support/memory/world.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { hostNames, networks } from '#test/support/memory/world.ts';
 import { childrenCpuSeconds } from '#test/support/processes.ts';
 import { slow } from '#test/support/suites/slow.ts';
 

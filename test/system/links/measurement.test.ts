@@ -134,7 +134,9 @@ before(async () => {
 		const measure = async () => {
 			const measured = await measureLinks(suspects, tools);
 			for (const [{ host }, result] of measured) results.set(`${family} ${host}`, result);
-			suspects = suspects.filter(({ link }) => isDeepStrictEqual(measured.get(link), { kind: 'silent' }));
+			suspects = suspects.filter(({ link }) =>
+				isDeepStrictEqual(measured.get(link), { kind: 'silent' }),
+			);
 			return suspects.length === 0;
 		};
 		await eventually(measure, { what: 'a result for each link' });

@@ -4,7 +4,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isConfirmedByTcp } from '#core/report/links/pings.ts';
 
-const fault = { kind: 'loss', loss_percent: 50, mtu: 9000, round_trip_ms: 1, is_useless: true } as const;
+const fault = {
+	kind: 'loss',
+	loss_percent: 50,
+	mtu: 9000,
+	round_trip_ms: 1,
+	is_useless: true,
+} as const;
 
 for (const [what, handshakes, expected] of [
 	['half are lost', [1, null, 1, null], true],
