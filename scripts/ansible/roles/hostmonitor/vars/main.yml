@@ -15,7 +15,11 @@ _hostmonitor_deployment_dirs: >-
 _hostmonitor_deployment_files: "{{ _hostmonitor_deployment_dirs | hostmonitor_variable_files }}"
 # The deployment's variables from which the role derives settings. It ignores those that cannot be evaluated, and warns.
 _hostmonitor_scheduler_variables:
-  [nova_nova_conf_overrides, nova_scheduler_default_filters, nova_scheduler_extra_filters, nova_max_instances_per_host, provider_networks]
+  - nova_nova_conf_overrides
+  - nova_scheduler_default_filters
+  - nova_scheduler_extra_filters
+  - nova_max_instances_per_host
+  - provider_networks
 _hostmonitor_disk_variables:
   - nova_backend_ceph
   - nova_libvirt_images_rbd_pool
