@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/errors.ts';
+import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
 import { unmonitoredFindings, wrongNameFindings } from '#core/report/findings/coverage.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
@@ -110,7 +111,8 @@ async function watch<Reading>(
 	show: (reading: Reading) => void | Promise<void>,
 ): Promise<Result> {
 	while (!call.signal.aborted && process.stdout.writable) {
-		const signal = AbortSignal.any([call.signal, AbortSignal.timeout(refreshSeconds * 3000)]);
+		const limit = AbortSignal.timeout(refreshSeconds * 3000);
+		const signal = allowManyListeners(AbortSignal.any([call.signal, limit]));
 		const reading = await read({ ...call, signal });
 		if (call.signal.aborted) break;
 		await show(reading);
