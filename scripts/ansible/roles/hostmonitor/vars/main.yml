@@ -206,7 +206,7 @@ _hostmonitor_bare_codes:
     block-unsafe,
   ]
 # A removed host stays in its segment until an operator deletes it there. Nova may also have hosts
-# that are not in the play, and a bad link is none of its doing.
+# that are not in the play, and the play cannot cause a degraded link.
 _hostmonitor_leftover_codes:
   [
     segment-host-unknown,
