@@ -24,7 +24,7 @@ export const onlyIf = (lead: string, fix: string) => ({ fix, details: `${lead}, 
 
 /** Joins the texts that are not empty, with a full stop between any two. */
 export function sentences(...texts: readonly (string | false | null | undefined)[]): string {
-	const given = texts.flatMap((text) => text || []);
+	const given = texts.filter((text): text is string => !!text);
 	return given
 		.map((text, i) => (given[i + 1] && !/[.…]$/.test(text) ? `${text}.` : text))
 		.join(' ');

@@ -23,11 +23,15 @@ export const escapeBidiControls = (text: string): string =>
 		(char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
 	);
 
+/** In a large outage thousands of messages are built, and nearly all are plain ASCII. */
+const isPlainLine = (text: string): boolean => !/[^ -~]| {2}/.test(text);
+
 /** Collapses text into one line without control characters, and truncates it to `maxLength`. */
 export function shorten(text: string, maxLength: number): string {
-	const line = escapeBidiControls(text)
-		.replace(/[\p{Cc}\s]+/gu, ' ')
-		.trim();
+	const collapsed = isPlainLine(text)
+		? text
+		: escapeBidiControls(text).replace(/[\p{Cc}\s]+/gu, ' ');
+	const line = collapsed.trim();
 	if (line.length <= maxLength) return line;
 	// Half of a surrogate pair cannot be encoded as UTF-8.
 	return `${line.slice(0, maxLength - 1).replace(/\p{Surrogate}$/u, '')}…`;
