@@ -3,10 +3,11 @@
  * are ignored.
  */
 
-import { statSync, writeFileSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNullOnError } from '../failures.ts';
 import type { SlownessRecord } from '../http/retry.ts';
+import { replaceFile } from '../local-files.ts';
 
 /** The check `masakari` waits for slow answers, and renews the record every minute. */
 const lifetimeMs = 120_000;
@@ -16,6 +17,6 @@ export function openSlownessRecord(directory: string, api: 'nova' | 'masakari'):
 	const recordedAt = () => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
 	return {
 		isSlow: () => Math.abs(Date.now() - (orNullOnError(recordedAt) ?? 0)) < lifetimeMs,
-		recordSlowAnswer: () => void orNullOnError(() => writeFileSync(path, '', { mode: 0o600 })),
+		recordSlowAnswer: () => void orNullOnError(() => replaceFile(path, '')),
 	};
 }
