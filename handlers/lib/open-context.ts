@@ -22,6 +22,7 @@ import { startFencingProcess } from './io/fence/fencing-process.ts';
 import { readForecastOfDownHosts } from './io/forecast-file.ts';
 import { startKdumpListener } from './io/kdump.ts';
 import { configPath, loadConfig } from './io/load-config.ts';
+import { openHostListFile } from './io/openstack/host-list-file.ts';
 import { openConfiguredAuthorize } from './io/openstack/keystone-client.ts';
 import { openMasakari } from './io/openstack/masakari-client.ts';
 import { openNova } from './io/openstack/nova-client.ts';
@@ -131,6 +132,7 @@ export async function openContext(
 			postTimeoutMs: masakariPostTimeoutMs,
 			listsTimeoutMs: masakariListsTimeoutMs,
 			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
+			lastList: openHostListFile(config.cacheDir),
 			authorize,
 		}),
 		readNetworks: async (stored, { only = settings.networks, before = {} } = {}) => {

@@ -800,6 +800,18 @@
   replace: "[...recent.items].sort((a,"
   test: "an unprocessed notification is included however old it is, and none is listed twice (I2)"
 
+- name: another-hosts-row
+  breaks: "A host that has left its segment is decided on by the last list."
+  find: "if (answers.some(({ current }) => current === null)) return null;"
+  replace: ""
+  test: "all hosts are listed if the host has left its segment"
+
+- name: further-host-not-asked-about
+  breaks: "A host that has just failed is decided on by Masakari's last list."
+  find: "isMasakariAsked && lacksCurrentHost(firstAnswer, observed)"
+  replace: "false"
+  test: "Masakari is asked about the failed hosts, and again if the networks show a further one"
+
 # Reading a network
 
 - name: any-peer-is-a-server

@@ -61,6 +61,21 @@ test('Masakari is read once a host has failed, but not again by the revalidation
 	assert.deepEqual(before, [world.reads], 'a network that could not be read is given less time');
 	assert.equal(sandbox.effects.filter((effect) => effect === 'readFacts').length, 1);
 });
+test('Masakari is asked about the failed hosts, and again if the networks show a further one', async () => {
+	const sandbox = createSandbox(dead);
+	await runOneCycle(sandbox);
+	const { masakari } = sandbox.open();
+	const questions: string[][] = [];
+	const readFacts: typeof masakari.readFacts = async (now, only = new Set()) => {
+		questions.push([...only].sort());
+		return { ...(await masakari.readFacts(now)), currentOnlyFor: only };
+	};
+	await observeOnce(sandbox, { masakari: { ...masakari, readFacts } });
+	assert.deepEqual(questions.splice(0), [['n1']]);
+	sandbox.hosts = { ...dead, n2: 'down/down/down' };
+	await observeOnce(sandbox, { masakari: { ...masakari, readFacts } });
+	assert.deepEqual(questions, [['n1'], ['n1', 'n2']]);
+});
 for (const { name, until, isRead } of [
 	{ name: 'in force', until: 600, isRead: true },
 	{ name: 'expired but not deleted', until: -60, isRead: false },

@@ -133,6 +133,8 @@ export type MasakariFacts =
 			readonly offsetMs: number | null;
 			/** The hosts of all segments, by lower-cased name. */
 			readonly hosts: ReadonlyMap<string, SegmentHost>;
+			/** If set, the entries of all other hosts are from an earlier list. By Consul's names. */
+			readonly currentOnlyFor?: ReadonlySet<string>;
 			/**
 			 * The COMPUTE_HOST notifications of the last hour, and all that the engine has yet to
 			 * process. Newest first.

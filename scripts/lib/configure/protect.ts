@@ -13,7 +13,7 @@ import { requestWithRetries } from '#core/io/http/retry.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
-import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-lists.ts';
+import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-requests.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import { parseServices } from '#core/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';

@@ -155,6 +155,21 @@ export function registerRequestTests(contract: Contract): void {
 		assert.deepEqual(await listUuids('&status=new'), []);
 	});
 
+	test("a page of one host, after a host's id, has the next host of the whole list", async () => {
+		for (const { uuid } of JSON.parse((await request('/segments')).text).segments) {
+			const list = async (query: string): Promise<Payload[]> =>
+				JSON.parse((await request(`/segments/${uuid}/hosts?${query}`)).text).hosts;
+			const all = await list('limit=1000');
+			for (const [i, host] of all.slice(0, 5).entries()) {
+				const page = await list(i === 0 ? 'limit=1' : `limit=1&marker=${all[i - 1]?.['id']}`);
+				assert.deepEqual(
+					page.map((row) => row['uuid']),
+					[host['uuid']],
+				);
+			}
+		}
+	});
+
 	test('the 404 of an unknown notification differs from that of an unknown URL; both are JSON', async () => {
 		const uuid = '11111111-1111-1111-1111-111111111111';
 		assertErrorResponse(await request(`/notifications/${uuid}`), 404, 'itemNotFound');

@@ -54,8 +54,15 @@ test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', as
 
 let secondsInHealthyCloud = 0;
 
-test('a crash in that cloud is reported', async () => {
+test('a crash in that cloud is reported, and Masakari is asked only about that host', async () => {
+	await runUntil(() => cloud.run('checks/masakari'), new RegExp(`^${hostCount} hosts`));
+	const { calls } = cloud.openStack.masakari;
+	const callsBefore = calls.length;
 	secondsInHealthyCloud = await timeRecovery(cloud.names.at(-1) ?? '');
+	const limits = calls
+		.slice(callsBefore)
+		.flatMap(({ target }) => /hosts\?limit=(\d+)/.exec(target)?.[1] ?? []);
+	assert.deepEqual(new Set(limits), new Set(['1']));
 	await cloud.backdateFailures();
 });
 

@@ -40,7 +40,11 @@ export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
  * snapshot lists as anything but up. Also returns those that only one of catalog and gossip reports
  * failed, unless gossip has them alive.
  */
-function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<string> {
+export function hostsToEvaluate({
+	reads,
+	snapshots,
+	stored,
+}: Pick<World, 'reads' | 'snapshots' | 'stored'>): ReadonlySet<string> {
 	const hosts = new Set([...Object.keys(stored.recover), ...Object.keys(stored.incidents)]);
 	for (const { down, left, vanished, unknown } of Object.values(snapshots)) {
 		for (const listed of [down, left, vanished, unknown]) {

@@ -24,7 +24,7 @@ import type { Parse } from '../../schema/parse.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import { describeResponse, type RequestOptions } from './api-request.ts';
 import type { KeystoneSession } from './keystone-client.ts';
-import { readAllPages } from './masakari-lists.ts';
+import { readAllPages } from './masakari-requests.ts';
 
 /**
  * Roles that may list all projects. The manual has operators add the second one to Nova's

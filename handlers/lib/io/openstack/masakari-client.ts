@@ -30,8 +30,7 @@ import {
 	openConnection,
 	request,
 } from '../http/http.ts';
-import type { SlownessRecord } from '../http/retry.ts';
-import { requestWithRetries } from '../http/retry.ts';
+import { requestWithRetries, type SlownessRecord } from '../http/retry.ts';
 import {
 	type Authorization,
 	type Authorize,
@@ -39,13 +38,9 @@ import {
 	jsonBody,
 	sendWithTokenRetry,
 } from './api-request.ts';
-import {
-	apiVersionHeader,
-	expectJson,
-	openGet,
-	readAllPages,
-	readMasakariFacts,
-} from './masakari-lists.ts';
+import type { HostListFile } from './host-list-file.ts';
+import { readMasakariFacts } from './masakari-lists.ts';
+import { apiVersionHeader, expectJson, openGet, readAllPages } from './masakari-requests.ts';
 
 /** A connection to Masakari that is ready for one POST, or the error from connecting. */
 export type ConnectResult =
@@ -64,9 +59,10 @@ export type ConnectResult =
 export interface Masakari {
 	/**
 	 * Reads the segments, their hosts, Masakari's clock, and the COMPUTE_HOST notifications that are
-	 * recent (`notificationLookbackMs`) or still `new`.
+	 * recent (`notificationLookbackMs`) or still `new`. With `only`, the entries of other hosts may be
+	 * a few minutes old.
 	 */
-	readFacts(now: () => number): Promise<MasakariFacts>;
+	readFacts(now: () => number, only?: ReadonlySet<string>): Promise<MasakariFacts>;
 	/**
 	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
 	 * newest first.
@@ -116,6 +112,7 @@ interface MasakariOptions {
 	readonly listsTimeoutMs?: number | undefined;
 	readonly connectTimeoutMs?: number;
 	readonly slowness?: SlownessRecord;
+	readonly lastList?: HostListFile;
 }
 
 /** Returns a Masakari client. Every request uses its own connection. */
@@ -129,7 +126,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now, onRepeat, slowness };
 	const get = openGet(authorize, requestOptions);
 	return {
-		readFacts: async (now) => {
+		readFacts: async (now, only) => {
 			const cancelRest = new AbortController();
 			const combinedSignal = allowManyListeners(AbortSignal.any([signal, cancelRest.signal]));
 			const { listsTimeoutMs } = options;
@@ -137,7 +134,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			const facts = await readMasakariFacts(
 				authorize,
 				{ ...requestOptions, signal: combinedSignal, now },
-				options.notificationLookbackMs,
+				{ lookbackMs: options.notificationLookbackMs, lastList: options.lastList, only },
 			);
 			const isLate = !facts.ok && cancelRest.signal.aborted;
 			clearTimeout(timer);

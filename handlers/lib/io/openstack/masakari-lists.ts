@@ -1,90 +1,16 @@
-/** Reads Masakari's paginated lists, and estimates its clock from the responses. */
+/** Reads what decisions need from Masakari, and estimates its clock from the responses. */
 
 import { generatedTimeAt } from '../../decide/recovery/notification.ts';
-import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
-import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
-import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
+import { CredentialsError, messageOf } from '../../errors.ts';
+import type { MasakariFacts } from '../../model/openstack.ts';
 import {
-	type Page,
-	parseHosts,
 	parseReadableNotifications,
 	parseSegments,
-	type Segment,
 } from '../../schema/answers/masakari-answers.ts';
-import type { Parse } from '../../schema/parse.ts';
 import type { HttpResponse } from '../http/http.ts';
-import { requestWithRetries } from '../http/retry.ts';
-import {
-	type Authorize,
-	describeResponse,
-	type RequestOptions,
-	sendWithTokenRetry,
-} from './api-request.ts';
-
-/** GETs a path below the endpoint, and returns the response with any status. */
-type Get = (path: string) => Promise<HttpResponse>;
-
-/**
- * The version is pinned: from 1.1 on, Masakari's API queries its engine about a notification, and
- * without an engine it responds with 500 after 60 s.
- */
-export const apiVersionHeader = { 'OpenStack-API-Version': 'instance-ha 1.0' };
-
-export function openGet(authorize: Authorize, options: RequestOptions): Get {
-	return (path) =>
-		sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
-			requestWithRetries({
-				url: `${endpoint}${path}`,
-				method: 'GET',
-				headers: { Accept: 'application/json', ...apiVersionHeader, ...headers },
-				tls,
-				...options,
-			}),
-		);
-}
-
-/**
- * Returns the JSON body of a 200 response. Any other status throws an error that quotes Masakari's
- * message.
- */
-export function expectJson(response: HttpResponse, path: string): unknown {
-	if (response.status === 200) return response.json();
-	throw new MasakariError(`GET ${path}: ${describeResponse(response)}`);
-}
-
-/** The requested page size. It equals Masakari's default `osapi_max_limit`. */
-const pageSize = 1000;
-/**
- * A page with fewer rows than this is the last one. A page of fewer than 1,000 rows need not be,
- * because Masakari truncates pages to its `osapi_max_limit`. That option is assumed to be at least
- * this large.
- */
-const minFullPageRows = 20;
-const maxPages = 50;
-
-/** Reads all pages of a list. Returns the rows, and the responses that contained them. */
-export async function readAllPages<T>(
-	get: Get,
-	path: string,
-	query: Readonly<Record<string, string>>,
-	parse: Parse<Page<T>>,
-): Promise<{ readonly items: T[]; readonly responses: HttpResponse[] }> {
-	const items: T[] = [];
-	const responses: HttpResponse[] = [];
-	let marker: number | null = null;
-	for (let page = 0; page < maxPages; page++) {
-		const pageQuery: Record<string, string> = { ...query, limit: String(pageSize) };
-		if (marker !== null) pageQuery['marker'] = String(marker);
-		// URLSearchParams encodes `+` as %2B. Masakari would read a literal one as a space.
-		const response = await get(`${path}?${new URLSearchParams(pageQuery)}`);
-		const found: Page<T> = parse(expectJson(response, path), `GET ${path}`);
-		responses.push(response);
-		items.push(...found.items);
-		marker = found.marker;
-		if (found.items.length < minFullPageRows) return { items, responses };
-	}
-	throw new MasakariError(`GET ${path}: the list has more than ${maxPages} pages`);
-}
+import type { Authorize, RequestOptions } from './api-request.ts';
+import { type HostQuery, readHosts } from './masakari-hosts.ts';
+import { openGet, readAllPages } from './masakari-requests.ts';
 
 const hourMs = 3_600_000;
 
@@ -94,7 +20,10 @@ const hourMs = 3_600_000;
 export async function readMasakariFacts(
 	authorize: Authorize,
 	options: RequestOptions,
-	lookbackMs = hourMs,
+	{
+		lookbackMs = hourMs,
+		...hostQuery
+	}: HostQuery & { readonly lookbackMs?: number | undefined } = {},
 ): Promise<MasakariFacts> {
 	const { now } = options;
 	const get = openGet(authorize, options);
@@ -115,7 +44,7 @@ export async function readMasakariFacts(
 			list({ 'generated-since': generatedTimeAt(now() - lookbackMs) }),
 			list({ status: 'new' }),
 		]);
-		const { hosts, responses } = await readHosts(get, segments.items);
+		const { responses, ...hosts } = await readHosts(get, segments.items, hostQuery);
 		const known = new Set(recent.items.map(({ uuid }) => uuid));
 		const older = unprocessed.items.filter(({ uuid }) => !known.has(uuid));
 		// Newest first. All times have the same format, so they sort as text.
@@ -125,30 +54,11 @@ export async function readMasakariFacts(
 		const listResponses = [segments, recent, unprocessed].flatMap((result) => result.responses);
 		const offsetMs =
 			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).clockOffsetMs ?? null;
-		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, hosts, rows };
+		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, ...hosts, rows };
 	} catch (error) {
 		const failure = { ok: false, error: messageOf(error) } as const;
 		return error instanceof CredentialsError ? { ...failure, rejected: error.method } : failure;
 	}
-}
-
-/** Reads the hosts of all segments, keyed by lower-case name. */
-async function readHosts(get: Get, segments: readonly Segment[]) {
-	const hosts = new Map<string, SegmentHost>();
-	const responses: HttpResponse[] = [];
-	const lists = await mapWithLimit(segments, maxParallelRequests, async (listed) => {
-		const { uuid, name, enabled, recoveryMethod } = listed;
-		const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
-		const hasSpare = found.items.some((host) => host.reserved && !host.on_maintenance);
-		const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
-		const segment = { segment: name, segment_enabled: enabled };
-		return { segment: { ...segment, ...(lacksSpare && { lacksSpare }) }, ...found };
-	});
-	for (const { segment, items, responses: segmentResponses } of lists) {
-		responses.push(...segmentResponses);
-		for (const host of items) hosts.set(host.name.toLowerCase(), { ...host, ...segment });
-	}
-	return { hosts, responses };
 }
 
 /**

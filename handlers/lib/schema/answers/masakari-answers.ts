@@ -26,7 +26,9 @@ export interface Segment {
 	readonly recoveryMethod?: string;
 }
 
-interface ListedHost {
+export interface ListedHost {
+	/** The marker of the page that follows this row. */
+	readonly id: number;
 	readonly uuid: string;
 	readonly name: string;
 	readonly on_maintenance: boolean;
@@ -114,8 +116,14 @@ export const parseSegments: Parse<Page<Segment>> = (value, key) =>
 
 /** A page of `GET /v1/segments/{uuid}/hosts`. */
 export const parseHosts: Parse<Page<ListedHost>> = (value, key) =>
-	pageOf(parseHostList(value, key).hosts, ({ uuid, name, on_maintenance, reserved }) => {
-		return { uuid, name, on_maintenance: !!on_maintenance, ...(reserved === true && { reserved }) };
+	pageOf(parseHostList(value, key).hosts, ({ id, uuid, name, on_maintenance, reserved }) => {
+		return {
+			id,
+			uuid,
+			name,
+			on_maintenance: !!on_maintenance,
+			...(reserved === true && { reserved }),
+		};
 	});
 
 function pageOf<R extends { readonly id: number }, T>(

@@ -14,7 +14,7 @@ import {
 	loadMasakariIdentity,
 	openAuthorize,
 } from '#core/io/openstack/keystone-client.ts';
-import { openGet } from '#core/io/openstack/masakari-lists.ts';
+import { openGet } from '#core/io/openstack/masakari-requests.ts';
 import { noTokenFile, openTokenFile, type TokenFile } from '#core/io/openstack/token-file.ts';
 import {
 	type CatalogService,

@@ -1,0 +1,133 @@
+/**
+ * Reads the hosts of Masakari's segments. A large cloud's list takes Masakari seconds, so a cycle asks
+ * only about the hosts that it decides on, and takes the other names from the last complete list.
+ *
+ * Masakari cannot filter hosts by name, and the access rules of hostmonitor's credential do not allow
+ * `GET /segments/…/hosts/UUID`. A host is therefore requested as a page of one row, which begins after
+ * the row that preceded it in the last list. Any unexpected answer leads to a complete list.
+ */
+
+import { shortName } from '../../decide/network/host-match.ts';
+import { hostIdOf } from '../../model/names.ts';
+import type { SegmentHost } from '../../model/openstack.ts';
+import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
+import {
+	type ListedHost,
+	parseHosts,
+	type Segment,
+} from '../../schema/answers/masakari-answers.ts';
+import type { HttpResponse } from '../http/http.ts';
+import type { HostListFile, HostLists } from './host-list-file.ts';
+import { expectJson, type Get, readAllPages } from './masakari-requests.ts';
+
+export interface HostQuery {
+	/** The hosts whose entries must be current, by Consul's names. By default all must be. */
+	readonly only?: ReadonlySet<string> | undefined;
+	readonly lastList?: HostListFile | undefined;
+}
+
+interface ReadLists {
+	readonly lists: HostLists;
+	readonly responses: readonly HttpResponse[];
+}
+
+/** Hosts are requested singly while at most one in this many is needed. */
+const listedHostsPerRequest = 100;
+
+const countHosts = (lists: HostLists): number =>
+	[...lists.values()].reduce((count, hosts) => count + hosts.length, 0);
+
+async function listAllHosts(get: Get, segments: readonly Segment[]): Promise<ReadLists> {
+	const found = await mapWithLimit(segments, maxParallelRequests, async ({ uuid }) => {
+		return { uuid, ...(await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts)) };
+	});
+	return {
+		lists: new Map(found.map(({ uuid, items }) => [uuid, items])),
+		responses: found.flatMap(({ responses }) => responses),
+	};
+}
+
+/** A row of the last list, and the marker of the page that begins with it. */
+interface RowPosition {
+	readonly segment: string;
+	readonly host: ListedHost;
+	readonly marker: number | undefined;
+}
+
+/**
+ * Returns all rows that may be one of these hosts, whatever their domains. Returns null if a host has
+ * none, because it may have been added since.
+ */
+function findRows(hosts: ReadonlySet<string>, lists: HostLists): RowPosition[] | null {
+	const wanted = new Set([...hosts].map(shortName));
+	const shortNameOf = ({ name }: ListedHost) => shortName(hostIdOf(name));
+	const rows = [...lists].flatMap(([segment, listed]) =>
+		listed.flatMap((host, i) =>
+			wanted.has(shortNameOf(host)) ? { segment, host, marker: listed[i - 1]?.id } : [],
+		),
+	);
+	return new Set(rows.map(({ host }) => shortNameOf(host))).size === wanted.size ? rows : null;
+}
+
+/** `current` is null if Masakari has another host at that position, or none. */
+async function readRow(get: Get, { segment, host, marker }: RowPosition) {
+	const path = `/segments/${segment}/hosts`;
+	const response = await get(`${path}?limit=1${marker === undefined ? '' : `&marker=${marker}`}`);
+	// Masakari answers so if the marker's host was deleted.
+	if (response.status === 400) return { response, current: null };
+	const [found] = parseHosts(expectJson(response, path), `GET ${path}`).items;
+	return {
+		response,
+		current: found?.uuid === host.uuid && found.name === host.name ? found : null,
+	};
+}
+
+/** Returns the last lists with current rows for these hosts. Null if all hosts must be listed. */
+async function refreshRows(
+	get: Get,
+	segments: readonly Segment[],
+	hosts: ReadonlySet<string>,
+	last: HostLists,
+): Promise<ReadLists | null> {
+	if (segments.length !== last.size || !segments.every(({ uuid }) => last.has(uuid))) return null;
+	const rows = findRows(hosts, last);
+	if (rows === null || rows.length * listedHostsPerRequest > countHosts(last)) return null;
+	const answers = await mapWithLimit(rows, maxParallelRequests, (row) => readRow(get, row));
+	if (answers.some(({ current }) => current === null)) return null;
+	const byUuid = new Map(answers.map(({ current }) => [current?.uuid, current]));
+	const refreshed = (host: ListedHost) => byUuid.get(host.uuid) ?? host;
+	return {
+		lists: new Map([...last].map(([segment, listed]) => [segment, listed.map(refreshed)])),
+		responses: answers.map(({ response }) => response),
+	};
+}
+
+function hostsByName(segments: readonly Segment[], lists: HostLists) {
+	const hosts = new Map<string, SegmentHost>();
+	for (const { uuid, name, enabled, recoveryMethod } of segments) {
+		const listed = lists.get(uuid) ?? [];
+		const hasSpare = listed.some((host) => host.reserved && !host.on_maintenance);
+		const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
+		const segment = { segment: name, segment_enabled: enabled, ...(lacksSpare && { lacksSpare }) };
+		for (const { id: _, ...host } of listed)
+			hosts.set(hostIdOf(host.name), { ...host, ...segment });
+	}
+	return hosts;
+}
+
+/** Returns the hosts of all segments by lower-case name, and the responses that they took. */
+export async function readHosts(
+	get: Get,
+	segments: readonly Segment[],
+	{ only, lastList }: HostQuery,
+) {
+	const last = only && lastList?.read();
+	const refreshed = only && last && (await refreshRows(get, segments, only, last));
+	if (only && refreshed) {
+		const { lists, responses } = refreshed;
+		return { hosts: hostsByName(segments, lists), currentOnlyFor: only, responses };
+	}
+	const { lists, responses } = await listAllHosts(get, segments);
+	if (countHosts(lists) >= listedHostsPerRequest) lastList?.write(lists);
+	return { hosts: hostsByName(segments, lists), responses };
+}
