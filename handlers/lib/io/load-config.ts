@@ -7,11 +7,9 @@ import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
 import { maxConfigEntries } from '../limits.ts';
 import { defaultMatrix } from '../model/matrix.ts';
-import type { CephAccess } from '../schema/ceph.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
 import { configYamlOptions } from '../schema/files/config-file.ts';
 import {
-	type FenceAgents,
 	fencingYamlOptions,
 	parseCephAccess,
 	parseFencingFile,
@@ -73,7 +71,7 @@ export async function loadConfig(
 }
 
 /** Throws a ConfigError if the file's mode gives access to anyone but its owner. */
-function readFencingFile(file: string): OperatorFile {
+function readFencingText(file: string): string {
 	const { text, stat } = readOperatorFile(file);
 	const permissions = stat.mode & 0o777;
 	if ((permissions & 0o077) !== 0) {
@@ -82,12 +80,35 @@ function readFencingFile(file: string): OperatorFile {
 			`${file}: has mode ${octal}, expected 0600, because it contains passwords`,
 		);
 	}
-	return parseYaml(file, text, fencingYamlOptions);
+	return text;
+}
+
+/**
+ * Returns a loader that reads the fencing file on each call, but parses it only if it has changed.
+ * With thousands of hosts that takes seconds, and a process may need the file for each failed host.
+ */
+function fencingLoader<T>(parse: (source: OperatorFile) => T): (file: string) => T {
+	let last: { readonly file: string; readonly text: string; readonly result: () => T } | undefined;
+	function resultOf(file: string, text: string): () => T {
+		try {
+			const value = parse(parseYaml(file, text, fencingYamlOptions));
+			return () => value;
+		} catch (error) {
+			return () => {
+				throw error;
+			};
+		}
+	}
+	return (file) => {
+		const text = readFencingText(file);
+		if (last?.file !== file || last.text !== text)
+			last = { file, text, result: resultOf(file, text) };
+		return last.result();
+	};
 }
 
 /** Loads the fence agents, or throws a ConfigError. */
-export const loadFencing = (file: string): FenceAgents => parseFencingFile(readFencingFile(file));
+export const loadFencing = fencingLoader(parseFencingFile);
 
 /** Loads the section `block` of the fencing file, if it has one, or throws a ConfigError. */
-export const loadCephAccess = (file: string): CephAccess | undefined =>
-	parseCephAccess(readFencingFile(file));
+export const loadCephAccess = fencingLoader(parseCephAccess);
