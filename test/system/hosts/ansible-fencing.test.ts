@@ -238,8 +238,8 @@ describe('fencing with the playbook', slow, () => {
 	});
 
 	test("with the variables of kolla-ansible's page, the cloud is ready to act", async () => {
-		const engine = '/etc/kolla/masakari-engine';
-		await hosts.sh('h1', `mkdir -p ${engine}; echo '[DEFAULT]' >${engine}/masakari.conf`);
+		for (const file of ['masakari-engine/masakari.conf', 'nova-api/nova.conf'])
+			await hosts.sh('h1', `echo '[DEFAULT]' | install -D -m 644 /dev/stdin /etc/kolla/${file}`);
 		// These hosts have one interface, and no Keystone.
 		const ownVariables = {
 			hostmonitor_deployment_dir: workDir,
@@ -251,7 +251,10 @@ describe('fencing with the playbook', slow, () => {
 			hostmonitor_admin: '',
 		};
 		const { output } = await runPlaybook(0, '-e', JSON.stringify(ownVariables));
-		assert.match(output, /ok bmcs 2 of 2 .* ok wait 3m.* - 'ready to act\. Next: .* set mode: act/);
+		assert.match(
+			output.slice(output.lastIndexOf('- checklist')),
+			/ok bmcs 2 of 2 .* ok wait 3m.* - 'ready to act\. Next: .* set mode: act/,
+		);
 		// node_exporter runs as another user.
 		const readMetrics = 'runuser -u nobody -- cat /var/lib/hostmonitor-metrics/*.prom';
 		await eventually(() => hosts.sh('h1', readMetrics), { everyMs: 1000, what: 'the metrics' });
