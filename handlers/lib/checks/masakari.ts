@@ -171,9 +171,14 @@ export async function checkMasakari(
 		...forcedDownFindings(hosts, observed, named),
 		...(await checkServiceNames(world, observed.services, context)),
 	];
+	// With Nova's services, a host that it leaves out counts as unprotected.
+	const informed = () =>
+		observed.services?.ok
+			? plan({ ...world, services: world.services ?? observed.services })
+			: current;
 	return {
 		findings,
 		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),
-		metrics: () => masakariMetrics(masakari, decideProtection(current, inMasakari.notifyFaults)),
+		metrics: () => masakariMetrics(masakari, decideProtection(informed(), inMasakari.notifyFaults)),
 	};
 }

@@ -116,6 +116,16 @@ const nova = section({
 		description:
 			'Compute hosts that were seen to have local disks, which contradicts `vm_disks: shared`.',
 	}),
+	disk_stores: setting(
+		plain({
+			...listOf(describedText('a Ceph pool or a shared file system')),
+			description: 'a list of pools or file systems',
+		}),
+		{
+			description:
+				'The shared stores in which compute hosts were seen to keep their disks. Two or more contradict `vm_disks: shared`, unless you also set `shared_disks_verified`.',
+		},
+	),
 	resumes_guests: setting(hostNames, {
 		description: 'Compute hosts with `resume_guests_state_on_host_boot = true`.',
 	}),
@@ -126,7 +136,7 @@ const room = section({
 	evacuate_all_instances: setting(boolean, {
 		default: true,
 		description:
-			'If `false`, Masakari evacuates only the VMs that are marked by the metadata key below.',
+			'If `false`, Masakari evacuates only the VMs that are marked by the metadata key below. The checklist has a note until this is set.',
 	}),
 	ignore_instances_in_error_state: setting(boolean, {
 		default: false,

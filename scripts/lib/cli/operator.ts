@@ -12,7 +12,7 @@ import { loadMasakariIdentity } from '#core/io/openstack/keystone-client.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
 import type { Finding } from '#core/model/finding.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { observeWithMasakari } from '#core/observe.ts';
+import { observeWithMasakari, servicesOfHosts } from '#core/observe.ts';
 import { openContext } from '#core/open-context.ts';
 import { decideMasakariFindings, notifierFaults } from '#core/report/checks/masakari-check.ts';
 import type { Run } from '#core/run.ts';
@@ -70,7 +70,10 @@ export async function observeAsCommand(operator: OperatorContext) {
 	const live = (await diagnostics?.withoutStoppedControllers(observed)) ?? observed;
 	const stored = await withCurrentServiceNames(live, nova.services, operator.nova);
 	const hasOwnFault = notifierFaults(masakariFindings(live, operator)).length > 0;
-	return { world: asChecksObserve({ ...live, stored }, hasOwnFault), nova, checks };
+	// A cycle lists them only once a host has failed, and would then hold one that Nova leaves out.
+	const listed = nova.services.length > 0 ? servicesOfHosts(nova.services, live) : null;
+	const world = { ...live, stored, services: live.services ?? listed };
+	return { world: asChecksObserve(world, hasOwnFault), nova, checks };
 }
 
 /** Returns the findings about Masakari, including a missing permission to notify. */

@@ -44,6 +44,9 @@ export async function openCheckedCloud(settings: Partial<Settings> = {}) {
 		services: names.map((name) => serviceOf(name)),
 		/** The services that have a VM. */
 		withVms: new Set(names),
+		/** Those whose agents have checks. */
+		controllers: [...servers] as string[],
+		checkNames: new Set(['pipeline', 'masakari', 'fencing', 'events']),
 		/** By `CONTROLLER CHECK`, the results that are not a plain pass. */
 		results: new Map<string, ReturnType<typeof resultWith>>(),
 	};
@@ -55,7 +58,7 @@ export async function openCheckedCloud(settings: Partial<Settings> = {}) {
 		},
 	} satisfies Partial<Nova> as Partial<Nova> as Nova;
 	const checksOf = (Node: string) =>
-		['pipeline', 'masakari', 'fencing', 'events'].map((check) => {
+		[...state.checkNames].map((check) => {
 			const result = state.results.get(`${Node} ${check}`) ?? resultWith([]);
 			return { Node, CheckID: `hostmonitor-${check}`, ...result };
 		});
@@ -68,7 +71,7 @@ export async function openCheckedCloud(settings: Partial<Settings> = {}) {
 			diagnostics: {
 				readServices: async () => ({ services: state.services, findings: [] }),
 				readControllerChecks: async () =>
-					servers.flatMap((one) => controllerChecksOf(one, checksOf(one))),
+					state.controllers.flatMap((one) => controllerChecksOf(one, checksOf(one))),
 				readCapacityReport: () => null,
 				readCapacity: async () => null,
 				findMissingEventsCheck: async () => [],

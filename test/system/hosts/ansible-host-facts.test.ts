@@ -94,7 +94,8 @@ const disksOf = (value: object, ...hosts: string[]) =>
 const inCeph = (pool: string, ...hosts: string[]) =>
 	disksOf({ kind: 'shared', store: pool }, ...hosts);
 const files = { kind: 'files', path: '/n/instances' };
-const verified = { shared_disks_verified: true };
+const inPoolA = { disk_stores: ['a'] };
+const verified = { shared_disks_verified: true, ...inPoolA };
 
 /** What the inventory says of h1 and h2, what was found, and what follows. `earlier` leaves h2 out. */
 const clouds = [
@@ -110,11 +111,17 @@ const clouds = [
 		'ceph',
 		[inCeph('a', 'h1'), disksOf(local, 'h2')],
 		'local',
-		{ local_disks: ['h2'] },
+		{ local_disks: ['h2'], ...inPoolA },
 	],
-	['one host has files', 'ceph', [inCeph('a', 'h1'), disksOf(files, 'h2')], '', {}],
-	['one host has no nova.conf', 'ceph', [inCeph('a', 'h1')], '', {}],
-	['the hosts use two pools', 'ceph', [inCeph('a', 'h1'), inCeph('b', 'h2')], '', {}],
+	['one host has files', 'ceph', [inCeph('a', 'h1'), disksOf(files, 'h2')], '', inPoolA],
+	['one host has no nova.conf', 'ceph', [inCeph('a', 'h1')], '', inPoolA],
+	[
+		'the hosts use two pools',
+		'ceph',
+		[inCeph('a', 'h1'), inCeph('b', 'h2')],
+		'',
+		{ disk_stores: ['a', 'b'] },
+	],
 	['NFS is declared, and not seen', 'nfs:/n/instances', [disksOf(files, 'h1', 'h2')], 'shared', {}],
 	[
 		'--limit keeps what was verified',
@@ -125,11 +132,19 @@ const clouds = [
 		{ vm_disks: 'shared', nova: verified },
 	],
 	[
+		'--limit adds a host with another pool',
+		'ceph',
+		[inCeph('b', 'h1')],
+		'',
+		{ disk_stores: ['a', 'b'] },
+		{ vm_disks: 'shared', nova: verified },
+	],
+	[
 		'--limit keeps local disks',
 		'ceph',
 		[inCeph('a', 'h1')],
 		'local',
-		{ local_disks: ['h2'] },
+		{ local_disks: ['h2'], ...inPoolA },
 		{ vm_disks: 'local', nova: { local_disks: ['h2'] } },
 	],
 	[
@@ -151,9 +166,12 @@ clouds.forEach(([what, declared, found, vm_disks, nova, earlier], index) => {
 		const unmarked = setting('masakari-engine', 'evacuate_all_instances', false, ['h1'], {
 			default: true,
 		});
+		const byDefault = { ...unmarked, value: true, hosts: ['h2'] };
+		// In every other row, the engines disagree.
+		const engines = index % 2 === 0 ? [byDefault] : [unmarked, byDefault];
 		const vars = {
 			hostmonitor_computes: ['h1', 'h2'],
-			_hostmonitor_openstack: [...found, unmarked],
+			_hostmonitor_openstack: [...found, ...engines],
 			_hostmonitor_declared_disks: { h1: declared, h2: declared },
 			_hostmonitor_installed_config: join(dir, 'installed.yaml'),
 		};
@@ -165,7 +183,7 @@ clouds.forEach(([what, declared, found, vm_disks, nova, earlier], index) => {
 		const facts = JSON.parse(atob(/FACTS ([\w+/=]+)/.exec(output)?.[1] ?? ''));
 		assert.deepEqual(
 			[facts.vm_disks, facts.nova, facts.room],
-			[vm_disks, nova, { evacuate_all_instances: false }],
+			[vm_disks, nova, { evacuate_all_instances: engines.length === 1 }],
 		);
 	});
 });

@@ -309,7 +309,7 @@ test('an input that only tasks with no_log read is named with the cause', slow, 
 test('a rotation without a host stops the playbook before it changes anything', async () => {
 	const { exitCode, all } = await runPlaybook('--limit', 'all:!h4', '-e', 'hostmonitor_rotate=ca');
 	assert.equal(exitCode, 2, all);
-	assert.match(all, /--limit excludes h4, .* hostmonitor_rotate_force=true/);
+	assert.match(all, /--limit excludes h4, .*key-rotation\.md#hosts-that-are-off/);
 	assert.deepEqual(changedHosts(all), []);
 });
 

@@ -13,6 +13,7 @@ import {
 import { fromRoot } from '#cli/repository.ts';
 import type { PlacedVm } from '#core/capacity/cloud.ts';
 import { type CloudForecast, forecastCloud } from '#core/capacity/forecast.ts';
+import { listedRecordOf } from '#core/decide/host/listed-by-nova.ts';
 import { reportWithoutForecast } from '#core/report/checks/capacity-check.ts';
 import { finding } from '#core/report/findings/findings.ts';
 import { minimalConfig } from '#dev/docs/settings.ts';
@@ -96,6 +97,7 @@ async function decide({ keys, change, ...changes }: Changes = {}) {
 			fencing: { mode: 'power-off' },
 			masakari: { wait: '3m' },
 			nova,
+			room: { evacuate_all_instances: true },
 			...keys,
 		}),
 		cloud: await observeCloud(cloud.operator()),
@@ -221,6 +223,52 @@ const brokenClouds: readonly (readonly [
 		{ keys: { nova: { local_disks: ['n2'] } } },
 		'disks open',
 		/erases.*n2/,
+	],
+	[
+		'the hosts use two pools',
+		{ keys: { nova: { disk_stores: ['a', 'b'] } } },
+		'disks open',
+		/erases disks: a; b/,
+	],
+	[
+		'zones are said to keep two pools apart',
+		{ keys: { nova: { ...nova, disk_stores: ['a', 'b'] } } },
+		'disks note',
+		/erases/,
+	],
+	[
+		"nobody has read Masakari's evacuate_all_instances",
+		{ keys: { room: {} } },
+		'capacity note',
+		/assumes/,
+	],
+	[
+		'no controller has the fencing check',
+		{ change: ({ checkNames }) => checkNames.delete('fencing') },
+		'checks open',
+		/c1, .* lacks hostmonitor-fencing/,
+	],
+	[
+		'a controller on a client agent cannot use KV',
+		{
+			change: ({ controllers, results }) => {
+				controllers.push('client');
+				results.set('client pipeline', resultWith([finding('hub-silent', 2, {})]));
+			},
+		},
+		'checks open',
+		/^client has critical checks/,
+	],
+	[
+		'Nova leaves out a host that it has listed',
+		{
+			change: ({ sandbox, services }) => {
+				putInKv(sandbox, 'listed/nova/', listedRecordOf(['n1']));
+				services.shift();
+			},
+		},
+		'hosts open',
+		/^2 of 3 .*n1/,
 	],
 	['shared disks are only declared', { keys: { nova: {} } }, 'disks note', /not seen/],
 	['the disks are unknown', { keys: { vm_disks: undefined } }, 'disks open', /erases/],

@@ -9,7 +9,12 @@ import { durationText } from '../../cli/tables.ts';
 import { type ChecklistFacts, firstOf, note, ok, open, type Point, pointOf } from './point.ts';
 
 export function disksPoint({ config: { vmDisks, declared }, findings }: ChecklistFacts): Point {
-	const { sharedDisksVerified, localDisks = [], resumesGuests = [] } = declared.nova;
+	const {
+		sharedDisksVerified,
+		localDisks = [],
+		diskStores = [],
+		resumesGuests = [],
+	} = declared.nova;
 	const unlisted = firstOf(findings, 'vms-unlisted');
 	if (unlisted) return pointOf('open', unlisted);
 	if (vmDisks === undefined)
@@ -20,6 +25,10 @@ export function disksPoint({ config: { vmDisks, declared }, findings }: Checklis
 			`vm_disks is shared, but an evacuation erases local disks. ${local}`,
 			'set vm_disks: ask',
 		);
+	if (vmDisks === 'shared' && diskStores.length > 1) {
+		const text = `an evacuation between these stores erases disks: ${diskStores.join('; ')}`;
+		return sharedDisksVerified ? note(text) : open(text, 'set vm_disks: ask');
+	}
 	const text =
 		vmDisks === 'shared' && !sharedDisksVerified
 			? 'shared by vm_disks, but not seen on each host. An evacuation erases any that are local'
@@ -65,6 +74,11 @@ export function capacityPoint({ capacity, cloud, config }: ChecklistFacts): Poin
 	if (forecast.hosts > 0 && forecast.hosts < protectedCount)
 		return note(
 			`${text}, but the last forecast has only ${forecast.hosts} of the ${protectedCount} hosts`,
+		);
+	if (forecast.vms > 0 && !config.isEvacuationPolicyKnown)
+		return note(
+			`${text}. That assumes Masakari's default of evacuate_all_instances = true`,
+			'copy that option to room.evacuate_all_instances',
 		);
 	const isCertain =
 		forecast.hosts > 0 && forecast.short.length === 0 && !forecast.not_counted?.length;

@@ -193,10 +193,39 @@ function controllerFaults({
 			? [[result.controller, `has hostmonitor-${result.check} critical: ${cause}`] as const]
 			: [];
 	});
+	// `criticalCause` leaves such a result to KV, which has nothing of a controller that cannot use it.
+	const withoutKv = checks
+		.filter(({ controller, status }) => status === 'critical' && !views[controller])
+		.map(
+			({ controller }) => [controller, 'has critical checks, and stores nothing in KV'] as const,
+		);
 	const silent = controllersWithoutView(world).map(
 		(name) => [name, 'does not run its checks'] as const,
 	);
-	return [...inKv, ...critical, ...silent];
+	return [...inKv, ...critical, ...withoutKv, ...silent];
+}
+
+/** Returns the point about a check that some controller lacks, or has not run yet. */
+function unknownResultPoint(
+	name: string,
+	controllers: readonly string[],
+	checks: readonly ControllerCheck[],
+): Point | null {
+	const results = checks.filter(({ check }) => check === name);
+	const lacking = controllers.filter(
+		(one) => !results.some(({ controller }) => controller === one),
+	);
+	// Without any result of a controller, its agent may only be restarting.
+	const isCertain = checks.some(({ controller }) => lacking.includes(controller));
+	if (lacking.length > 0)
+		return (isCertain ? open : note)(
+			`the agent of ${nameListText(lacking)} lacks hostmonitor-${name}`,
+			'render its files again',
+		);
+	const pending = controllersOf(results.filter(({ status }) => status === 'pending'));
+	return pending
+		? note(`hostmonitor-${name} has not run yet on ${pending}`, 'run this again in 5 min')
+		: null;
 }
 
 export function checksPoint({ cloud, config }: ChecklistFacts): Point {
@@ -210,20 +239,9 @@ export function checksPoint({ cloud, config }: ChecklistFacts): Point {
 		...(config.eventProgram ? ['events'] : []),
 	];
 	const controllers = [...new Set([world.self, ...Object.keys(world.stored.views)])].sort();
-	for (const name of needed) {
-		const results = checks.filter(({ check }) => check === name);
-		const lacking = controllers.filter(
-			(one) => !results.some(({ controller }) => controller === one),
-		);
-		if (lacking.length > 0)
-			return note(
-				`the agent of ${nameListText(lacking)} lacks hostmonitor-${name}`,
-				'render its files again',
-			);
-		const pending = controllersOf(results.filter(({ status }) => status === 'pending'));
-		if (pending)
-			return note(`hostmonitor-${name} has not run yet on ${pending}`, 'run this again in 5 min');
-	}
+	const doubts = needed.flatMap((name) => unknownResultPoint(name, controllers, checks) ?? []);
+	const doubt = doubts.find(({ state }) => state === 'open') ?? doubts[0];
+	if (doubt) return doubt;
 	const failing =
 		checks.find(({ status }) => status === 'critical') ??
 		checks.find(({ status }) => status === 'warning');

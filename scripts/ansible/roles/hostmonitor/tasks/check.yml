@@ -52,8 +52,8 @@
     that: _hostmonitor_left_out | length == 0 or hostmonitor_rotate_force | bool
     fail_msg: >-
       hostmonitor_rotate: --limit excludes {{ _hostmonitor_left_out | join(', ') }}, which the rotation would cut off from the
-      Consul clusters. Nothing was changed. Start these hosts, and run the playbook without --limit. Only if they are powered off,
-      and the last run succeeded on all other hosts, add: -e hostmonitor_rotate_force=true
+      Consul clusters. Nothing was changed. Start these hosts, and run the playbook without --limit. If one has to stay off,
+      see docs/key-rotation.md#hosts-that-are-off
     quiet: true
   when: hostmonitor_state == 'present' and hostmonitor_rotate in ['keys', 'ca']
   run_once: true
