@@ -10,7 +10,7 @@
 import { hostname } from 'node:os';
 import { queueOnDisk } from '#core/act/send-events.ts';
 import { checkEvents } from '#core/checks/events.ts';
-import { runEventProgram, whyNotExecutable } from '#core/io/event-program.ts';
+import { runEventProgram, whyNotUsable } from '#core/io/event-program.ts';
 import { configPath, loadConfig } from '#core/io/load-config.ts';
 import { eventInput } from '#core/messages/events.ts';
 import { journalTexts } from '#core/messages/journal.ts';
@@ -32,7 +32,7 @@ async function check(run: Run): Promise<CheckResult> {
 	return checkEvents({
 		kvPrefix,
 		hostname: hostname(),
-		programError: whyNotExecutable(eventProgram[0] ?? '', run.env),
+		programError: whyNotUsable(eventProgram, run.env),
 		now: () => Date.now(),
 		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
 		openContext: () =>

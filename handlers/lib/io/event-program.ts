@@ -1,8 +1,8 @@
 /** Runs the operator's event program (`events.run`) for one event. */
 
 import { spawn } from 'node:child_process';
-import { accessSync, constants, statSync } from 'node:fs';
-import { delimiter, resolve as resolvePath } from 'node:path';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { basename, delimiter, dirname, resolve as resolvePath } from 'node:path';
 import type { EventInput } from '../messages/events.ts';
 import { shorten } from '../messages/text.ts';
 import { codeOf } from './http/connection.ts';
@@ -13,7 +13,7 @@ import { codeOf } from './http/connection.ts';
 const credentialVariable = /^(OS|CONSUL)_/;
 
 /** Returns why this user could not start the program, or null. A bare name is looked up in PATH. */
-export function whyNotExecutable(program: string, { PATH = '/usr/bin:/bin' }: NodeJS.ProcessEnv) {
+function whyNotExecutable(program: string, { PATH = '/usr/bin:/bin' }: NodeJS.ProcessEnv) {
 	const errors = (program.includes('/') ? [''] : PATH.split(delimiter)).map((directory) => {
 		const path = resolvePath('/', directory, program);
 		try {
@@ -24,6 +24,32 @@ export function whyNotExecutable(program: string, { PATH = '/usr/bin:/bin' }: No
 		}
 	});
 	return errors.includes(null) ? null : `${shorten(program, 100)}: ${errors[0]}`;
+}
+
+/** The programs of `consul.d/events/`, with the tool that each starts. */
+const toolsOfShippedPrograms = new Map([
+	['alertmanager', 'curl'],
+	['apprise', 'apprise'],
+	['mail', 'curl'],
+	['webhook', 'curl'],
+]);
+
+/**
+ * Returns why this user could deliver no event with this command, or null. A program that we ship
+ * also needs its tool, and the file that is its first argument.
+ */
+export function whyNotUsable([program = '', file]: readonly string[], env: NodeJS.ProcessEnv) {
+	const error = whyNotExecutable(program, env);
+	const tool = toolsOfShippedPrograms.get(basename(program));
+	const isShipped = existsSync(resolvePath('/', dirname(program), 'send-event'));
+	if (error !== null || tool === undefined || !isShipped) return error;
+	if (file === undefined) return `${basename(program)} needs a file as its first argument`;
+	try {
+		accessSync(resolvePath('/', file), constants.R_OK);
+	} catch (cause) {
+		return `${shorten(file, 100)}: ${codeOf(cause)}`;
+	}
+	return whyNotExecutable(tool, env);
 }
 
 interface RunOptions {

@@ -359,7 +359,7 @@ export const controllerMessages: Templates<ControllerFindingFacts> = {
 	'events-not-executable': () => ({
 		summary: "The Consul agents' user cannot run the program of events.run",
 		outlook: 'This controller can send no alert.',
-		next: 'correct its path or its permissions.',
+		next: 'install what is missing, or correct its path or its permissions.',
 	}),
 	'raft-refused': ({ network }) => ({
 		summary: `hostmonitor's token for ${network} lacks the right to list Consul's servers`,

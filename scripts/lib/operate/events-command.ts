@@ -49,7 +49,7 @@ async function sendThroughEventsCheck(
 			if (queued?.state === 'sent') return event.id;
 			if (queued?.error) {
 				throw new ConfigError(
-					`events.run: ${queued.error}\nThe test event was not delivered. To see the program's output, run: runuser -u consul -- hostmonitor events --test --direct`,
+					`events.run: ${queued.error}\nThe test event was not delivered. To see the program's output, run: sudo -u consul hostmonitor events --test --direct`,
 				);
 			}
 		}

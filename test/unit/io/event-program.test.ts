@@ -1,8 +1,12 @@
 /** Tests how the operator's event program is run, with real processes. */
 
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { runEventProgram } from '#core/io/event-program.ts';
+import { fromRoot } from '#cli/repository.ts';
+import { runEventProgram, whyNotUsable } from '#core/io/event-program.ts';
 
 const input = { stdin: 'x'.repeat(200_000), env: {} };
 const options = {
@@ -32,4 +36,17 @@ test('a program that hangs is killed', async () => {
 		(await runEventProgram(sh('sleep 600'), input, { ...options, timeoutMs: 50 })) ?? '',
 		/timed out/,
 	);
+});
+
+test("a shipped program is unusable without its file or its tool, and another's arguments are its own", (t) => {
+	const PATH = mkdtempSync(join(tmpdir(), 'hostmonitor-tools-'));
+	t.after(() => rmSync(PATH, { recursive: true }));
+	const [webhook, file] = [fromRoot('consul.d/events/webhook'), join(PATH, 'events.curl')];
+	assert.match(whyNotUsable([webhook], { PATH }) ?? '', /needs a file/);
+	assert.equal(whyNotUsable([webhook, file], { PATH }), `${file}: ENOENT`);
+	writeFileSync(file, '');
+	assert.equal(whyNotUsable([webhook, file], { PATH }), 'curl: ENOENT');
+	for (const name of ['curl', 'mail']) writeFileSync(join(PATH, name), '', { mode: 0o755 });
+	assert.equal(whyNotUsable([webhook, file], { PATH }), null);
+	assert.equal(whyNotUsable([join(PATH, 'mail'), 'oncall@example.org'], { PATH }), null);
 });
