@@ -89,10 +89,14 @@ function loadFromFiles(
 	extraFolders: readonly string[],
 ): FoundCloud {
 	const folders = [...extraFolders, join(home, '.config/openstack'), '/etc/openstack'];
-	const sources = [
-		...loadFirstFile('clouds', env['OS_CLIENT_CONFIG_FILE'], folders),
-		...loadFirstFile('secure', env['OS_CLIENT_SECURE_FILE'], folders),
-	];
+	const clouds = loadFirstFile('clouds', env['OS_CLIENT_CONFIG_FILE'], folders);
+	const secure = loadFirstFile('secure', env['OS_CLIENT_SECURE_FILE'], folders);
+	const hasCloud = (files: readonly Source[]) => keysIn(files, name).length > 0;
+	// An administrator's shell may name a file with other clouds, which the agents' user does not see.
+	const own = hasCloud([...clouds, ...secure])
+		? []
+		: loadFirstFile('clouds', undefined, extraFolders);
+	const sources = [...(hasCloud(own) ? own : clouds), ...secure];
 	if (sources.length === 0) {
 		const places = folders.join(', ');
 		throw new ConfigError(

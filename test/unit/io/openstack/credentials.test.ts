@@ -319,6 +319,13 @@ test('clouds.yaml is taken from the variable, then beside the configuration, the
 	assert.equal(nameOf(), `cloud monitor in ${join(home, 'clouds.yaml')}`);
 	const configuration = join(directory, 'hostmonitor.yaml');
 	assert.equal(nameOf(configuration), `cloud monitor in ${join(directory, 'clouds.yaml')}`);
+	const adminFile = join(directory, 'admin.yaml');
+	writeTempFile('admin.yaml', 'clouds: { admin: {} }');
+	assert.equal(
+		loadCloud('monitor', { OS_CLIENT_CONFIG_FILE: adminFile }, configuration).cloud.description,
+		nameOf(configuration),
+		"a file without the cloud does not hide hostmonitor's own",
+	);
 	const envWithFile = { HOME: directory, OS_CLIENT_CONFIG_FILE: 'clouds.yaml' };
 	assert.equal(loadCloud('monitor', envWithFile).cloud.authUrl, 'http://here:5000/v3');
 	assert.deepEqual(
