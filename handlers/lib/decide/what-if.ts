@@ -167,8 +167,11 @@ function viewsWithoutOverdueVotes({ stored }: World): Stored['views'] {
 	return Object.fromEntries(views);
 }
 
-/** Returns the hosts that would be recovered without further delay in this world, in their order. */
-export function hostsRecoveredWithoutDelay(world: World): readonly HostFacts[] {
+/**
+ * Returns the first hosts that would be recovered without further delay in this world, in their order.
+ * Each costs a plan, hence the `limit`.
+ */
+export function hostsRecoveredWithoutDelay(world: World, limit: number): readonly HostFacts[] {
 	const { self, stored } = world;
 	const ownView = stored.views[self];
 	// If this controller yields, another one recovers the host, so the yield is ignored.
@@ -177,13 +180,14 @@ export function hostsRecoveredWithoutDelay(world: World): readonly HostFacts[] {
 	};
 	const recovered = new Map<string, HostFacts>();
 	let incidents = stored.incidents;
-	for (;;) {
+	while (recovered.size < limit) {
 		const next = { ...stored, incidents, views: { ...viewsWithoutOverdueVotes(world), ...views } };
 		const { steps } = plan({ ...asActingController(world), stored: next });
 		const step = recoveryStepIn(steps);
-		if (step === undefined || recovered.has(step.host.host)) return [...recovered.values()];
+		if (step === undefined || recovered.has(step.host.host)) break;
 		const { host } = step.host;
 		recovered.set(host, step.host);
 		incidents = { ...incidents, [host]: { value: notifiedIncident(step, world), index: 0 } };
 	}
+	return [...recovered.values()];
 }

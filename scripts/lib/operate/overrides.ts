@@ -50,14 +50,18 @@ function whyUnpredictable({ self, stored, reads, masakari }: World): string | nu
 	return masakari?.ok ? null : `Masakari cannot be queried (${masakari?.error})`;
 }
 
+/** The warning counts no more hosts, because each takes an evaluation of the whole cloud. */
+const maxCountedHosts = 15;
+
 /**
  * Returns a sentence that names the hosts which would, or might, be recovered immediately in this
  * world. Returns null if there are none.
  */
 function immediateRecoveryWarning(world: World): string | null {
-	const recoveredNames = hostsRecoveredWithoutDelay(world).map(({ name }) => name);
+	const recoveredNames = hostsRecoveredWithoutDelay(world, maxCountedHosts).map(({ name }) => name);
+	const atLeast = recoveredNames.length === maxCountedHosts ? ', at least' : '';
 	if (recoveredNames.length > 0)
-		return `Failed hosts that are then evacuated at once: ${nameListText(recoveredNames)}.`;
+		return `Failed hosts that are then evacuated at once: ${nameListText(recoveredNames)}${atLeast}.`;
 	const failed = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
 		return (
 			awaitsNotification(world, host) || (verdict === 'recovery' && !world.stored.incidents[host])

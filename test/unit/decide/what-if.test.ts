@@ -97,7 +97,7 @@ test('a crash makes a host down on each network that has it up, and changes no o
 });
 
 const recoveredWithoutDelay = (spec: WorldSpec) =>
-	hostsRecoveredWithoutDelay(planAfter(60, spec).world).map(({ host }) => host);
+	hostsRecoveredWithoutDelay(planAfter(60, spec).world, 10).map(({ host }) => host);
 
 test('no more hosts are recovered at once than the limits allow', () => {
 	const hosts = { ...healthyHosts, ...withSameHealth(hostNames(4), 'down/down/down') };
@@ -141,11 +141,14 @@ test('a host counts as recovered if this controller cannot act and another can',
 		c2: { ...ownView, value: dead },
 	};
 	const settings = { ...world.settings, mode: 'observe' } as const;
-	const hosts = hostsRecoveredWithoutDelay({
-		...world,
-		settings,
-		stored: { ...world.stored, views },
-	});
+	const hosts = hostsRecoveredWithoutDelay(
+		{
+			...world,
+			settings,
+			stored: { ...world.stored, views },
+		},
+		10,
+	);
 	assert.deepEqual(
 		hosts.map(({ host }) => host),
 		['n1'],
