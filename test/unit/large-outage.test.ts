@@ -93,6 +93,15 @@ for (const [name, outage, limits] of outages) {
 	});
 }
 
+test('with vm_disks: ask, a crash is reported beside more hosts that were shut down than have states', async () => {
+	const outage = {
+		failed: 1030,
+		healths: 'left/left/left',
+		settings: { holdsForDisks: true },
+	} as const;
+	assert.equal(await secondsToReport((await cloudAfter(outage)).cloud), 45);
+});
+
 test('a host that loses storage is reported beside more dead hosts than are probed', async () => {
 	const { cloud } = await cloudAfter({ failed: 150 });
 	assert.equal(await secondsToReport(cloud, withoutStorage), 60);
@@ -147,15 +156,20 @@ test('recover gets a host probed and reported that was beyond the limit', async 
 	assert.deepEqual(cloud.reported, [oldest]);
 });
 
-for (const [name, healths, readings] of [
-	['have lost storage', withoutStorage, 2],
-	['are unreachable', dead, 10],
+for (const [name, healths, power, readings] of [
+	['have lost storage and have power', withoutStorage, 'on', 2],
+	['are unreachable and have power', dead, 'on', 10],
+	['are unreachable like their BMCs', dead, 'silent', 10],
+	['are proven off during a pause', dead, 'off', 10],
 ] as const) {
-	test(`held hosts that ${name} and have power are read ${readings} times in five minutes, and other cycles write nothing`, async () => {
+	test(`held hosts that ${name} are read ${readings} times in five minutes, and other cycles write nothing`, async () => {
 		const cloud = new LargeCloud(6, { fencing: powerOffFencing });
 		const [host = '', other = ''] = cloud.hosts;
+		const setPauses = (pauses: object) => putInKv(cloud.sandbox, 'paused', { version: 1, pauses });
+		if (power === 'off') setPauses({ work: overrideOf(3600) });
+		cloud.power = power;
 		cloud.fail([host, other], healths);
-		for (let i = 0; i < 16; i++) await cloud.cycleAfter(10);
+		for (let i = 0; i < 40; i++) await cloud.cycleAfter(10);
 		const { effects } = cloud.sandbox;
 		const cycles: string[][] = [];
 		for (let i = 0; i < 30; i++) {
@@ -166,6 +180,7 @@ for (const [name, healths, readings] of [
 		assert.equal(cycles.filter((cycle) => cycle.includes('fence')).length, readings);
 		assert.ok(cycles.filter((cycle) => cycle.includes('putCas')).length <= 2 * readings);
 
+		setPauses({});
 		cloud.power = 'off';
 		cloud.fail([host, other]);
 		for (let i = 0; i < 40 && cloud.reported.length === 0; i++) await cloud.cycleAfter(10);

@@ -239,10 +239,10 @@ export const timers = {
 	 */
 	sharedDeviceReadingInterval: 20,
 	/**
-	 * The same for an unreachable host that has been on for `stormWindow`. A power loss is noticed this
+	 * The same for an unreachable host whose BMC has long given the same answer. A change is noticed this
 	 * much later, and the readings still never expire.
 	 */
-	poweredHostReadingInterval: 30,
+	settledReadingInterval: 30,
 	/** The same for a host that is up on some network. It is below `maxPowerReadingGap`. */
 	runningHostReadingInterval: 150,
 

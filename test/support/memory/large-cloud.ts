@@ -38,7 +38,7 @@ export class LargeCloud {
 	/** The hosts whose VM has a local disk. */
 	readonly withLocalDisk = new Set<string>();
 	/** What all BMCs report. */
-	power: 'on' | 'off' = 'on';
+	power: 'on' | 'off' | 'silent' = 'on';
 	readonly #faults = new Map<string, Fault>();
 	#checkIndex = 100;
 
@@ -153,7 +153,10 @@ export class LargeCloud {
 			nova: this.#openNova(),
 			fence: {
 				...noFence,
-				readPower: () => this.sandbox.effect('fence', () => ({ kind: this.power })),
+				readPower: () =>
+					this.sandbox.effect('fence', () =>
+						this.power === 'silent' ? { kind: 'error', error: 'timed out' } : { kind: this.power },
+					),
 			},
 		});
 	}

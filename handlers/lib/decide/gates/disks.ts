@@ -6,6 +6,7 @@
 
 import type { Cause } from '../../model/hold.ts';
 import type { HostFacts, World } from '../../model/world.ts';
+import { isPlannedOutage } from '../host/probes.ts';
 import { graceStartOf, isHeldByStormGates } from '../host/state.ts';
 
 /** Nova is queried for at most this many hosts per cycle. The others are held until fewer wait. */
@@ -20,11 +21,14 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
 
 /**
  * Returns the failed hosts whose VMs must be read from Nova. If they are too many, the newest failures
- * are taken. Hosts in a storm or in maintenance come last, because they are held anyway.
+ * are taken. Hosts without a state follow, since their grace period has yet to begin. Those in a storm or
+ * in a planned outage come last, because they are held anyway.
  */
 export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
-	const rank = ({ last, maintenance }: HostFacts) =>
-		maintenance || isHeldByStormGates(last) ? 1 : 0;
+	const rank = (facts: HostFacts) => {
+		if (isPlannedOutage(facts) || isHeldByStormGates(facts.last)) return 2;
+		return facts.last ? 0 : 1;
+	};
 	const failedAt = ({ last }: HostFacts) => graceStartOf(last) ?? Number.MAX_SAFE_INTEGER;
 	const failed = [...hosts.values()].filter(
 		({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified',

@@ -70,22 +70,34 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		.map(([host]) => host);
 }
 
+/** Whether nothing waits for the next reading of an unreachable host, as long as it is the same. */
+function isSettled(power: PowerSeries, state: HostState, { settings }: World): boolean {
+	if (power.answer === 'off') {
+		const isHeldOtherwise = state.holds.some(({ gate }) => gate !== 'outvoted');
+		return hasLongBeenOff(power) && isHeldOtherwise && !isHeldByStormGates(state);
+	}
+	// `block_after` needs a recent reading that has failed.
+	if (power.answer === 'nothing' && settings.fencing.blockAfterMs !== undefined) return false;
+	return power.lastAt - power.firstAt >= timers.stormWindow;
+}
+
 /**
  * Whether a held host's BMC has been read recently enough. Each reading costs a login and several writes
- * to Raft. Only readings of `off` lead to a proof, and those are never put off.
+ * to Raft. Readings that lead to a proof are never put off.
  */
 export function isReadingPutOff(
 	host: string,
 	{ hosts }: Pick<View, 'hosts'>,
 	world: World,
 ): boolean {
-	const power = hosts.get(host)?.power;
-	if (!power || power.answer === 'off') return false;
+	const state = hosts.get(host);
+	if (!state?.power) return false;
+	const { power } = state;
 	const ageSeconds = world.uptime - power.lastAt;
 	// A network would show a power loss, and the readings then go on at once.
-	if (isUpInCatalog(host, world)) return ageSeconds < timers.runningHostReadingInterval;
-	const hasLongBeenOn = power.answer === 'on' && power.lastAt - power.firstAt >= timers.stormWindow;
-	return hasLongBeenOn && ageSeconds < timers.poweredHostReadingInterval;
+	if (power.answer !== 'off' && isUpInCatalog(host, world))
+		return ageSeconds < timers.runningHostReadingInterval;
+	return ageSeconds < timers.settledReadingInterval && isSettled(power, state, world);
 }
 
 /** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
