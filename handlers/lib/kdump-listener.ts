@@ -22,7 +22,7 @@ export async function listenForCrashKernels(
 	const end = clock.uptime() + maxSeconds;
 	const storedAt = new Map<string, number>();
 	// A message is stored with a time that the others share, also if our clock is wrong.
-	const masakari = await readMasakari(context);
+	const masakari = await readMasakari(context, new Set());
 	while (clock.uptime() < end) {
 		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});

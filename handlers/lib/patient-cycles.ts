@@ -20,8 +20,9 @@ import { isEvacuationOver } from './model/incident.ts';
 import type { MasakariFacts } from './model/openstack.ts';
 import { timers } from './model/timers.ts';
 import type { World } from './model/world.ts';
-import { observe, readMasakari, refreshHeartbeats } from './observe.ts';
+import { hostsInQuestion, observe, readMasakari, refreshHeartbeats } from './observe.ts';
 import { isPatientLockHeld, patientLock, type SlowApi } from './schema/kv/patient-locks.ts';
+import { readStored } from './store.ts';
 
 /**
  * The time limits of the process, in seconds from its start. `loop` counts from its first plan instead,
@@ -119,7 +120,8 @@ async function runRounds(readers: Readers, context: Context): Promise<void> {
 	for (let end = context.latestRequestStart; clock.uptime() < end; ) {
 		const nextAt = clock.uptime() + timers.checkInterval;
 		listHosts(async () => {
-			latest.masakari = await readers.masakari.read(() => readMasakari(context));
+			const hosts = hostsInQuestion(await readStored(context));
+			latest.masakari = await readers.masakari.read(() => readMasakari(context, hosts));
 		});
 		const services = await readers.nova.read(
 			async () => (await refreshHeartbeats(context)).services,

@@ -808,9 +808,15 @@
 
 - name: further-host-not-asked-about
   breaks: "A host that has just failed is decided on by Masakari's last list."
-  find: "isMasakariAsked && lacksCurrentHost(firstAnswer, observed)"
+  find: "isMasakariAsked && !isCurrentFor(firstAnswer, hostsToEvaluate(observed))"
   replace: "false"
   test: "Masakari is asked about the failed hosts, and again if the networks show a further one"
+
+- name: acting-on-an-earlier-list
+  breaks: "The process that waits for a slow API acts on a host that Masakari was not asked about."
+  find: "&& isCurrentFor(world.masakari, [host])"
+  replace: ""
+  test: "a host is not reported on an entry from Masakari's earlier list"
 
 # Reading a network
 

@@ -12,6 +12,7 @@ import { noLongerFailedReason } from '../decide/view.ts';
 import type { Lock } from '../lock.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { Incident } from '../model/incident.ts';
+import { isCurrentFor } from '../model/openstack.ts';
 import { timers } from '../model/timers.ts';
 import type { AttemptStart, HostFacts, World } from '../model/world.ts';
 import { observe } from '../observe.ts';
@@ -32,7 +33,8 @@ interface DroppedStep {
 
 /**
  * Plans again under the lock, on new reads of KV, the networks, the probes and the reach checks.
- * Masakari's lists, and what the gates have from Nova, are those of the `previous` observation.
+ * Masakari's lists, and what the gates have from Nova, are those of the `previous` observation,
+ * which must have asked Masakari about this host.
  *
  * Returns the step if it is still planned. If it is not, the new view is stored, so that a host that
  * was seen alive starts a new grace period. If this controller can no longer determine the host's
@@ -47,7 +49,7 @@ export async function revalidate<S extends RecoveryStep>(
 	const isSameStep = (step: RecoveryStep): step is S =>
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
-	if (step && isSameStep(step)) return { step, world };
+	if (step && isSameStep(step) && isCurrentFor(world.masakari, [host])) return { step, world };
 	await putLedger(context, world, ledgerToStore);
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };

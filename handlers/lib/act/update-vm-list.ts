@@ -13,10 +13,12 @@ import { isReadFrequently, type ListToRead } from '../decide/vms/lifecycle.ts';
 import { type Circumstances, withReading } from '../decide/vms/states.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { type Incident, isEvacuationOver } from '../model/incident.ts';
+import type { MasakariFacts } from '../model/openstack.ts';
 import { recoveryOf, watchOfList } from '../model/stored-vm-lists.ts';
 import { isUnread, type ListedVm, type VmList } from '../model/vm-list.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { readMasakari } from '../observe.ts';
+import { isPatientLockHeld } from '../schema/kv/patient-locks.ts';
 import { putAnnotation } from '../store.ts';
 import { readVms, type VmReadResult } from './read-vms.ts';
 
@@ -30,6 +32,17 @@ export interface ReadList {
 export function progressOf(incident: Incident | undefined): Circumstances['recovery'] {
 	if (incident?.state !== 'notified') return 'none';
 	return isEvacuationOver(incident) ? 'over' : 'evacuating';
+}
+
+const namesByWorld = new WeakMap<World, Promise<MasakariFacts>>();
+
+/** Reads the names of Masakari's hosts, once for all lists of one observation. */
+function readNames(world: World, context: Context): Promise<MasakariFacts> {
+	const names =
+		namesByWorld.get(world) ??
+		readMasakari(context, new Set()).then((facts) => rekeyMasakariHosts(facts, world));
+	namesByWorld.set(world, names);
+	return names;
 }
 
 /**
@@ -48,10 +61,12 @@ export async function readVmList(
 	const readAs = (name: string) => readVms({ ...last, name }, circumstances, { ...context, nova });
 	let reading = await readAs(nameInNova(host, world) ?? last.name);
 	// Nova and Consul may differ in a host's DNS suffix. Masakari has the same host name as Nova.
-	const mayAskMasakari = !world.masakari && clock.uptime() <= context.latestRequestStart;
+	const mayAskMasakari =
+		!world.masakari &&
+		!isPatientLockHeld(world, 'masakari') &&
+		clock.uptime() <= context.latestRequestStart;
 	if (!reading.ok && reading.reason === 'unlisted' && mayAskMasakari) {
-		const masakari = rekeyMasakariHosts(await readMasakari(context), world);
-		const name = nameInNova(host, { ...world, masakari });
+		const name = nameInNova(host, { ...world, masakari: await readNames(world, context) });
 		if (name && name !== last.name) reading = await readAs(name);
 	}
 	if (reading.ok) return { list: withReading(last, reading.value, circumstances), reading };

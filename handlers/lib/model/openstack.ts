@@ -149,6 +149,12 @@ export type MasakariFacts =
 			readonly found_by_check?: true;
 	  };
 
+/** False if the entry of any of these hosts is from an earlier list. */
+export function isCurrentFor(facts: MasakariFacts | null, hosts: Iterable<string>): boolean {
+	const asked = facts?.ok && facts.currentOnlyFor;
+	return !asked || [...hosts].every((host) => asked.has(host));
+}
+
 /** Why Masakari accepts no notification from us. `status` is absent if there was no HTTP answer. */
 export type Refusal = shape.TypeOf<typeof refusalShape>;
 

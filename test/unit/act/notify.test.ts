@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { runCycle } from '#core/cycle.ts';
 import type { PostAnswer } from '#core/decide/recovery/notification.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { Incident } from '#core/model/incident.ts';
@@ -380,4 +381,18 @@ test('an acceptance is recorded even if the lock is lost and the run is aborted 
 	});
 	await runOneCycle(sandbox).catch(() => {});
 	assert.equal(incidentIn(sandbox)?.state, 'notified');
+});
+
+test("a host is not reported on an entry from Masakari's earlier list", async () => {
+	const sandbox = await sandboxWithFailedHost();
+	const context = sandbox.open();
+	const facts = await context.masakari.readFacts(context.clock.now);
+	const cycleAskedAbout = (host: string) => {
+		const masakari = { ...facts, currentOnlyFor: new Set([host]) };
+		return runCycle({ ...sandbox.open(), earlierAnswers: { masakari, services: null } });
+	};
+	await cycleAskedAbout('n2');
+	assertNothingSent(sandbox);
+	await cycleAskedAbout('n1');
+	assert.equal(sandbox.posts.length, 1);
 });

@@ -55,18 +55,18 @@ interface RowPosition {
 }
 
 /**
- * Returns all rows that may be one of these hosts, whatever their domains. Returns null if a host has
- * none, because it may have been added since.
+ * Returns all rows that may be one of these hosts, whatever their domains. A host that was added since
+ * the last list has none, and so is held as in no segment until the next.
  */
-function findRows(hosts: ReadonlySet<string>, lists: HostLists): RowPosition[] | null {
+function findRows(hosts: ReadonlySet<string>, lists: HostLists): RowPosition[] {
 	const wanted = new Set([...hosts].map(shortName));
-	const shortNameOf = ({ name }: ListedHost) => shortName(hostIdOf(name));
-	const rows = [...lists].flatMap(([segment, listed]) =>
+	return [...lists].flatMap(([segment, listed]) =>
 		listed.flatMap((host, i) =>
-			wanted.has(shortNameOf(host)) ? { segment, host, marker: listed[i - 1]?.id } : [],
+			wanted.has(shortName(hostIdOf(host.name)))
+				? { segment, host, marker: listed[i - 1]?.id }
+				: [],
 		),
 	);
-	return new Set(rows.map(({ host }) => shortNameOf(host))).size === wanted.size ? rows : null;
 }
 
 /** `current` is null if Masakari has another host at that position, or none. */
@@ -91,7 +91,7 @@ async function refreshRows(
 ): Promise<ReadLists | null> {
 	if (segments.length !== last.size || !segments.every(({ uuid }) => last.has(uuid))) return null;
 	const rows = findRows(hosts, last);
-	if (rows === null || rows.length * listedHostsPerRequest > countHosts(last)) return null;
+	if (rows.length * listedHostsPerRequest > countHosts(last)) return null;
 	const answers = await mapWithLimit(rows, maxParallelRequests, (row) => readRow(get, row));
 	if (answers.some(({ current }) => current === null)) return null;
 	const byUuid = new Map(answers.map(({ current }) => [current?.uuid, current]));

@@ -48,7 +48,7 @@ test('a few hosts are requested singly, by any form of their names, and are curr
 	const { state, read } = await startListedMasakari(t);
 	state.hosts = state.hosts.map((host) => ({ ...host, on_maintenance: true }));
 	state.segments = state.segments.map((segment) => ({ ...segment, enabled: false }));
-	const asked = ['n300.example.org', 'n7', 'n1.example.org'];
+	const asked = ['n300.example.org', 'n7', 'n1.example.org', 'in-no-segment'];
 	const { facts, limits } = await read(asked);
 	assert.deepEqual(limits, ['1', '1', '1']);
 	assert.deepEqual([facts.hosts.size, facts.currentOnlyFor], [300, new Set(asked)]);
@@ -76,7 +76,6 @@ const reasonsToListAll: readonly (readonly [
 	['the host before it has left', ['n7'], replaceHost(8)],
 	['the host was renamed', ['n7'], replaceHost(7, rowOf(7, 'other'))],
 	['the host was added anew', ['n7'], replaceHost(7, rowOf(301, 'N7.example.org'))],
-	['the host is not in the last list', ['n301'], ({ hosts }) => hosts.unshift(rowOf(301))],
 	[
 		'a segment was added',
 		['n7'],
