@@ -23,6 +23,8 @@ interface Row extends Record<(typeof executables)[number], MeasuredRun> {
 	readonly dead: number;
 	/** With fencing, and with 200 recoveries in the history. */
 	readonly isLoaded: boolean;
+	/** A cycle that parses the fencing file, and starts a fence agent for each held host. */
+	readonly bmcCycle?: MeasuredRun | undefined;
 }
 
 /** Repeats a run that has timed out, as it may on a busy machine. */
@@ -49,20 +51,14 @@ async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean
 	cloud.configure({ hasFencing: isLoaded, confirm: '10m' });
 	if (isLoaded) await cloud.addHistory(names.slice(-200));
 	else await kv.remove('history/?recurse');
-	// A cycle that reads BMCs is measured by itself, because its cost is that of starting fence agents.
+	// Its cost is mostly that of starting programs, so of all limits only that of memory applies to it.
+	const bmcCycle = isLoaded && dead > 1 ? await untilComplete(cloud.runCycle) : undefined;
 	const cycle = await cheaperOf(async () => {
 		if (isLoaded) await cloud.recordBmcsAsRead();
 		return cloud.runCycle();
 	});
-	return { hosts: names.length, dead, isLoaded, cycle, status: await cheaperOf(cloud.runStatus) };
-}
-
-/** Returns the line about the first cycle of a storm that reads BMCs. */
-async function measureBmcReadings(cloud: LargeInstallation): Promise<string> {
-	cloud.configure({ hasFencing: true, confirm: '10m' });
-	const { bmcLogins, cpuSeconds, peakMb, kvWrites } = await cloud.runCycle();
-	const cost = `${cpuSeconds.toFixed(2)} s, ${peakMb.toFixed(0)} MB, ${kvWrites} KV writes`;
-	return `  a cycle that reads ${bmcLogins} BMCs: ${cost}`;
+	const status = await cheaperOf(cloud.runStatus);
+	return { hosts: names.length, dead, isLoaded, cycle, bmcCycle, status };
 }
 
 const header = [
@@ -82,10 +78,14 @@ const header = [
 const printCells = (cells: readonly (string | number)[]) =>
 	console.log(cells.map((cell) => `${cell}`.padStart(10)).join(''));
 
-function printRow({ hosts, dead, isLoaded, cycle, status }: Row): void {
+function printRow({ hosts, dead, isLoaded, cycle, bmcCycle, status }: Row): void {
 	const cost = ({ cpuSeconds, peakMb }: MeasuredRun) => [cpuSeconds.toFixed(2), peakMb.toFixed(0)];
 	const counts = [cycle.probes, cycle.bmcLogins, cycle.requests, cycle.kvWrites];
 	printCells([hosts, dead, isLoaded ? 'yes' : 'no', ...cost(cycle), ...counts, ...cost(status)]);
+	if (!bmcCycle?.bmcLogins) return;
+	const [seconds, megabytes] = cost(bmcCycle);
+	const figures = `${seconds} s, ${megabytes} MB, ${bmcCycle.kvWrites} KV writes`;
+	console.log(`  a cycle that reads ${bmcCycle.bmcLogins} BMCs: ${figures}`);
 }
 
 async function measureCloud(hostCount: number): Promise<Row[]> {
@@ -96,8 +96,6 @@ async function measureCloud(hostCount: number): Promise<Row[]> {
 		for (const dead of [...counts].sort((a, b) => a - b)) {
 			await cloud.crash(cloud.names.slice(rows.at(-1)?.dead ?? 0, dead));
 			for (const isLoaded of [false, true]) {
-				if (isLoaded && dead === Math.round(hostCount / 3))
-					console.log(await measureBmcReadings(cloud));
 				const row = await measure(cloud, dead, isLoaded);
 				printRow(row);
 				rows.push(row);
@@ -129,7 +127,8 @@ function comparisonsOf(rows: readonly Row[], sizes: readonly number[]) {
 				const text = `${name}: ${size} hosts against ${size / 10}`;
 				return [text, worstAt(size) / worstAt(size / 10), limits.tenfoldFactor] as const;
 			});
-		const peakMb = Math.max(...rows.map((row) => row[name].peakMb));
+		const runs = rows.flatMap((row) => (name === 'cycle' ? [row.cycle, row.bmcCycle] : row[name]));
+		const peakMb = Math.max(...runs.map((run) => run?.peakMb ?? 0));
 		return [...ofOutages, ...ofSizes, [`${name}: peak MB`, peakMb, limits.peakMb] as const];
 	});
 }

@@ -3,6 +3,7 @@
  * exist only in gossip, and the stand-in for OpenStack. Consul runs no check, so each run can be measured.
  */
 
+import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
@@ -46,6 +47,16 @@ echo "$action $ip" >>"$0.log"
 [ ! -e "$0.$ip" ] || { echo 'Status: OFF'; exit 2; }
 `;
 
+/** Returns a fencing file as large as the playbook's, because parsing it is a part of the cost. */
+function fencingText(names: readonly string[], agent: string): string {
+	const entries = names.map((name, i) => {
+		const identity = { serial: `CZ${100_000 + i}`, uuid: randomUUID() };
+		const entry = { agent, identity, options: { ip: `bmc-of-${name}`, lanplus: true } };
+		return `  "${name}": ${JSON.stringify(entry)}\n`;
+	});
+	return `defaults: {"options": {"password": "secret", "username": "admin"}}\nhosts:\n${entries.join('')}`;
+}
+
 export type LargeInstallation = Awaited<ReturnType<typeof startLargeInstallation>>;
 
 export async function startLargeInstallation(hostCount: number, node = process.execPath) {
@@ -70,9 +81,7 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 	writeFileSync(file('fence_test.log'), '');
 	const bmcActions = () => readFileSync(file('fence_test.log'), 'utf8').split('\n').slice(0, -1);
 	const env: Record<string, string> = { ...openStack.env, CACHE_DIRECTORY: file('cache') };
-	const bmcs = names.map((name) => [name, { options: { ip: `bmc-of-${name}` } }]);
-	const fencingFile = { defaults: { agent: file('fence_test') }, hosts: Object.fromEntries(bmcs) };
-	writeFileSync(file('fencing.yaml'), JSON.stringify(fencingFile, null, 1), { mode: 0o600 });
+	writeFileSync(file('fencing.yaml'), fencingText(names, file('fence_test')), { mode: 0o600 });
 
 	const configure = ({ hasFencing = false, ...settings }: Readonly<Record<string, unknown>> = {}) =>
 		controller.writeConfig({
