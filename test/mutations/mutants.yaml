@@ -1000,8 +1000,8 @@
 
 - name: clients-do-not-vote
   breaks: "The view of a controller that runs a Consul client is no vote."
-  find: "session === undefined ? [] : [[name, value]]"
-  replace: "session === undefined || !stored.snapshots['management']?.value.servers.includes(name) ? [] : [[name, value]]"
+  find: ".filter(([, { session }]) => session !== undefined)"
+  replace: ".filter(([name, { session }]) => session !== undefined && stored.snapshots['management']?.value.servers.includes(name))"
   test: "a failed host is held if both others run Consul clients and see it healthy"
 
 - name: late-maintenance-is-planned

@@ -84,10 +84,11 @@ const lostHealthTexts = {
 
 /** Completes "HOST is …" with the networks on which it is not up: `down on the storage network`. */
 export function lostNetworksText(vector: Vector): string {
-	const parts = Object.entries(lostHealthTexts).flatMap(([health, text]) => {
+	const parts: string[] = [];
+	for (const [health, text] of Object.entries(lostHealthTexts)) {
 		const networks = Object.keys(vector).filter((network) => vector[network] === health);
-		return networks.length > 0 ? [`${text} on ${networksText(networks)}`] : [];
-	});
+		if (networks.length > 0) parts.push(`${text} on ${networksText(networks)}`);
+	}
 	return parts.join(', and ') || lostHealthTexts.unknown;
 }
 

@@ -41,15 +41,23 @@ function completions(sequence: readonly string[], vector: Vector): string[] {
 }
 
 /** Returns the action on which all completions of the vector agree, or else `undecided` (I5). */
-export function decideVerdict(matrix: Matrix, vector: Vector): Verdict {
-	// The common case: every network is up or down, so the vector is a row.
-	const action = matrix.actions[matrix.sequence.map((network) => vector[network]).join('/')];
-	if (action) return action;
+function commonAction(matrix: Matrix, vector: Vector): Verdict {
 	const actions = new Set(
 		completions(matrix.sequence, vector).map((row) => matrix.actions[row] ?? 'undecided'),
 	);
 	const [only] = actions;
 	return actions.size === 1 && only !== undefined ? only : 'undecided';
+}
+
+/** In a large outage, thousands of hosts share a few vectors. */
+const knownVerdicts = new WeakMap<Matrix, Map<string, Verdict>>();
+
+export function decideVerdict(matrix: Matrix, vector: Vector): Verdict {
+	const known = knownVerdicts.get(matrix) ?? new Map<string, Verdict>();
+	const healths = matrix.sequence.map((network) => vector[network]).join('/');
+	const verdict = known.get(healths) ?? commonAction(matrix, vector);
+	knownVerdicts.set(matrix, known.set(healths, verdict));
+	return verdict;
 }
 
 /**

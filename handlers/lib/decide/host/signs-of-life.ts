@@ -23,10 +23,12 @@ import { hasLongRunWithoutNetwork } from './state.ts';
 function networksWithOnlyKernel(host: string, consulVector: Vector, world: World): string[] {
 	const networks = Object.keys(consulVector);
 	const probeOn = (network: string) => world.probes[network]?.get(host);
+	const refusing = networks.filter((network) => probeOn(network) === 'refused');
+	if (refusing.length === 0) return [];
 	const hasAgent = networks.some((n) => consulVector[n] === 'left' || probeOn(n) === 'answered');
 	const isSilent = hasMissedHeartbeats(host, world) && !hasRecentHeartbeat(host, world);
 	if (hasAgent || !isUpNowhere(consulVector) || !isSilent) return [];
-	return networks.filter((network) => probeOn(network) === 'refused');
+	return refusing;
 }
 
 /** Whether only the host's kernel has answered for longer than a boot takes. */

@@ -141,9 +141,9 @@ export function hasLongRunWithoutNetwork(
  * does not matter whether a controller's agent is a Consul server or a client.
  */
 export function liveViews({ stored }: Pick<World, 'stored'>): readonly [string, View][] {
-	return Object.entries(stored.views).flatMap(([name, { value, session }]): [string, View][] =>
-		session === undefined ? [] : [[name, value]],
-	);
+	return Object.entries(stored.views)
+		.filter(([, { session }]) => session !== undefined)
+		.map(([name, { value }]) => [name, value]);
 }
 
 /**
