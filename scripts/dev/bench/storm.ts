@@ -38,11 +38,12 @@ async function untilComplete(run: () => Promise<MeasuredRun>): Promise<MeasuredR
 	}
 }
 
-/** Returns the cheaper of two runs, because the first may compile code or store what has changed. */
-async function cheaperOf(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
-	const [first, second] = [await untilComplete(run), await untilComplete(run)];
-	const cheaper = first.cpuSeconds < second.cpuSeconds ? first : second;
-	return { ...cheaper, peakMb: Math.max(first.peakMb, second.peakMb) };
+/** The first run may compile code or store what has changed, and any may be slowed by other processes. */
+async function cheapestOf(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
+	const runs: MeasuredRun[] = [];
+	while (runs.length < 4) runs.push(await untilComplete(run));
+	const cheapest = runs.reduce((a, b) => (a.cpuSeconds < b.cpuSeconds ? a : b));
+	return { ...cheapest, peakMb: Math.max(...runs.map(({ peakMb }) => peakMb)) };
 }
 
 async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean): Promise<Row> {
@@ -53,11 +54,11 @@ async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean
 	else await kv.remove('history/?recurse');
 	// Its cost is mostly that of starting programs, so of all limits only that of memory applies to it.
 	const bmcCycle = isLoaded && dead > 1 ? await untilComplete(cloud.runCycle) : undefined;
-	const cycle = await cheaperOf(async () => {
+	const cycle = await cheapestOf(async () => {
 		if (isLoaded) await cloud.recordBmcsAsRead();
 		return cloud.runCycle();
 	});
-	const status = await cheaperOf(cloud.runStatus);
+	const status = await cheapestOf(cloud.runStatus);
 	return { hosts: names.length, dead, isLoaded, cycle, bmcCycle, status };
 }
 
