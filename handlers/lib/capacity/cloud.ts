@@ -113,7 +113,7 @@ export function skipReason(
 	settings: CapacitySettings,
 ): 'in-error' | 'unmarked' | null {
 	if (settings.ignore_instances_in_error_state && vm.status === 'ERROR') return 'in-error';
-	return settings.evacuate_all_instances || vm.isMarked ? null : 'unmarked';
+	return settings.evacuate_all_instances !== false || vm.isMarked ? null : 'unmarked';
 }
 
 /** Groups VMs by host. A host without VMs has no entry. */

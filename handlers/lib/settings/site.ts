@@ -134,9 +134,9 @@ const nova = section({
 /** The input of the capacity forecast, and so of `fencing.block_after`, that no API exposes. */
 const room = section({
 	evacuate_all_instances: setting(boolean, {
-		default: true,
+		ifUnset: 'assumed to be `true`, with a note in the checklist',
 		description:
-			'If `false`, Masakari evacuates only the VMs that are marked by the metadata key below. The checklist has a note until this is set.',
+			'If `false`, Masakari evacuates only the VMs that are marked by the metadata key below.',
 	}),
 	ignore_instances_in_error_state: setting(boolean, {
 		default: false,

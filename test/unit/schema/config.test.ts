@@ -57,7 +57,6 @@ test('the minimal configuration gets every documented default', async () => {
 		networks: { management: address(8500), tenant: address(8510), storage: address(8520) },
 		masakari: { auth: 'keystone', cloud: 'monitor' },
 		capacity: {
-			evacuate_all_instances: true,
 			ignore_instances_in_error_state: false,
 			ha_enabled_instance_metadata_key: 'HA_Enabled',
 			host_failure_recovery_threads: 3,

@@ -75,7 +75,7 @@ export function capacityPoint({ capacity, cloud, config }: ChecklistFacts): Poin
 		return note(
 			`${text}, but the last forecast has only ${forecast.hosts} of the ${protectedCount} hosts`,
 		);
-	if (forecast.vms > 0 && !config.isEvacuationPolicyKnown)
+	if (forecast.vms > 0 && config.capacity.evacuate_all_instances === undefined)
 		return note(
 			`${text}. That assumes Masakari's default of evacuate_all_instances = true`,
 			'copy that option to room.evacuate_all_instances',
