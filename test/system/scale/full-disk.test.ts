@@ -39,7 +39,11 @@ test('a full disk is a finding, loses no page, and gets no files', slow, async (
 	});
 
 	await cloud.stopHub();
-	assert.deepEqual(codesIn((await cloud.runCycle()).text), ['hub-silent', 'disk-full']);
+	assert.deepEqual(codesIn((await cloud.runCycle()).text), [
+		'hub-silent',
+		'disk-full',
+		'no-metrics',
+	]);
 	const pages = () => countEvents('"hub-unreadable"');
 	await until(['pipeline', 'events'], 'a page without any file', () => pages() > 0);
 	const withoutFile = pages();
