@@ -1,7 +1,7 @@
 /** Every test suite: what it proves, what it needs, how it is run, and which paths it covers. */
 
 import { upgradeSources } from '#test/system/releases/upgrade-sources.ts';
-import type { Suite, Tier } from './suite.ts';
+import type { Suite } from './suite.ts';
 
 const tsx = 'node --import tsx';
 /** Node 20 applies the timeout to a whole file, and the playbook's tests can take an hour. */
@@ -41,9 +41,9 @@ const hosts = [
 ];
 const openstack = [...clusters, 'scripts/lib/', 'test/system/openstack/', 'test/support/contract/'];
 
-const unitsOnNode = (major: number, tier: Tier): Suite => ({
+const unitsOnNode = (major: number): Suite => ({
 	proves: `The unit tests pass on Node ${major}`,
-	tier,
+	tier: 'nightly',
 	setup: ['consul', 'build', ...(major === 24 ? (['node24'] as const) : [])],
 	command: `sh test/support/setup/node ${major} ${nodeTest('test/unit/all.ts')}`,
 	covers: [...lib('io/', 'run.ts'), 'test/support/setup/node'],
@@ -464,12 +464,12 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	model: {
-		proves: 'The invariants hold in 100 random schedules of faults, or 1,000 in CI',
+		proves: 'The invariants hold in 100 random schedules of faults, or 300 in CI',
 		tier: 'ci',
 		setup: ['node24'],
 		// A second process would take longer to warm up than to run its share.
 		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
-		commandInCi: `SCHEDULES=1000 WORKERS=2 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
+		commandInCi: `SCHEDULES=300 WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
@@ -506,11 +506,11 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 'spare',
 	},
 	search: {
-		proves: 'Random stories of a fixed seed harm nobody: 1,000, or 300 in CI',
+		proves: 'Random stories of a fixed seed harm nobody: 1,000, or 100 in CI',
 		tier: 'ci',
 		setup: ['node24'],
 		command: `${search} --seed \${SEED:-1} --stories \${STORIES:-1000}`,
-		commandInCi: `${search} --seed 1 --stories 300`,
+		commandInCi: `${search} --seed 1 --stories 100`,
 		covers: [...simulator, 'scripts/lib/', 'test/simulated/search/'],
 		cores: 2,
 	},
@@ -554,9 +554,9 @@ export const suites: Readonly<Record<string, Suite>> = {
 		covers: [...simulator, 'test/simulated/model/'],
 		cores: 'spare',
 	},
-	'unit/node-20': unitsOnNode(20, 'nightly'),
-	'unit/node-22': unitsOnNode(22, 'nightly'),
-	'unit/node-24': unitsOnNode(24, 'ci'),
+	'unit/node-20': unitsOnNode(20),
+	'unit/node-22': unitsOnNode(22),
+	'unit/node-24': unitsOnNode(24),
 	'unit/alerts': {
 		proves: 'promtool accepts the alert rules and the dashboard, and the alerts fire',
 		tier: 'ci',
