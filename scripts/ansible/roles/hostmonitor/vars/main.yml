@@ -218,8 +218,8 @@ _hostmonitor_leftover_codes:
     check-critical,
   ]
 # Reasons for an unprotected host that the installation has not caused, and their findings: a
-# maintenance, in Masakari or in hostmonitor, and the mode observe.
-_hostmonitor_wanted_holds: "{{ ['maintenance'] + (['mode'] if _hostmonitor_settings.mode == 'observe' else []) }}"
+# maintenance, in Masakari or in hostmonitor, compute services that Nova has down, and the mode observe.
+_hostmonitor_wanted_holds: "{{ ['maintenance', 'nova'] + (['mode'] if _hostmonitor_settings.mode == 'observe' else []) }}"
 _hostmonitor_wanted_codes: "{{ _hostmonitor_wanted_holds | map('regex_replace', '^', 'held-by-') | list + ['out-of-service'] }}"
 _hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, '_hostmonitor_host') | join(' ') }}"
 _hostmonitor_compute_names: >-
