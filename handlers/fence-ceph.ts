@@ -4,10 +4,10 @@
  * result. It is a program of its own, so that the checks and handlers need not load execa.
  */
 
-import { messageOf } from './lib/errors.ts';
+import { messageOf } from './lib/base/errors.ts';
 import { answerCephRequest, openCephCommand } from './lib/io/ceph/ceph-command.ts';
 import { timers } from './lib/model/timers.ts';
-import { readStdinJson, runCommand } from './lib/run.ts';
+import { readStdinJson, runCommand } from './lib/process/run.ts';
 import { parseCephRequest } from './lib/schema/ceph.ts';
 
 void runCommand('fence-ceph', timers.cephTimeout, async ({ signal }) => {

@@ -8,8 +8,8 @@
 
 import { runFencingJob } from './lib/act/fencing-job.ts';
 import { timersMs } from './lib/model/timers.ts';
-import { openContext } from './lib/open-context.ts';
-import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
+import { openContext } from './lib/process/open-context.ts';
+import { parseOptions, readStdinJson, runHandler } from './lib/process/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
 /** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */

@@ -5,8 +5,8 @@
  */
 
 import { text } from 'node:stream/consumers';
-import { messageOf, UsageError } from '#core/errors.ts';
-import { exitCodeOf } from '#core/run.ts';
+import { messageOf, UsageError } from '#core/base/errors.ts';
+import { exitCodeOf } from '#core/process/run.ts';
 import { alertmanager } from './lib/receivers/alertmanager.ts';
 import { apprise } from './lib/receivers/apprise.ts';
 import { mail } from './lib/receivers/mail.ts';

@@ -6,11 +6,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { runSideBySide } from './support/suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from './support/suites/select.ts';
-import type { Suite } from './support/suites/suite.ts';
-import { setups } from './support/suites/suite.ts';
+import { type Suite, setups } from './support/suites/suite.ts';
 import { suites } from './support/suites/table.ts';
 
 const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]

@@ -6,7 +6,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '#cli/repository.ts';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 import { stalePages } from './docs/blocks.ts';
 

@@ -14,7 +14,7 @@ import { execa } from 'execa';
 import { bashCompletion } from '#cli/completion.ts';
 import { manualPage } from '#cli/manual.ts';
 import { root } from '#cli/repository.ts';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import manifest from '#package.json' with { type: 'json' };
 import { cacheDirectory, ensureCachedFolder, fetchNode } from './build/cached.ts';
 import { packCollection } from './build/collection.ts';

@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { Locator, Page } from 'playwright-core';
 import { plainText } from '#cli/cli/output.ts';
-import { statusPageOf } from '#cli/operate/status-page/html.ts';
+import { statusPageOf } from '#cli/operate/status/page/html.ts';
 import type { Report } from '#cli/rehearse/report.ts';
 import { resultTable } from '#cli/rehearse/text-report.ts';
 import { root } from '#cli/repository.ts';

@@ -3,9 +3,9 @@
  * the arguments and runs it or prints its help.
  */
 
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { shellQuote } from '#core/messages/text.ts';
-import { type CommandResult, parseOptions, type Run } from '#core/run.ts';
+import { type CommandResult, parseOptions, type Run } from '#core/process/run.ts';
 import manifest from '#package.json' with { type: 'json' };
 import { type Call, type Command, defaultDeadlineSeconds } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
@@ -32,11 +32,11 @@ import { metrics } from './operate/metrics-command.ts';
 import { names } from './operate/names-command.ts';
 import { maintenance, pause, resume } from './operate/overrides.ts';
 import { recover } from './operate/recover.ts';
+import { restartVms } from './operate/restart-vms/command.ts';
 import { returnHost } from './operate/return.ts';
 import { shuttingDown } from './operate/shutting-down.ts';
-import { status } from './operate/status-command.ts';
+import { status } from './operate/status/command.ts';
 import { vms } from './operate/vms/list-command.ts';
-import { restartVms } from './operate/vms/restart-command.ts';
 import { rehearse } from './rehearse/rehearse.ts';
 
 /** Returns the output of `hostmonitor --help`. */

@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { readSources } from '#test/support/repository.ts';
 import type { TestResult } from './mutant-reporter.ts';
 import { type Mutant, mutate, readMutants } from './table.ts';

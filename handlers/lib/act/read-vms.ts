@@ -7,7 +7,7 @@ import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.
 import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import { isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
-import { failureReasonOf } from '../observe.ts';
+import { failureReasonOf } from '../observe/observe.ts';
 
 /** `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it. */
 export type VmReadResult =

@@ -1,6 +1,6 @@
 /** Handles the errors of file operations. */
 
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../base/errors.ts';
 
 export function orNullOnError<T>(action: () => T): T | null {
 	try {

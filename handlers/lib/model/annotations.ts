@@ -3,7 +3,7 @@
  * are, so their keys cannot be renamed.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 import { ledgerShape } from './ledger.ts';

@@ -99,7 +99,7 @@ export interface Causes {
 	/**
 	 * Masakari has a notification that none of our records accounts for. `well`: the host is up on at
 	 * least one network. That is its observed health, also if the gates are evaluated for an imagined
-	 * failure (`decide/what-if.ts`).
+	 * failure (`what-if.ts`).
 	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
 	/** The host is `on_maintenance` in Masakari. `alive`: as observed, it needs no recovery. */

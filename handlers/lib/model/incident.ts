@@ -4,7 +4,7 @@
  * can continue after another has died. All numeric times are wall time in ms.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 import type { Vector } from './health.ts';
 
 import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';

@@ -4,8 +4,8 @@
  * stored as it is, so its keys cannot be renamed.
  */
 
-import { maxNameLength } from '../limits.ts';
-import * as shape from '../shape.ts';
+import { maxNameLength } from '../base/limits.ts';
+import * as shape from '../base/shape.ts';
 
 /**
  * Free text from an operator. It is printed inside other lines, so it has no control characters.

@@ -10,7 +10,7 @@
  * Times are seconds since that controller booted, and negative if they are from an earlier boot.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 import type { NetworkOutage } from './view.ts';
 
 /**

@@ -3,7 +3,7 @@
  * recovery depends on it. All times are wall ms.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 
 /** What is wrong with a link, as one controller has measured it. */
 export type LinkFault = shape.TypeOf<typeof linkFaultShape>;

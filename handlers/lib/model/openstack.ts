@@ -1,7 +1,7 @@
 /** The data from Nova and Masakari that decisions use, and the cached permission to notify. */
 
-import type { LoginMethod } from '../errors.ts';
-import * as shape from '../shape.ts';
+import type { LoginMethod } from '../base/errors.ts';
+import * as shape from '../base/shape.ts';
 import type { NotificationStatus } from './incident.ts';
 
 /** A host's nova-compute service, as Nova lists it. */

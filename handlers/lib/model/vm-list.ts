@@ -4,7 +4,7 @@
  * acknowledges it. Every statement about VMs comes from this list. All times are wall ms.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 import { commandRecordShape } from './incident.ts';
 import { resizeStatuses, serviceReadingShape, type Vm } from './openstack.ts';
 
@@ -127,3 +127,17 @@ export const downSinceMs = (vms: readonly ListedVm[], { at }: VmList): number =>
 /** Whether a failure has stopped a VM, and not a shutdown of its host. */
 export const isHitByFailure = ({ since }: ListedVm, { is_planned }: VmList): boolean =>
 	!is_planned || since !== undefined;
+
+/** Why hostmonitor does not start the VMs of a host, although `start_vms` is `auto`. */
+export type StartObjection =
+	| 'observes'
+	| 'paused'
+	| 'maintenance'
+	| 'unhealthy'
+	| 'blocked'
+	| 'evacuating'
+	| 'forced-down'
+	| 'old-copies'
+	| 'crashed-again'
+	| 'cause-unknown'
+	| 'tries-used-up';

@@ -3,8 +3,8 @@
  * the answers of Ceph's command that it needs.
  */
 
-import * as shape from '../shape.ts';
-import { anything } from './answers/lenient.ts';
+import * as shape from '../base/shape.ts';
+import { anything } from './lenient.ts';
 import { parserOf } from './parse.ts';
 import { valueAt } from './validate.ts';
 

@@ -1,7 +1,7 @@
 /** What a run passes to the process that it starts for a fencing round. */
 
+import * as shape from '../base/shape.ts';
 import { healthShape } from '../model/health.ts';
-import * as shape from '../shape.ts';
 import { parserOf } from './parse.ts';
 
 /** A round of fencing that is committed to KV. */

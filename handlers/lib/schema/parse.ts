@@ -3,10 +3,10 @@
  * input throws an InputError.
  */
 
-import { type InputError, LaterReleaseError, ValueError } from '../errors.ts';
-import type { Shape } from '../shape.ts';
+import { type InputError, LaterReleaseError, ValueError } from '../base/errors.ts';
+import type { Shape } from '../base/shape.ts';
+import { type Codec, unknownFieldsOf } from '../codecs/codec.ts';
 import { compile } from './compile.ts';
-import { type Codec, unknownFieldsOf } from './kv/codecs/codec.ts';
 import { quote, truncate, valueAt } from './validate.ts';
 
 /** Validates a value as a T, or throws an InputError that names `key`, the value's origin. */

@@ -1,7 +1,7 @@
 /** The shapes and parsers of uuids, times, durations and addresses. */
 
+import { matching } from '../base/shape.ts';
 import type { DurationBounds } from '../settings/setting.ts';
-import { matching } from '../shape.ts';
 
 export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
 

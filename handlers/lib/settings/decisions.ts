@@ -3,8 +3,8 @@
  * the controllers compare. All other settings are in `site.ts`.
  */
 
-import { maxHostPatterns, maxNameLength } from '../limits.ts';
-import { listOf, matching, number, oneOf } from '../shape.ts';
+import { maxHostPatterns, maxNameLength } from '../base/limits.ts';
+import { listOf, matching, number, oneOf } from '../base/shape.ts';
 import {
 	boolean,
 	choice,

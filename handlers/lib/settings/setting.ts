@@ -3,7 +3,7 @@
  * Declarations are plain data: `schema/files/` validates and resolves a file by them.
  */
 
-import * as shape from '../shape.ts';
+import * as shape from '../base/shape.ts';
 
 type DurationText = `${number}${'ms' | 's' | 'm' | 'h'}`;
 export type DurationBounds = readonly [from: DurationText, to: DurationText];

@@ -3,8 +3,8 @@
  * become `Config`. Of these, only the networks' names and `node_names` are in the digest.
  */
 
-import { maxNameLength, maxNetworks } from '../limits.ts';
-import { describedText, integer, listOf, matching } from '../shape.ts';
+import { maxNameLength, maxNetworks } from '../base/limits.ts';
+import { describedText, integer, listOf, matching } from '../base/shape.ts';
 import {
 	boolean,
 	byName,
@@ -15,6 +15,7 @@ import {
 	section,
 	setting,
 	text,
+	type ValueOf,
 	wholeNumber,
 } from './setting.ts';
 
@@ -278,3 +279,6 @@ export const siteSettings = section({
 	events,
 	agents,
 });
+
+/** Settings that no API exposes. Those from masakari.conf and nova.conf have the same names as there. */
+export type CapacitySettings = ValueOf<typeof siteSettings>['room'];

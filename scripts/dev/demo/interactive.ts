@@ -5,7 +5,7 @@
 
 import { createInterface } from 'node:readline';
 import { tableText } from '#cli/cli/tables.ts';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { type Agent, consulBinary } from '#test/support/consul/agent.ts';
 import { notificationText } from './expected-notifications.ts';
 import { type Demo, firstControllerUrl, hostmonitorCommand, runHostmonitor } from './testbed.ts';

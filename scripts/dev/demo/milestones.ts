@@ -3,8 +3,8 @@
  * for one milestone and prints it.
  */
 
+import { messageOf } from '#core/base/errors.ts';
 import { isLastKnownFailed, isSeenAlive } from '#core/decide/host/state.ts';
-import { messageOf } from '#core/errors.ts';
 import type { Stored } from '#core/model/world.ts';
 import type { Cloud } from '#test/support/consul/cloud.ts';
 import { findingLinePattern } from '#test/support/findings.ts';

@@ -2,7 +2,7 @@
  * The terminal handling of the demos: output as text or as JSON lines, Ctrl-C, and the exit code.
  */
 
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { systemClock } from '#core/io/clock.ts';
 
 /**

@@ -9,7 +9,7 @@ import { execa } from 'execa';
 import { gracePeriodsOf } from '#cli/rehearse/grace-periods.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { systemClock } from '#core/io/clock.ts';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Matrix } from '#core/model/matrix.ts';
 import type { Stored } from '#core/model/world.ts';
 import {

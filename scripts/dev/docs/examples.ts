@@ -5,8 +5,8 @@
 
 import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
-import { restartVms } from '#cli/operate/vms/restart-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { openContext } from '#cli/simulator/context.ts';
 import { Process } from '#cli/simulator/process.ts';

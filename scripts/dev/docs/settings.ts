@@ -1,7 +1,7 @@
 /** The reference's tables of settings, and the configuration on which the manual's examples rest. */
 
-import { configPath } from '#core/io/load-config.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { configPath } from '#core/io/config/load-config.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
 import { type Config, parseConfigFile, toConfig } from '#core/schema/files/config.ts';
 import { allSettings } from '#core/schema/files/config-file.ts';

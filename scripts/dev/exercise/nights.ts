@@ -5,9 +5,9 @@
 
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { Code } from '#checks/model/finding.ts';
 import { root } from '#cli/repository.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
-import type { Code } from '#core/model/finding.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { masakariDisabledReason, monitorUser } from '#test/support/stand-in/openstack.ts';

@@ -3,8 +3,8 @@
  * reference all follow from it.
  */
 
-import { UsageError } from '#core/errors.ts';
-import type { CommandResult, Run } from '#core/run.ts';
+import { UsageError } from '#core/base/errors.ts';
+import type { CommandResult, Run } from '#core/process/run.ts';
 import { layOut } from './layout.ts';
 import { forDryRun, type OperatorContext } from './operator.ts';
 import {

@@ -1,5 +1,7 @@
 /** Resolves the HOST arguments of a command (names, lists, ranges and patterns) to known hosts. */
 
+import { InputError, UsageError } from '#core/base/errors.ts';
+import { maxExpandedNames } from '#core/base/limits.ts';
 import {
 	expandRanges,
 	hostMatcher,
@@ -10,8 +12,6 @@ import {
 	withoutTrailingDot,
 } from '#core/decide/network/host-match.ts';
 import { snapshotLists } from '#core/decide/network/snapshot.ts';
-import { InputError, UsageError } from '#core/errors.ts';
-import { maxExpandedNames } from '#core/limits.ts';
 import { nameListText } from '#core/messages/text.ts';
 import { hostIdOf, isValidNotificationName } from '#core/model/names.ts';
 import type { Stored, World } from '#core/model/world.ts';

@@ -1,8 +1,8 @@
 /** How a command declares its options and operands, and the parser that follows from that. */
 
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { shellQuote } from '#core/messages/text.ts';
-import { parseOptions } from '#core/run.ts';
+import { parseOptions } from '#core/process/run.ts';
 import { parseDuration } from '#core/schema/primitives.ts';
 
 /** Text that the help wraps. A list only keeps the lines of the source short. */

@@ -1,12 +1,12 @@
 /** What a command stores with a pause, a maintenance or another override: who, why and how long. */
 
 import { hostname, userInfo } from 'node:os';
-import { UsageError } from '#core/errors.ts';
-import { maxNameLength, maxTextLength } from '#core/limits.ts';
+import { UsageError } from '#core/base/errors.ts';
+import { maxNameLength, maxTextLength } from '#core/base/limits.ts';
 import { escapeBidiControls } from '#core/messages/text.ts';
 import type { Override } from '#core/model/kv.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import type { Run } from '#core/run.ts';
+import type { Run } from '#core/process/run.ts';
 import { isWithinBounds, parseDuration } from '#core/schema/primitives.ts';
 import { type DurationBounds, expectedDurationText } from '#core/settings/setting.ts';
 import type { Call } from './command.ts';

@@ -1,11 +1,11 @@
 /** The operator's own OpenStack credentials, for what the monitor's credentials may not do. */
 
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openAuthorize } from '#core/io/openstack/keystone-client.ts';
 import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
-import type { Run } from '#core/run.ts';
+import type { Run } from '#core/process/run.ts';
 
 /** Loads the cloud that OS_CLOUD or the other OS_* variables name. */
 export function loadOwnCloud(env: Run['env']) {

@@ -3,8 +3,8 @@
  * password (I7).
  */
 
-import { InputError } from '#core/errors.ts';
-import { maxNestingDepth, maxTextLength } from '#core/limits.ts';
+import { InputError } from '#core/base/errors.ts';
+import { maxNestingDepth, maxTextLength } from '#core/base/limits.ts';
 
 /** The last assignment of an option. The value is unquoted, and includes its continuation lines. */
 interface Option {

@@ -5,7 +5,7 @@
 
 import { posix } from 'node:path';
 import fastGossip from '#consul.d/fast-gossip.json' with { type: 'json' };
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { socketPathOf } from '#core/schema/primitives.ts';
 
 export interface RenderedFile {

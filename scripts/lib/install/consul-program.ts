@@ -1,8 +1,8 @@
 /** Runs the local `consul` binary, to create certificates and to read its version. */
 
 import { execa } from 'execa';
-import { ConfigError } from '#core/errors.ts';
-import type { Run } from '#core/run.ts';
+import { ConfigError } from '#core/base/errors.ts';
+import type { Run } from '#core/process/run.ts';
 import type { ConsulVersion } from './agent-config.ts';
 
 const runConsul = (args: readonly string[], { signal, env }: Run, cwd = '.') =>

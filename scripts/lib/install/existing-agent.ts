@@ -1,7 +1,7 @@
 /** Asks an agent that hostmonitor did not install for the settings on which our files depend. */
 
 import { existsSync } from 'node:fs';
-import { ConfigError, messageOf } from '#core/errors.ts';
+import { ConfigError, messageOf } from '#core/base/errors.ts';
 import { openConsul, readJson } from '#core/io/consul/consul-client.ts';
 import { codeOf } from '#core/io/http/connection.ts';
 import type { ConsulAddress } from '#core/schema/files/config.ts';

@@ -5,9 +5,9 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ConfigError, UsageError } from '#core/errors.ts';
-import { configPath, loadConfig } from '#core/io/load-config.ts';
-import { readOperatorText } from '#core/io/yaml/yaml.ts';
+import { ConfigError, UsageError } from '#core/base/errors.ts';
+import { configPath, loadConfig } from '#core/io/config/load-config.ts';
+import { readOperatorText } from '#core/io/config/yaml.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { parseNewHostNames } from '../cli/host-arguments.ts';

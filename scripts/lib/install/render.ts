@@ -1,9 +1,9 @@
 /** `hostmonitor render`: writes the configuration files of the Consul agents. */
 
 import { join, resolve } from 'node:path';
+import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { hasFastGossip } from '#core/decide/host/outage.ts';
-import { ConfigError, UsageError } from '#core/errors.ts';
-import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { configPath, loadConfig } from '#core/io/config/load-config.ts';
 import { type Config, defaultAgents } from '#core/schema/files/config.ts';
 import { parseSecret } from '#core/schema/files/operator-file.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';

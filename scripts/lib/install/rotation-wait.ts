@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ConfigError, InputError } from '#core/base/errors.ts';
 import { includedHosts } from '#core/decide/network/host-match.ts';
 import { leaving, left, type Member } from '#core/decide/network/reading.ts';
 import { snapshotLists } from '#core/decide/network/snapshot.ts';
-import { ConfigError, InputError } from '#core/errors.ts';
 import { type Consul, readJson } from '#core/io/consul/consul-client.ts';
 import { openKv } from '#core/io/consul/kv.ts';
 import { nameListText } from '#core/messages/text.ts';

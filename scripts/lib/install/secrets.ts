@@ -7,7 +7,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ConfigError, messageOf } from '#core/errors.ts';
+import { ConfigError, messageOf } from '#core/base/errors.ts';
 
 /**
  * Derives tokens and gossip keys. The same secret gives the same values on every run, also for

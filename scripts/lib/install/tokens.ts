@@ -6,7 +6,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConsulError, messageOf } from '#core/errors.ts';
+import { ConsulError, messageOf } from '#core/base/errors.ts';
 import { type Consul, openConsul, readJson } from '#core/io/consul/consul-client.ts';
 import { parseAclRows } from '#core/schema/answers/consul-answers.ts';
 import { type Config, digest } from '#core/schema/files/config.ts';

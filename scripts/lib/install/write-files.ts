@@ -2,7 +2,7 @@
 
 import { chmod, chown, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { InputError, messageOf } from '#core/errors.ts';
+import { InputError, messageOf } from '#core/base/errors.ts';
 import { fileErrorText } from '#core/io/failures.ts';
 import type { RenderedFile } from './agent-config.ts';
 

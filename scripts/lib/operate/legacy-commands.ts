@@ -3,14 +3,14 @@
  * `explain`. Each prints the new name in its last line.
  */
 
+import { UsageError } from '#core/base/errors.ts';
 import { isHeldBy, isHeldByStormGates, liveViews } from '#core/decide/host/state.ts';
 import { isPattern } from '#core/decide/network/host-match.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
-import { UsageError } from '#core/errors.ts';
-import { configPath, loadConfig } from '#core/io/load-config.ts';
+import { configPath, loadConfig } from '#core/io/config/load-config.ts';
 import { healthText } from '#core/messages/text.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
-import { observeWithMasakari } from '#core/observe.ts';
+import { observeWithMasakari } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
 import { type Arguments, type Options, reasonOption } from '../cli/options.ts';

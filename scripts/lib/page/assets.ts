@@ -10,7 +10,7 @@ import { buildSync } from 'esbuild';
 /** Each folder has a `body.html` and a `browser/main.ts`. Its styles follow the shared ones. */
 const pages = {
 	rehearse: { folder: '../rehearse/page/', styles: ['style.css', 'diagram.css'] },
-	status: { folder: '../operate/status-page/', styles: ['style.css', 'hosts.css'] },
+	status: { folder: '../operate/status/page/', styles: ['style.css', 'hosts.css'] },
 };
 const sharedStyles = ['style.css', 'racks.css'];
 

@@ -1,10 +1,10 @@
 /** The event program `alertmanager`: posts the event as an alert, and resolves earlier ones. */
 
-import { UsageError } from '#core/errors.ts';
-import { parseAlerts, parseEvent } from '#core/schema/event-programs.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { alertName, alertOf, decideAlerts, type Labels, ownLabels } from './alerts.ts';
 import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
+import { parseAlerts, parseEvent } from './schemas.ts';
 
 /**
  * In seconds. The GET and the POST together end before `eventLimits.programTimeoutMs` even if one

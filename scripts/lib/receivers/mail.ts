@@ -2,12 +2,12 @@
 
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { ConfigError, UsageError } from '#core/errors.ts';
+import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { codeOf } from '#core/io/http/connection.ts';
-import { parseEvent } from '#core/schema/event-programs.ts';
 import { runCurl } from './curl.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';
+import { parseEvent } from './schemas.ts';
 
 /**
  * The lines of curl's file that can bring a login: an option for one, another file of options, or

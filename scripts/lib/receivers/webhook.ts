@@ -1,8 +1,8 @@
 /** The event program `webhook`: posts the event's JSON. */
 
-import { parseEvent } from '#core/schema/event-programs.ts';
 import { postJson, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
+import { parseEvent } from './schemas.ts';
 
 /** What servers answer to a body that is too large. ntfy's answer is 400. */
 const tooLargeStatuses = [400, 413];

@@ -5,7 +5,7 @@
 
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
-import { InputError, messageOf } from '#core/errors.ts';
+import { InputError, messageOf } from '#core/base/errors.ts';
 import { fileErrorText } from '#core/io/failures.ts';
 import type { Stored } from '#core/model/world.ts';
 import type { Config } from '#core/schema/files/config.ts';

@@ -4,9 +4,9 @@
  */
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import type { Finding } from '#checks/model/finding.ts';
 import { gates } from '#core/decide/gates/gates.ts';
 import { fixes } from '#core/messages/text.ts';
-import type { Finding } from '#core/model/finding.ts';
 import type { Hold } from '#core/model/hold.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';

@@ -3,9 +3,9 @@
  * apply to it. Times are seconds since the failure began.
  */
 
+import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
+import { closedIncidentCodec } from '#core/codecs/incident.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { bmcFaultsCodec } from '#core/schema/kv/codecs/bmc-faults.ts';
-import { closedIncidentCodec } from '#core/schema/kv/codecs/incident.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud } from '../simulator/cloud.ts';

@@ -3,7 +3,7 @@
  * `test/integration/kv.test.ts` compares it with a real agent.
  */
 
-import { ConsulError } from '#core/errors.ts';
+import { ConsulError } from '#core/base/errors.ts';
 import type { Kv, KvOperation, SessionOptions, TransactionResult } from '#core/io/consul/kv.ts';
 import type { KvEntry } from '#core/schema/kv/entry.ts';
 import type { Timeline } from './timeline.ts';

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge } from '#cli/operate/incidents.ts';
 import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
-import type { QueuedEvent } from '#core/model/event.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 
 const hosts = ['n1', 'n2', 'n3', 'n4'];

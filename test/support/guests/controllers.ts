@@ -5,7 +5,7 @@ import { createWriteStream, existsSync, readFileSync, rmSync, writeFileSync } fr
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import type { Finding } from '#core/model/finding.ts';
+import type { Finding } from '#checks/model/finding.ts';
 import type { Stored } from '#core/model/world.ts';
 import { fetchNode } from '#dev/build/cached.ts';
 import type { Nets } from '#test/system/partition/nets.ts';

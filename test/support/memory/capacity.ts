@@ -6,8 +6,8 @@ import {
 	type Cloud,
 	type Host,
 	type PlacedVm,
-} from '#core/capacity/cloud.ts';
-import { needsOf } from '#core/capacity/resources.ts';
+} from '#checks/capacity/forecast/cloud.ts';
+import { needsOf } from '#checks/capacity/forecast/resources.ts';
 import { defaultsOf } from '#core/schema/files/config-values.ts';
 import { siteSettings } from '#core/settings/site.ts';
 

@@ -3,6 +3,8 @@
  * test does not specify is healthy.
  */
 
+import { mapValues } from '#core/codecs/codec.ts';
+import { viewCodec } from '#core/codecs/view.ts';
 import { changedLedger } from '#core/decide/host/ledger-sources.ts';
 import { emptyState, failedSinceBoot } from '#core/decide/host/state.ts';
 import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
@@ -39,8 +41,6 @@ import type { Settings } from '#core/model/settings.ts';
 import type { BmcAnswer, HostState, View } from '#core/model/view.ts';
 import type { ProbeResult, Stored, World } from '#core/model/world.ts';
 import { defaultsOf } from '#core/schema/files/config-values.ts';
-import { mapValues } from '#core/schema/kv/codecs/codec.ts';
-import { viewCodec } from '#core/schema/kv/codecs/view.ts';
 import { roleOfKey } from '#core/schema/kv/stored-keys.ts';
 import { decisionSettings } from '#core/settings/decisions.ts';
 

@@ -1,8 +1,8 @@
 /** Simulated clouds, and their status pages, for the test in Chromium and for the manual's pictures. */
 
 import assert from 'node:assert/strict';
-import { status } from '#cli/operate/status-command.ts';
-import type { StatusPage } from '#cli/operate/status-page/content.ts';
+import { status } from '#cli/operate/status/command.ts';
+import type { StatusPage } from '#cli/operate/status/page/content.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { minimalConfig } from '#dev/docs/settings.ts';

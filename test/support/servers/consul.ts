@@ -1,6 +1,6 @@
 /** A stub of the Consul client that answers from a function, without any network. */
 
-import { ConsulError } from '#core/errors.ts';
+import { ConsulError } from '#core/base/errors.ts';
 import type { Consul, ConsulCall } from '#core/io/consul/consul-client.ts';
 
 /**

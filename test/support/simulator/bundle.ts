@@ -27,7 +27,7 @@ const memoPlugin = (changed?: ChangedFile): Plugin => ({
 			const contents = isChanged ? changed.text : await readFile(path, 'utf8');
 			return { contents, loader: 'ts', resolveDir: dirname(path) } as const;
 		};
-		onLoad({ filter: /\/handlers\/lib\/.*\.ts$/, namespace: 'file' }, ({ path }) => {
+		onLoad({ filter: /\/(handlers|checks)\/lib\/.*\.ts$/, namespace: 'file' }, ({ path }) => {
 			const file = path.slice(library.length + 1);
 			const names = Object.keys(memoKeys[file] ?? {});
 			if (names.length === 0) return load(path);

@@ -20,7 +20,7 @@ export const memoKeys: Readonly<Record<string, Readonly<Record<string, KeysOf>>>
 	'schema/kv/stored.ts': {
 		parseStored: (entries: object) => [entries],
 	},
-	'schema/kv/codecs/view.ts': {
+	'codecs/view.ts': {
 		viewText: (view: object) => [view],
 	},
 	'model/world.ts': {

@@ -7,7 +7,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { type Mutant, mutate, readMutants } from '#test/mutations/table.ts';
 import { runTests, withCopy } from '#test/mutations/working-copy.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';

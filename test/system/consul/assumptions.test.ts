@@ -11,7 +11,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { maxKvValueBytes } from '#core/limits.ts';
+import { maxKvValueBytes } from '#core/base/limits.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import type { Stored } from '#core/model/world.ts';
 import { assertNotifiedOnce, notifiedIncident } from '#test/support/clusters/notifications.ts';

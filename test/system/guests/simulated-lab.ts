@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
+import type { QueuedEvent } from '#checks/model/event.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
-import { status } from '#cli/operate/status-command.ts';
-import { restartVms } from '#cli/operate/vms/restart-command.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { addressOn } from '#cli/simulator/agent.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
-import type { QueuedEvent } from '#core/model/event.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { type DiskRecord, judgeDisk } from '#test/support/guests/disk.ts';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { loadCephAccess, loadConfig } from '#core/io/load-config.ts';
+import { loadCephAccess, loadConfig } from '#core/io/config/load-config.ts';
 import { runTasks, workDir, writeFakeProgram } from './local-tasks.ts';
 
 const installedConfig = join(workDir, 'installed.yaml');

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { parse } from 'yaml';
-import { loadFencing } from '#core/io/load-config.ts';
+import { loadFencing } from '#core/io/config/load-config.ts';
 import { slow } from '#test/support/suites/slow.ts';
 import { fakeHardwareFile, type Hardware, identityOf } from './hardware.ts';
 import { roleDir, runTasks, workDir, writeFakeProgram } from './local-tasks.ts';

@@ -1,6 +1,6 @@
 /**
  * Damages links on the switches of a cloud with real agents, three controllers and jumbo frames. The time
- * until a link is named is only printed: `unit/checks/links.test.ts` asserts it, in virtual time.
+ * until a link is named is only printed: `unit/checks/links/check.test.ts` asserts it, in virtual time.
  */
 
 import assert from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
-import type { Level } from '#core/model/finding.ts';
+import type { Level } from '#checks/model/finding.ts';
 import { consulGet, type NodeCheck } from '#test/support/consul/api.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';

@@ -9,7 +9,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { parse } from 'yaml';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openConfiguredAuthorize } from '#core/io/openstack/keystone-client.ts';
 import { openMasakari } from '#core/io/openstack/masakari-client.ts';

@@ -4,7 +4,7 @@
  * outside the zone.
  */
 
-import type { Host } from '#core/capacity/cloud.ts';
+import type { Host } from '#checks/capacity/forecast/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { crowdedHost, type OpenStackTestbed } from './testbed.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { messageOf } from '#core/errors.ts';
+import { messageOf } from '#core/base/errors.ts';
 import { type CloudObserver, observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';

@@ -22,7 +22,7 @@ import { loadOrCreateSecrets } from '#cli/install/secrets.ts';
 import { commands, generalHelp } from '#cli/main.ts';
 import { root } from '#cli/repository.ts';
 import { isHeldBy } from '#core/decide/host/state.ts';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import { decodeValue, type KvEntry } from '#core/schema/kv/entry.ts';
 import { controllerPaths, openTestbed, type Testbed } from '#dev/exercise/testbed.ts';
 import manifest from '#package.json' with { type: 'json' };

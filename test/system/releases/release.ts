@@ -1,12 +1,12 @@
 /**
  * What a release must stay compatible with, in the format of the files in `fixtures/released/`.
- * `capture.ts` writes those files, and `unit/released.test.ts` compares them with today's code.
+ * `capture.ts` writes those files, and `unit/repository/released.test.ts` compares them with today's code.
  */
 
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import { registry } from '#core/schema/compile.ts';
 import '#core/schema/kv/stored.ts';
 import { renderWatchesAndChecks } from '#cli/install/agent-config.ts';

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { maxProbes } from '#core/limits.ts';
+import { maxProbes } from '#core/base/limits.ts';
 import {
 	type LargeInstallation,
 	type MeasuredRun,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { knownHosts, resolveHosts, similarNames } from '#cli/cli/host-arguments.ts';
-import { InputError } from '#core/errors.ts';
+import { InputError } from '#core/base/errors.ts';
 import {
 	allUpSnapshotsOf,
 	failedHostState,

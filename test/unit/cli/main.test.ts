@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { commands, deadlineSecondsOf, dispatch } from '#cli/main.ts';
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { operatorOf } from '#test/support/memory/operator.ts';
 import { createSandbox } from '#test/support/memory/sandbox.ts';
 import { healthyHosts } from '#test/support/memory/world.ts';

@@ -7,7 +7,7 @@ import {
 	parseDurationOption,
 	parseRequiredReason,
 } from '#cli/cli/override-arguments.ts';
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { systemClock } from '#core/io/clock.ts';
 
 test('a reason must be one line of text, because checks show it on one line', () => {

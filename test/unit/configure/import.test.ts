@@ -5,8 +5,8 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { convertMonitorsConfig } from '#cli/configure/import.ts';
-import { InputError } from '#core/errors.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { InputError } from '#core/base/errors.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
 import { parseConfigFile } from '#core/schema/files/config.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';

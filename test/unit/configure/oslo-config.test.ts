@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { optionTypes, optionValue, parseIni } from '#cli/configure/oslo-config.ts';
-import { InputError } from '#core/errors.ts';
+import { InputError } from '#core/base/errors.ts';
 import { fc } from '#test/support/fast-check.ts';
 
 const cases: readonly (readonly [name: string, text: string, expected: number | RegExp])[] = [

@@ -10,7 +10,7 @@ import {
 	checkVmList,
 } from '#cli/configure/nova-checks.ts';
 import { dispatch } from '#cli/main.ts';
-import { ConfigError } from '#core/errors.ts';
+import { ConfigError } from '#core/base/errors.ts';
 import {
 	directory,
 	env,

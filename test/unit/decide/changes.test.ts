@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { decodeHolds } from '#core/codecs/holds.ts';
 import { changesBetweenViews } from '#core/decide/changes.ts';
 import type { HostState } from '#core/model/view.ts';
-import { decodeHolds } from '#core/schema/kv/codecs/holds.ts';
 import { failedHostState, viewOf, withHosts } from '#test/support/memory/world.ts';
 
 const healthy = viewOf({});

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { decodeHolds } from '#core/codecs/holds.ts';
+import { viewCodec, viewText } from '#core/codecs/view.ts';
 import { failedSinceBoot } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { activeYield, statesThatFit } from '#core/decide/view.ts';
 import type { HostState, Yield } from '#core/model/view.ts';
-import { decodeHolds } from '#core/schema/kv/codecs/holds.ts';
-import { viewCodec, viewText } from '#core/schema/kv/codecs/view.ts';
 import { parseView } from '#core/schema/kv/stored.ts';
 import {
 	failedHostState,

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { incidentCodec } from '#core/codecs/incident.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { buildNotification, generatedTimeAt } from '#core/decide/recovery/notification.ts';
 import type { Stored } from '#core/model/world.ts';
-import { incidentCodec } from '#core/schema/kv/codecs/incident.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { tellCrashStory } from '#dev/demo/crash-story.ts';
 import type { Timeline } from '#dev/demo/terminal.ts';

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { messageOf } from '#core/base/errors.ts';
 import { buildNotification, generatedTimeAt } from '#core/decide/recovery/notification.ts';
-import { messageOf } from '#core/errors.ts';
 import { finalStatuses } from '#core/model/incident.ts';
 import { trackNotifications } from '#dev/demo/expected-notifications.ts';
 import { send } from '#test/support/servers/raw-request.ts';

@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 import { helpOf } from '#cli/cli/help.ts';
 import { commands } from '#cli/main.ts';
 import { readRepositoryFile, root } from '#cli/repository.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
 import { fencingYamlOptions, parseFencingFile } from '#core/schema/files/fencing-file.ts';
 import { parseMatrix } from '#core/schema/files/matrix-file.ts';
 import { minimalConfig, standardNetworks } from '#dev/docs/settings.ts';

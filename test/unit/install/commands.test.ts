@@ -9,9 +9,9 @@ import { execa } from 'execa';
 import { renderSite } from '#cli/install/agent-config.ts';
 import { readNextCaRotationStep } from '#cli/install/authorities.ts';
 import { dispatch } from '#cli/main.ts';
+import { ConfigError } from '#core/base/errors.ts';
 import { hasFastGossip } from '#core/decide/host/outage.ts';
-import { ConfigError } from '#core/errors.ts';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-commands-'));

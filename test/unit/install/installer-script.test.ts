@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Installation, installerText } from '#cli/install/installer-script.ts';
 import { loadOrCreateSecrets, secretsFrom } from '#cli/install/secrets.ts';
-import { ConfigError } from '#core/errors.ts';
+import { ConfigError } from '#core/base/errors.ts';
 
 const installation: Installation = {
 	host: 'n1',

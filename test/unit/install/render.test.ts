@@ -32,7 +32,7 @@ import { render } from '#cli/install/render.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '#cli/install/secrets.ts';
 import { writeOrDiffFiles } from '#cli/install/write-files.ts';
 import { fromRoot } from '#cli/repository.ts';
-import { UsageError } from '#core/errors.ts';
+import { UsageError } from '#core/base/errors.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 
 const consulD = fromRoot('consul.d');

@@ -6,7 +6,7 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ConsulError } from '#core/errors.ts';
+import { ConsulError } from '#core/base/errors.ts';
 import { openConsul, portHint, readNodeName } from '#core/io/consul/consul-client.ts';
 import { stubConsul } from '#test/support/servers/consul.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';

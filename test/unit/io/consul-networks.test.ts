@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ConsulError } from '#core/base/errors.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
-import { ConsulError } from '#core/errors.ts';
 import type { ConsulCall } from '#core/io/consul/consul-client.ts';
 import {
 	readNetwork,

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConsulError } from '#core/errors.ts';
+import { ConsulError } from '#core/base/errors.ts';
 import { type Kv, openKv } from '#core/io/consul/kv.ts';
 import { type StubResponse, stubConsul } from '#test/support/servers/consul.ts';
 

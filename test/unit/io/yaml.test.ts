@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parse, stringify } from 'yaml';
-import { ConfigError } from '#core/errors.ts';
-import { loadConfig } from '#core/io/load-config.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
-import { findExcess } from '#core/io/yaml/yaml-limits.ts';
+import { ConfigError } from '#core/base/errors.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
+import { findExcess } from '#core/io/config/yaml-limits.ts';
 import {
 	configErrorsOf,
 	directory,

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Cloud } from '#checks/capacity/forecast/cloud.ts';
+import { forecastCloud } from '#checks/capacity/forecast/forecast.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { capacityLines, placementsOutput, remainingCapacityLines } from '#cli/operate/capacity.ts';
-import type { Cloud } from '#core/capacity/cloud.ts';
-import { forecastCloud } from '#core/capacity/forecast.ts';
 import { cloudOf, host, vm, withServerGroup, withSettings } from '#test/support/memory/capacity.ts';
 
 const cloudWithFreeGb = (...gbs: number[]) =>

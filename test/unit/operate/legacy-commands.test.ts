@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { assertIncludes } from '#test/support/assert-includes.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';

@@ -3,8 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dispatch } from '#cli/main.ts';
-import { decideFencingProof, type FencingEvidence } from '#cli/operate/vms/fencing-proof.ts';
-import { decideRestart, type VmCase } from '#cli/operate/vms/restart-decision.ts';
+import { decideRestart, type VmCase } from '#cli/operate/restart-vms/decision.ts';
+import {
+	decideFencingProof,
+	type FencingEvidence,
+} from '#cli/operate/restart-vms/fencing-proof.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';

@@ -5,9 +5,9 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { UsageError } from '#core/base/errors.ts';
 import { gracePeriodMs } from '#core/decide/host/outage.ts';
-import { UsageError } from '#core/errors.ts';
-import { configPath } from '#core/io/load-config.ts';
+import { configPath } from '#core/io/config/load-config.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
 import {
 	configWithStorageSameAs,

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConfigError } from '#core/errors.ts';
+import { ConfigError } from '#core/base/errors.ts';
 import type { Action } from '#core/model/matrix.ts';
 import {
 	arbitraryMatrix,

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConfigError } from '#core/errors.ts';
-import { parseYaml } from '#core/io/yaml/yaml.ts';
+import { ConfigError } from '#core/base/errors.ts';
+import { parseYaml } from '#core/io/config/yaml.ts';
 import {
 	configError,
 	parseSecret,

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { viewCodec } from '#core/schema/kv/codecs/view.ts';
+import { viewCodec } from '#core/codecs/view.ts';
 import type { KvEntry } from '#core/schema/kv/entry.ts';
 import {
 	parseBmcFaults,

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { listOf, strict } from '#core/base/shape.ts';
 import { compile, registry } from '#core/schema/compile.ts';
 import { pointerTo, quote, segmentsOf, truncate, valueAt } from '#core/schema/validate.ts';
-import { listOf, strict } from '#core/shape.ts';
 
 interface Sample {
 	readonly color: 'red' | 'green';

@@ -5,11 +5,11 @@
  * A series begins when a host fails during its cooldown, and ends with a complete cooldown.
  */
 
-import { maxNameLength } from '../../limits.ts';
+import { maxNameLength } from '../../base/limits.ts';
+import { storedBytesOfFlaps } from '../../codecs/view.ts';
 import { recentOutagesOf } from '../../model/ledger.ts';
 import type { FlapSeries, View } from '../../model/view.ts';
 import type { PlanContext } from '../../model/world.ts';
-import { storedBytesOfFlaps } from '../../schema/kv/codecs/view.ts';
 import { isFailedOrCoolingDown, ownView } from './state.ts';
 
 /** Half of the space that `statesThatFit` leaves in a view. */

@@ -4,7 +4,7 @@
  * fully qualified one, and the other way round.
  */
 
-import { maxExpandedNames, maxNameLength } from '../../limits.ts';
+import { maxExpandedNames, maxNameLength } from '../../base/limits.ts';
 import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';

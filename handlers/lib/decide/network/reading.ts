@@ -4,6 +4,7 @@
  * another host recovered or left unmonitored.
  */
 
+import * as shape from '../../base/shape.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type {
 	Health,
@@ -15,7 +16,6 @@ import type {
 import type { Snapshot } from '../../model/kv.ts';
 import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
 import type { Settings } from '../../model/settings.ts';
-import * as shape from '../../shape.ts';
 import { includedHosts } from './host-match.ts';
 import { addressIn } from './snapshot.ts';
 

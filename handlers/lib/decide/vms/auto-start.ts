@@ -4,13 +4,17 @@
  */
 
 import type { EarlyReturn } from '../../model/annotations.ts';
-import type { StartObjection } from '../../model/finding.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
 import type { Entry } from '../../model/kv.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import { isAcknowledged, recoveryOf, recoverySince } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { isHitByFailure, type ListedVm, type VmList } from '../../model/vm-list.ts';
+import {
+	isHitByFailure,
+	type ListedVm,
+	type StartObjection,
+	type VmList,
+} from '../../model/vm-list.ts';
 import { type HostFacts, pausesInForce, type Stored, type World } from '../../model/world.ts';
 
 const maxTries = 3;

@@ -5,9 +5,8 @@
 
 import { isIP } from 'node:net';
 import { execa } from 'execa';
-import { messageOf } from '../../errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import { shorten } from '../../messages/text.ts';
-import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import {
 	type CephAccess,
 	type CephRequest,
@@ -16,6 +15,7 @@ import {
 	parseQuorumStatus,
 	parseSessionsOf,
 } from '../../schema/ceph.ts';
+import { parseLenientJson } from '../../schema/lenient.ts';
 import type { CephAnswer } from './ceph.ts';
 
 const daySeconds = 86_400;

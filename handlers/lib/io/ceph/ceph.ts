@@ -1,10 +1,10 @@
 /** The client of Ceph's blocklist. Each request runs the executable `fence-ceph`. */
 
+import { messageOf } from '../../base/errors.ts';
 import type { CephSession } from '../../decide/recovery/ceph-caps.ts';
-import { messageOf } from '../../errors.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type CephRequest, parseCephResult } from '../../schema/ceph.ts';
-import { loadCephAccess } from '../load-config.ts';
+import { loadCephAccess } from '../config/load-config.ts';
 import { ownProgram } from '../own-program.ts';
 
 /** A list of IP addresses. Only the action `clients` has `sessions`. */

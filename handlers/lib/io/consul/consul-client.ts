@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConfigError, ConsulError, messageOf } from '../../errors.ts';
+import { ConfigError, ConsulError, messageOf } from '../../base/errors.ts';
 import { parseAgentChecks, parseAgentSelf } from '../../schema/answers/consul-answers.ts';
 import type { ConsulAddress } from '../../schema/files/config.ts';
 import { parseSecret } from '../../schema/files/operator-file.ts';

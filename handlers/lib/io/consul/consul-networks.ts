@@ -3,6 +3,7 @@
  * peers and the hosts' reach checks.
  */
 
+import { messageOf } from '../../base/errors.ts';
 import { passingReachChecks, reachService } from '../../decide/host/reach-checks.ts';
 import {
 	type CatalogCheck,
@@ -13,7 +14,6 @@ import {
 	rejectMisplacedAgents,
 } from '../../decide/network/reading.ts';
 import { emptySnapshot } from '../../decide/network/snapshot.ts';
-import { messageOf } from '../../errors.ts';
 import type {
 	NetworkReadings,
 	ReachChecks,

@@ -3,7 +3,7 @@
  * hostmonitor's state.
  */
 
-import { ConsulError, messageOf, WriteError } from '../../errors.ts';
+import { ConsulError, messageOf, WriteError } from '../../base/errors.ts';
 import { parseKv, parseSession, parseTxnResponse } from '../../schema/answers/consul-answers.ts';
 import type { KvEntry } from '../../schema/kv/entry.ts';
 import { parseDuration } from '../../schema/primitives.ts';

@@ -3,8 +3,8 @@
  * the device on which it is. `power-control.ts` decides in which order they are used.
  */
 
+import { messageOf } from '../../base/errors.ts';
 import { rekeyByHost } from '../../decide/network/host-match.ts';
-import { messageOf } from '../../errors.ts';
 import { reasons } from '../../messages/reasons.ts';
 import {
 	addresslessDeviceIdOf,
@@ -18,7 +18,7 @@ import {
 	refusalOfAgent,
 } from '../../schema/files/fencing-file.ts';
 import { systemClock } from '../clock.ts';
-import { loadFencing } from '../load-config.ts';
+import { loadFencing } from '../config/load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
 import { withOwnSystem } from './redfish.ts';

@@ -3,7 +3,7 @@
  * minutes. Consul would kill a check by then, and runs no other handler of a watch meanwhile.
  */
 
-import { WriteError } from '../../errors.ts';
+import { WriteError } from '../../base/errors.ts';
 import { type FencingInput, fencingInputText } from '../../schema/fencing-job.ts';
 import { ownProgram } from '../own-program.ts';
 

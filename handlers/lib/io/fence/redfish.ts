@@ -3,9 +3,8 @@
  * may be another board. The requests are made as that agent makes them, with its options.
  */
 
-import { messageOf } from '../../errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import { hasSameSerial, hasSameUuid, type ReportedIdentity } from '../../model/identity.ts';
-import { parseLenientJson } from '../../schema/answers/lenient.ts';
 import {
 	addressTextOf,
 	type FenceAgent,
@@ -13,6 +12,7 @@ import {
 	optionOf,
 } from '../../schema/files/fence-options.ts';
 import { sharedOutletText } from '../../schema/files/fencing-file.ts';
+import { parseLenientJson } from '../../schema/lenient.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { HttpError, request } from '../http/http.ts';
 import { type FenceLimits, readLogin } from './run-fence-agent.ts';

@@ -4,9 +4,9 @@
  */
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
-import { messageOf } from '../../errors.ts';
-import { parseLenientJson } from '../../schema/answers/lenient.ts';
+import { messageOf } from '../../base/errors.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
+import { parseLenientJson } from '../../schema/lenient.ts';
 import { isTooDeep, tooDeepMessage } from '../../schema/parse.ts';
 import {
 	abortCode,

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { ConfigError } from '../../errors.ts';
+import { ConfigError } from '../../base/errors.ts';
 import {
 	type CloudConfig,
 	type CloudKeys,
@@ -17,7 +17,7 @@ import {
 	toCloud,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
-import { parseYaml, readOperatorFile } from '../yaml/yaml.ts';
+import { parseYaml, readOperatorFile } from '../config/yaml.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 

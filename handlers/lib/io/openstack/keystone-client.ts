@@ -3,8 +3,8 @@
  * expires.
  */
 
+import { CredentialsError, MasakariError, messageOf } from '../../base/errors.ts';
 import { answerText } from '../../decide/recovery/notification.ts';
-import { CredentialsError, MasakariError, messageOf } from '../../errors.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
 import {
 	type CachedToken,

@@ -3,6 +3,7 @@
  * ends a host's maintenance.
  */
 
+import { ConfigError, messageOf } from '../../base/errors.ts';
 import {
 	classifyPostResult,
 	decidePermission,
@@ -12,7 +13,6 @@ import {
 	type PostResult,
 	permissionProbeNotification,
 } from '../../decide/recovery/notification.ts';
-import { ConfigError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
 import {
 	type NotificationState,

@@ -1,6 +1,6 @@
 /** Sends GET requests to Masakari, and reads its paginated lists. */
 
-import { MasakariError } from '../../errors.ts';
+import { MasakariError } from '../../base/errors.ts';
 import type { Page } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import type { HttpResponse } from '../http/http.ts';

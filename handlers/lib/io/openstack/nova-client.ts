@@ -3,7 +3,7 @@
  * lists, starts and evacuates their VMs.
  */
 
-import { messageOf } from '../../errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import {
 	type ComputeService,
 	type Evacuation,

@@ -1,12 +1,12 @@
 /** Shapes and parsers for the responses of Consul's HTTP API. */
 
+import * as shape from '../../base/shape.ts';
 import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
-import * as shape from '../../shape.ts';
 import { kvEntryShape } from '../kv/entry.ts';
+import { rowTestOf } from '../lenient.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
 import { valueAt } from '../validate.ts';
-import { rowTestOf } from './lenient.ts';
 
 /** Returns a parser for a list. Consul sends `null` for an empty one. */
 function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]> {

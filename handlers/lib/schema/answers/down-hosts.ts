@@ -1,6 +1,6 @@
 /** The part of a cached capacity report that a cycle reads. A report without a forecast does not parse. */
 
-import * as shape from '../../shape.ts';
+import * as shape from '../../base/shape.ts';
 import { parserOf } from '../parse.ts';
 
 export const parseDownHostsForecast = parserOf(

@@ -3,7 +3,7 @@
  * endpoint in the service catalog.
  */
 
-import * as shape from '../../shape.ts';
+import * as shape from '../../base/shape.ts';
 import { compile } from '../compile.ts';
 import { parserOf } from '../parse.ts';
 import { openstackTime, parseEndpoint } from '../primitives.ts';

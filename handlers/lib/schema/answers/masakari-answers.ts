@@ -1,12 +1,12 @@
 /** Shapes and parsers for the responses of Masakari's API: segments, hosts and notifications. */
 
+import * as shape from '../../base/shape.ts';
 import { type NotificationStatus, statusShape } from '../../model/incident.ts';
 import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
-import * as shape from '../../shape.ts';
+import { anything, rowTestOf, textOrNull } from '../lenient.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
 import { valueAt } from '../validate.ts';
-import { anything, rowTestOf, textOrNull } from './lenient.ts';
 
 /** A page of a list. Pass `marker` to request the next one. */
 export interface Page<T> {

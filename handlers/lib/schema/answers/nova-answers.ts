@@ -3,7 +3,8 @@
  * actions and their evacuations.
  */
 
-import { maxTextLength } from '../../limits.ts';
+import { maxTextLength } from '../../base/limits.ts';
+import * as shape from '../../base/shape.ts';
 import {
 	type ComputeService,
 	type Evacuation,
@@ -11,11 +12,10 @@ import {
 	type Stopper,
 	type Vm,
 } from '../../model/openstack.ts';
-import * as shape from '../../shape.ts';
+import { anything, isTrueInMetadata, rowTestOf, textOrNull } from '../lenient.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../primitives.ts';
 import { valueAt } from '../validate.ts';
-import { anything, isTrueInMetadata, rowTestOf, textOrNull } from './lenient.ts';
 
 /** A uuid, or a number before Nova 16 (Pike). */
 const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };

@@ -4,7 +4,7 @@
  */
 
 import { isAbsolute, join } from 'node:path';
-import { ConfigError } from '../../errors.ts';
+import { ConfigError } from '../../base/errors.ts';
 import type { EndpointInterface, EndpointSelector } from '../answers/keystone-answers.ts';
 import { expectedEndpointText, parseEndpoint } from '../primitives.ts';
 import { pointerTo, valueAt } from '../validate.ts';

@@ -3,9 +3,9 @@
  * host is recovered.
  */
 
-import { maxMatrixRows, maxNetworks } from '../../limits.ts';
+import { maxMatrixRows, maxNetworks } from '../../base/limits.ts';
+import { listOf, name, object } from '../../base/shape.ts';
 import { type Action, defaultMatrix, type Matrix } from '../../model/matrix.ts';
-import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
 import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
 import { type OperatorFile, problemsError } from './operator-file.ts';

@@ -3,7 +3,7 @@
  * by line and column.
  */
 
-import { type ConfigDiagnostic, ConfigError, diagnosticText } from '../../errors.ts';
+import { type ConfigDiagnostic, ConfigError, diagnosticText } from '../../base/errors.ts';
 import { type Problem, segmentsOf, truncate } from '../validate.ts';
 
 /** A position in a file. Line and column start at 1. */

@@ -1,7 +1,7 @@
 /** One key of Consul's KV with its value, as the API returns it. */
 
 import { isUtf8 } from 'node:buffer';
-import * as shape from '../../shape.ts';
+import * as shape from '../../base/shape.ts';
 import { inputError, type Parse, parseJson } from '../parse.ts';
 
 export type KvEntry = shape.TypeOf<typeof kvEntryShape>;

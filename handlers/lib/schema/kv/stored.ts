@@ -8,7 +8,12 @@
  * key that ends with `/`, which it takes for a folder. `released.test.ts` lists the fields that it lacks.
  */
 
-import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
+import { LaterReleaseError, messageOf, ValueError } from '../../base/errors.ts';
+import * as shape from '../../base/shape.ts';
+import { bmcFaultsCodec } from '../../codecs/bmc-faults.ts';
+import { storedAsIs } from '../../codecs/codec.ts';
+import { closedIncidentCodec, heldOutageCodec, incidentCodec } from '../../codecs/incident.ts';
+import { viewCodec } from '../../codecs/view.ts';
 import {
 	type AnnotationKind,
 	type Annotations,
@@ -29,13 +34,8 @@ import {
 import { nameOfKey } from '../../model/names.ts';
 import { notifyPermissionsShape } from '../../model/openstack.ts';
 import type { Stored } from '../../model/world.ts';
-import * as shape from '../../shape.ts';
 import { type KvValueParser, type Parse, type Upgrade, versionedParser } from '../parse.ts';
 import { valueAt } from '../validate.ts';
-import { bmcFaultsCodec } from './codecs/bmc-faults.ts';
-import { storedAsIs } from './codecs/codec.ts';
-import { closedIncidentCodec, heldOutageCodec, incidentCodec } from './codecs/incident.ts';
-import { viewCodec } from './codecs/view.ts';
 import { type KvEntry, parseEntry } from './entry.ts';
 import {
 	upgradeClosedIncident,

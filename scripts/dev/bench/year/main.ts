@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Settings } from '#core/model/settings.ts';
 import {
 	assumptions,

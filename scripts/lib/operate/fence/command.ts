@@ -3,13 +3,13 @@
  * This file has the command line, the order of the steps, and the result.
  */
 
+import { InputError, UsageError } from '#core/base/errors.ts';
 import { withPatientNova } from '#core/context.ts';
 import { nameInNova } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { InputError, UsageError } from '#core/errors.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
 import type { World } from '#core/model/world.ts';
-import { observeWithMasakari, readVmsCheckingCell } from '#core/observe.ts';
+import { observeWithMasakari, readVmsCheckingCell } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';

@@ -8,7 +8,7 @@
  *   B in fencing.yaml are swapped, testing A powers off B, and B's recovery would use A's BMC.
  */
 
-import { InputError } from '#core/errors.ts';
+import { InputError } from '#core/base/errors.ts';
 import type { HeldOutage } from '#core/model/incident.ts';
 import type { HostOverride, Override, Pauses } from '#core/model/kv.ts';
 import { isInForce } from '#core/model/world.ts';

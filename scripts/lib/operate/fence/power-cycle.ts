@@ -3,14 +3,14 @@
  * hosts go down, powers it on, and waits for its return. Each step is timed.
  */
 
+import { HostmonitorError } from '#core/base/errors.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { probeAddress } from '#core/decide/host/probes.ts';
 import { awaitsNotification } from '#core/decide/host/state.ts';
 import type { EnabledFencing } from '#core/decide/recovery/fencing.ts';
-import { HostmonitorError } from '#core/errors.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
-import { observe } from '#core/observe.ts';
+import { observe } from '#core/observe/observe.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import { isUpEverywhere } from './refusals.ts';
 

@@ -1,13 +1,13 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
+import { InputError } from '#core/base/errors.ts';
 import { withPatientNova } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { currentSweep } from '#core/decide/vms/sweep.ts';
-import { InputError } from '#core/errors.ts';
 import { countText, nameListText, timeText } from '#core/messages/text.ts';
 import { downVmsOf, isUnread } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import { observe, readServices } from '#core/observe.ts';
+import { observe, readServices } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
 import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';

@@ -1,6 +1,6 @@
 /** The oracle `leftover`: a block, a flag or a power-off of ours stays, and nothing names it. */
 
-import type { Finding } from '#core/model/finding.ts';
+import type { Finding } from '#checks/model/finding.ts';
 import type { World } from '../world/world.ts';
 import type { Harm, Verdicts } from './verdicts.ts';
 

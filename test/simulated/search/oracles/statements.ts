@@ -3,7 +3,7 @@
  * ground truth refutes a statement about VMs. `false-event` and `false-finding`: it refutes another.
  */
 
-import type { Code, Finding } from '#core/model/finding.ts';
+import type { Code, Finding } from '#checks/model/finding.ts';
 import type { Condition } from '../world/history.ts';
 import type { SentEvent, World } from '../world/world.ts';
 import { type Claim, controllerClaims, hostClaims, type Statement, vmClaims } from './claims.ts';

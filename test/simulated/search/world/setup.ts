@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cloud } from '#cli/simulator/cloud.ts';
-import { loadConfig } from '#core/io/load-config.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { type Feature, networks, type Setup } from '../story.ts';
 

@@ -3,6 +3,7 @@
  * was true in it. It knows no rule of the product.
  */
 
+import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge, forget } from '#cli/operate/incidents.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
@@ -15,7 +16,6 @@ import { noFaults } from '#cli/simulator/process.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { isUnfinished, type VirtualRow } from '#cli/simulator/virtual-masakari.ts';
 import type { VirtualNova, VirtualVm } from '#cli/simulator/virtual-nova.ts';
-import type { QueuedEvent } from '#core/model/event.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import {
 	controllersOf,

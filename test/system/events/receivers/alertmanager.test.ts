@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import type { Alert } from '#core/schema/event-programs.ts';
+import type { Alert } from '#cli/receivers/schemas.ts';
 import { eventually } from '#test/support/eventually.ts';
 import {
 	eventOf,

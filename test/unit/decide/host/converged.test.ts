@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { mapValues } from '#core/codecs/codec.ts';
 import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { hostsToProbe } from '#core/decide/host/probes.ts';
 import { emptyState } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { initialFencing } from '#core/decide/recovery/fencing.ts';
-import { mapValues } from '#core/schema/kv/codecs/codec.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,

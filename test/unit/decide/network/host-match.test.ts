@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { maxExpandedNames } from '#core/base/limits.ts';
 import {
 	expandRanges,
 	hostMatcher,
@@ -9,7 +10,6 @@ import {
 	matchesOf,
 	rekeyByHost,
 } from '#core/decide/network/host-match.ts';
-import { maxExpandedNames } from '#core/limits.ts';
 import { fc } from '#test/support/fast-check.ts';
 import { defaultHosts } from '#test/support/memory/world.ts';
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { MasakariError } from '#core/errors.ts';
+import { MasakariError } from '#core/base/errors.ts';
 import type { Authorization, Authorize } from '#core/io/openstack/api-request.ts';
 import {
 	issueToken,

@@ -5,8 +5,8 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { ConfigError } from '#core/base/errors.ts';
 import { buildNotification } from '#core/decide/recovery/notification.ts';
-import { ConfigError } from '#core/errors.ts';
 import type { Authorize } from '#core/io/openstack/api-request.ts';
 import { openMasakari } from '#core/io/openstack/masakari-client.ts';
 import { type Answer, serveJson } from '#test/support/servers/json-server.ts';

@@ -1,0 +1,72 @@
+/** The stored form of holds: for each closed gate, the message of its cause. */
+
+import { causeText } from '../messages/hold-causes.ts';
+import { type GateName, gateNames, type Hold } from '../model/hold.ts';
+
+import { keeping, restoringUnknown } from './codec.ts';
+
+export type StoredHolds = Readonly<Record<string, string>>;
+
+/** By the name under which a hold is stored, its gate. */
+export type StoredGates = Readonly<Record<string, string>>;
+
+/**
+ * Compat 0.5.0: that release knows these gates only under the name of one that it treats alike, and so
+ * do the readers of `status --json`. A state with such a hold has its gate in the field `gates`.
+ */
+const storedNames: Readonly<Record<string, GateName>> = {
+	overdue: 'leaving',
+	gap: 'together',
+	'hourly-limit': 'together',
+	heartbeat: 'alive',
+	quorum: 'masakari',
+	disks: 'masakari',
+	nova: 'masakari',
+} satisfies Partial<Record<GateName, GateName>>;
+
+/** Compat 0.5.0: that release writes no `gates`. These are its messages, whatever ours say. */
+const releasedMessages: readonly (readonly [GateName, RegExp])[] = [
+	['overdue', /^it was still down/],
+	['gap', /^(the whole|no host could)/],
+	['hourly-limit', /^the hourly limit/],
+	['heartbeat', /^Nova still/],
+	['quorum', /^powering it off/],
+	['disks', /^an evacuation may erase/],
+	['nova', /^Nova could move no VM/],
+];
+
+export const storedNameOf = (name: string): string =>
+	(Object.hasOwn(storedNames, name) && storedNames[name]) || name;
+
+/** A hold that is not recognised is one of the gate of its stored name, which decides the same. */
+function gateOf(name: GateName, text: string, gates: StoredGates | undefined): GateName {
+	const named = gates
+		? [gates[name]]
+		: releasedMessages.flatMap(([gate, message]) => (message.test(text) ? [gate] : []));
+	return gateNames.find((gate) => named.includes(gate) && storedNameOf(gate) === name) ?? name;
+}
+
+const isGateName = (name: string): name is GateName => gateNames.some((gate) => gate === name);
+
+/** Of two gates with the same stored name, the message of the later one is kept. */
+export const encodeHolds = (holds: readonly Hold[]): StoredHolds =>
+	restoringUnknown(
+		holds,
+		Object.fromEntries(holds.map((hold) => [storedNameOf(hold.gate), causeText(hold)])),
+	);
+
+/** Returns the field `gates`, or undefined if each hold is stored under the name of its own gate. */
+export function encodeGates(holds: readonly Hold[]): StoredGates | undefined {
+	const byStoredName = new Map(holds.map(({ gate }) => [storedNameOf(gate), gate]));
+	const renamed = [...byStoredName].filter(([name, gate]) => name !== gate);
+	return renamed.length > 0 ? Object.fromEntries(renamed) : undefined;
+}
+
+/** The facts of the causes are lost: only the gate and the message remain. */
+export function decodeHolds(stored: StoredHolds, gates?: StoredGates): Hold[] {
+	const entries = Object.entries(stored);
+	const holds = entries.flatMap(([name, text]): Hold[] =>
+		isGateName(name) ? [{ gate: gateOf(name, text, gates), kind: 'stored', text }] : [],
+	);
+	return keeping(Object.fromEntries(entries.filter(([name]) => !isGateName(name))), holds);
+}

@@ -1,0 +1,180 @@
+/**
+ * The stored form of an incident, in KV `hosts/<host>`, and of the records in `history/`.
+ * `model/incident.ts` explains the fields.
+ */
+
+import * as shape from '../base/shape.ts';
+import { healthShape } from '../model/health.ts';
+import {
+	type ClosedIncident,
+	commandRecordShape,
+	type Fencing,
+	type FencingResult,
+	type HeldOutage,
+	type Incident,
+	statusShape,
+} from '../model/incident.ts';
+import { type Codec, keepingUnknown, restoringUnknown, withKeyRenamed } from './codec.ts';
+import { storedNameOf } from './holds.ts';
+
+/** A time in Masakari's format: UTC, in whole seconds. */
+const generatedTime = shape.matching(
+	'^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ$',
+	'a time such as 2024-01-31T09:30:00Z',
+);
+const [optionalTime, optionalText] = [shape.optional(shape.time), shape.optional(shape.text)];
+
+type StoredFencing = shape.TypeOf<typeof fencingShape>;
+const fencingShape = shape.object({
+	mode: shape.oneOf('verify', 'off'),
+	round: shape.count,
+	controller: shape.name,
+	offs: shape.count,
+	off_at: optionalTime,
+	readings: shape.count,
+	read_at: optionalTime,
+	power: shape.optional(shape.oneOf('on', 'off')),
+	failures: shape.count,
+	error: optionalText,
+	next_try: shape.time,
+	proven_at: optionalTime,
+	doubt: optionalText,
+});
+
+export type StoredIncident = shape.TypeOf<typeof incidentShape>;
+const incidentShape = shape.kvValue({
+	name: shape.name,
+	state: shape.oneOf('fencing', 'notifying', 'notified'),
+	vector: shape.recordOf(healthShape),
+	fell_at: optionalTime,
+	seen_at: optionalTime,
+	opened_at: shape.time,
+	outages: shape.optional(shape.recordOf(shape.count)),
+	generated_times: shape.listOf(generatedTime),
+	attempt: shape.object({
+		number: shape.count,
+		controller: shape.name,
+		generated_time: generatedTime,
+		committed_at: shape.time,
+		outcome: shape.optional(shape.oneOf('accepted', 'refused', 'unsent', 'ambiguous')),
+		error: optionalText,
+		look_ups: shape.listOf(shape.time),
+	}),
+	next_try: shape.time,
+	fencing: shape.optional(fencingShape),
+	nova: shape.optional(
+		shape.object({
+			since: shape.time,
+			down_at: optionalTime,
+			error: optionalText,
+			heard_at: optionalTime,
+			reports: shape.optional(shape.count),
+		}),
+	),
+	notified_at: optionalTime,
+	uuid: shape.optional(shape.name),
+	masakari_status: shape.optional(statusShape),
+	status_at: optionalTime,
+	vms: shape.optional(
+		shape.object({
+			total: shape.count,
+			running: shape.count,
+			failed: shape.count,
+			why: shape.listOf(shape.text),
+			first_at: optionalTime,
+			last_at: optionalTime,
+			stayed: shape.optional(shape.count),
+		}),
+	),
+	recover: shape.optional(commandRecordShape),
+	acknowledged: shape.optional(commandRecordShape),
+	forgotten: shape.optional(commandRecordShape),
+});
+
+export type StoredClosedIncident = shape.TypeOf<typeof closedIncidentShape>;
+const closedIncidentShape = shape.object({
+	...incidentShape.properties,
+	closed_at: shape.time,
+	reason: shape.oneOf('returned', 'forgotten'),
+	served_at: optionalTime,
+	started: shape.optional(
+		shape.object({
+			state: shape.oneOf('pending', 'accepted', 'refused'),
+			generated_time: generatedTime,
+			tries: shape.count,
+			error: optionalText,
+		}),
+	),
+});
+
+export type StoredHeldOutage = shape.TypeOf<typeof heldOutageShape>;
+const heldOutageShape = shape.kvValue({
+	name: shape.name,
+	reason: shape.exactly('held'),
+	held: shape.recordOf(shape.text),
+	fell_at: shape.time,
+	closed_at: shape.time,
+});
+
+/**
+ * Compat 0.2.0: a result that is no reading is stored as one of these values of `read_at`. To that
+ * release each is the time of a reading that has long expired.
+ */
+const resultMarks = { 'crash-kernel': 1001, block: 1002, unanswered: 1003 } as const;
+
+function decodeResult(at: number): FencingResult {
+	if (at === resultMarks['crash-kernel']) return { kind: 'proof', source: 'crash-kernel' };
+	if (at === resultMarks.block) return { kind: 'proof', source: 'block' };
+	return at === resultMarks.unanswered ? { kind: 'unanswered' } : { kind: 'reading', at };
+}
+
+function encodeResult(result: FencingResult): number {
+	if (result.kind === 'reading') return result.at;
+	return resultMarks[result.kind === 'proof' ? result.source : result.kind];
+}
+
+const decodeFencing = (stored: StoredFencing): Fencing =>
+	withKeyRenamed(stored, 'read_at', 'last_result', decodeResult);
+const encodeFencing = (fencing: Fencing): StoredFencing =>
+	withKeyRenamed(fencing, 'last_result', 'read_at', encodeResult);
+
+function decodeIncident(stored: StoredIncident): Incident {
+	const dated = withKeyRenamed(stored, 'fell_at', 'failed_at', Number);
+	const renamed = withKeyRenamed(dated, 'seen_at', 'last_seen_at', Number);
+	return withKeyRenamed(renamed, 'fencing', 'fencing', decodeFencing);
+}
+
+function encodeIncident(incident: Incident): StoredIncident {
+	const dated = withKeyRenamed(incident, 'failed_at', 'fell_at', Number);
+	const renamed = withKeyRenamed(dated, 'last_seen_at', 'seen_at', Number);
+	return withKeyRenamed(renamed, 'fencing', 'fencing', encodeFencing);
+}
+
+export const incidentCodec: Codec<StoredIncident, Incident> = {
+	shape: incidentShape,
+	decode: decodeIncident,
+	encode: encodeIncident,
+};
+
+/** The fields that only a closed incident has are stored as they are. */
+export const closedIncidentCodec: Codec<StoredClosedIncident, ClosedIncident> = {
+	shape: closedIncidentShape,
+	decode: (stored) => decodeIncident(stored) as ClosedIncident,
+	encode: (closed) => encodeIncident(closed) as StoredClosedIncident,
+};
+
+export const heldOutageCodec: Codec<StoredHeldOutage, HeldOutage> = {
+	shape: heldOutageShape,
+	decode: (stored) => {
+		const { name, reason, held, fell_at, closed_at } = stored;
+		const holds = Object.entries(held).map(([gate, text]) => ({ gate, text }));
+		const outage = { name, reason, holds, failed_at: fell_at, closed_at };
+		return keepingUnknown(stored, heldOutageShape, outage);
+	},
+	encode: (outage) => {
+		const { name, reason, holds, failed_at, closed_at } = outage;
+		const held = Object.fromEntries(holds.map(({ gate, text }) => [storedNameOf(gate), text]));
+		const stored = { version: 1, name, reason, held, fell_at: failed_at, closed_at } as const;
+		return restoringUnknown(outage, stored);
+	},
+};

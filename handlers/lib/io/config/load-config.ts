@@ -1,0 +1,114 @@
+/**
+ * Loads hostmonitor's configuration files from disk: the main file, the matrix and the fence
+ * agents.
+ */
+
+import { dirname, resolve } from 'node:path';
+import { ConfigError, messageOf, UsageError } from '../../base/errors.ts';
+import { maxConfigEntries } from '../../base/limits.ts';
+import { defaultMatrix } from '../../model/matrix.ts';
+import { type Config, parseConfigFile, toConfig } from '../../schema/files/config.ts';
+import { configYamlOptions } from '../../schema/files/config-file.ts';
+import {
+	fencingYamlOptions,
+	parseCephAccess,
+	parseFencingFile,
+} from '../../schema/files/fencing-file.ts';
+import { parseMatrix } from '../../schema/files/matrix-file.ts';
+import { type OperatorFile, problemsError } from '../../schema/files/operator-file.ts';
+import { codeOf } from '../http/connection.ts';
+import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
+
+const defaultPath = '/etc/hostmonitor/hostmonitor.yaml';
+
+/**
+ * Returns the path of the configuration: the `--config` option, else HOSTMONITOR_CONFIG, else the
+ * default under /etc.
+ */
+export function configPath(
+	optionValue: string | undefined,
+	env: Readonly<Record<string, string | undefined>>,
+): string {
+	if (optionValue === '') throw new UsageError('--config needs a value');
+	return optionValue ?? (env['HOSTMONITOR_CONFIG'] || defaultPath);
+}
+
+function readConfigText(path: string): string {
+	try {
+		return readOperatorText(path);
+	} catch (error) {
+		if (!(error instanceof Error) || codeOf(error.cause) !== 'ENOENT') throw error;
+		const hint =
+			'Run this on a controller, or pass the file with --config. To create one, see docs/install-manual.md';
+		throw new ConfigError(`${path}: configuration file not found. ${hint}`);
+	}
+}
+
+/**
+ * Loads the configuration and its matrix, or throws a ConfigError that lists every problem with its
+ * position. `transform` can change the parsed YAML before validation, to try out other values.
+ */
+export async function loadConfig(
+	file: string,
+	transform = (value: unknown) => value,
+): Promise<Config> {
+	const path = resolve(file);
+	const parsed = parseYaml(path, readConfigText(path), configYamlOptions);
+	const source = { ...parsed, value: transform(parsed.value) };
+	const configFile = parseConfigFile(source);
+	const networks = source.keysAt('/networks');
+	if (configFile.matrix_file === undefined)
+		return toConfig(source, configFile, defaultMatrix(networks));
+	const matrixFile = resolve(dirname(path), configFile.matrix_file);
+	let text: string;
+	try {
+		text = readOperatorText(matrixFile);
+	} catch (error) {
+		throw problemsError(source, [{ path: '/matrix_file', message: messageOf(error) }]);
+	}
+	const matrixSource = parseYaml(matrixFile, text, { maxEntries: maxConfigEntries });
+	return toConfig(source, configFile, parseMatrix(matrixSource, networks));
+}
+
+/** Throws a ConfigError if the file's mode gives access to anyone but its owner. */
+function readFencingText(file: string): string {
+	const { text, stat } = readOperatorFile(file);
+	const permissions = stat.mode & 0o777;
+	if ((permissions & 0o077) !== 0) {
+		const octal = permissions.toString(8).padStart(4, '0');
+		throw new ConfigError(
+			`${file}: has mode ${octal}, expected 0600, because it contains passwords`,
+		);
+	}
+	return text;
+}
+
+/**
+ * Returns a loader that reads the fencing file on each call, but parses it only if it has changed.
+ * With thousands of hosts that takes seconds, and a process may need the file for each failed host.
+ */
+function fencingLoader<T>(parse: (source: OperatorFile) => T): (file: string) => T {
+	let last: { readonly file: string; readonly text: string; readonly result: () => T } | undefined;
+	function resultOf(file: string, text: string): () => T {
+		try {
+			const value = parse(parseYaml(file, text, fencingYamlOptions));
+			return () => value;
+		} catch (error) {
+			return () => {
+				throw error;
+			};
+		}
+	}
+	return (file) => {
+		const text = readFencingText(file);
+		if (last?.file !== file || last.text !== text)
+			last = { file, text, result: resultOf(file, text) };
+		return last.result();
+	};
+}
+
+/** Loads the fence agents, or throws a ConfigError. */
+export const loadFencing = fencingLoader(parseFencingFile);
+
+/** Loads the section `block` of the fencing file, if it has one, or throws a ConfigError. */
+export const loadCephAccess = fencingLoader(parseCephAccess);

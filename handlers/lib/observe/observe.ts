@@ -1,0 +1,344 @@
+/**
+ * The first phase of a cycle: reads KV, the networks, probes, reach checks, Masakari and Nova into
+ * one `World`, which is the only input of a plan.
+ */
+
+import { messageOf } from '../base/errors.ts';
+import { maxProbes } from '../base/limits.ts';
+import { type Context, withPatientNova } from '../context.ts';
+import { hostsNeedingVmList, nameInNova } from '../decide/gates/disks.ts';
+import { needsServices, unreachableHosts } from '../decide/gates/nova.ts';
+import { evaluateHosts, hostsToEvaluate } from '../decide/host/evaluate.ts';
+import { trackHeartbeats, withEarlierReading } from '../decide/host/heartbeats.ts';
+import { hostsToProbe, probeAddress } from '../decide/host/probes.ts';
+import {
+	hostsNeedingReachChecks,
+	networksKnownOnlyByReachChecks,
+} from '../decide/host/reach-checks.ts';
+import { isLastKnownFailed } from '../decide/host/state.ts';
+import { needsMasakari } from '../decide/needs.ts';
+import { hostsOfConsul, rekeyByHost, rekeyMasakariHosts } from '../decide/network/host-match.ts';
+import { servicesByName } from '../decide/network/service-names.ts';
+import { currentSnapshots, movedHosts } from '../decide/network/snapshot.ts';
+import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
+import { putHeartbeats, putListedHosts, readStored } from '../kv/store.ts';
+import { reasons } from '../messages/reasons.ts';
+import {
+	type ComputeService,
+	type ComputeServices,
+	isCurrentFor,
+	type MasakariFacts,
+	type Vm,
+} from '../model/openstack.ts';
+import { timers } from '../model/timers.ts';
+import {
+	correctedWallTime,
+	type HostFacts,
+	type ProbeResult,
+	trustedWallTime,
+	type World,
+} from '../model/world.ts';
+import { isPatientLockHeld, type SlowApi } from '../schema/kv/patient-locks.ts';
+
+/** Probes the first `limit` of these hosts, and skips the others. */
+async function probeHosts(
+	hosts: Iterable<string>,
+	addressOf: (host: string) => string | null,
+	limit: number,
+	{ probe }: Context,
+): Promise<ReadonlyMap<string, ProbeResult>> {
+	const probes = [...hosts].map(async (host, i): Promise<[string, ProbeResult]> => {
+		if (i >= limit) return [host, 'skipped'];
+		const address = addressOf(host);
+		return [host, address === null ? 'none' : await probe(address)];
+	});
+	return new Map(await Promise.all(probes));
+}
+
+type HostFactsByName = ReadonlyMap<string, HostFacts>;
+
+async function runProbes(
+	evaluated: HostFactsByName,
+	world: World,
+	context: Context,
+): Promise<World['probes']> {
+	const hostsByNetwork = Object.entries(hostsToProbe(world, evaluated));
+	const probes = hostsByNetwork.map(async ([network, hosts]) => {
+		const addressOf = (host: string) => probeAddress(host, network, world);
+		const limit = Math.floor(maxProbes / hostsByNetwork.length);
+		return [network, await probeHosts(hosts, addressOf, limit, context)] as const;
+	});
+	return Object.fromEntries(await Promise.all(probes));
+}
+
+async function readReachChecks(
+	evaluated: HostFactsByName,
+	world: World,
+	context: Context,
+): Promise<World['reachChecks']> {
+	const requests = hostsNeedingReachChecks(evaluated, world).map(async ([network, hosts]) => {
+		return [network, await context.readReachChecks(network, hosts)] as const;
+	});
+	return Object.fromEntries(await Promise.all(requests));
+}
+
+/** Only the reach checks show which hosts have lost a network that no controller can read. */
+async function readAllReachChecks(world: World, context: Context) {
+	const { hub } = world.settings;
+	if (networksKnownOnlyByReachChecks(world).length === 0) return null;
+	return context.readReachChecks(hub, Object.keys(world.snapshots[hub]?.up ?? {}));
+}
+
+/** Returns the hub's last outage, unless this controller's view has it. */
+function readHubOutage({ hubOutage, self }: Context, { views }: World['stored']) {
+	const outage = hubOutage.read();
+	return outage?.isStored && views[self] ? null : outage;
+}
+
+/** Why a request to Nova has failed. A missing endpoint has the status 0. */
+export const failureReasonOf = ({ status = 500, isSlow }: NovaFailure) =>
+	isSlow ? 'slow' : [0, 401, 403].includes(status) ? 'refused' : 'away';
+
+export async function readServices(
+	nova: Nova,
+	world: Pick<World, 'reads' | 'stored'>,
+): Promise<ComputeServices> {
+	const listed = await nova.readServices();
+	if (!listed.ok) return { ok: false, error: listed.error, reason: failureReasonOf(listed) };
+	// Nova leaves out a cell that it cannot reach, and most clouds have only one.
+	if (listed.value.length === 0) return { ok: false, error: reasons.noServices, reason: 'away' };
+	return servicesOfHosts(listed.value, world);
+}
+
+/** Pairs the services that Nova has listed with Consul's hosts. */
+export function servicesOfHosts(
+	all: readonly ComputeService[],
+	world: Pick<World, 'reads' | 'stored'>,
+): ComputeServices {
+	const byName = servicesByName(all, world.stored);
+	return { ok: true, byHost: rekeyByHost(byName, hostsOfConsul(world)), all };
+}
+
+/**
+ * Reads Nova's services outside of a cycle, and stores their hosts and heartbeats. It waits for a
+ * busy Nova, so one that does not answer in time is away.
+ */
+export async function refreshHeartbeats(context: Context) {
+	const { nova, settings, self, bootId } = withPatientNova(context);
+	const before = await readStored(context);
+	const read = nova && (await readServices(nova, { stored: before, reads: {} }));
+	// A timeout outlasts the writes of other controllers, which would void this one.
+	const stored = read?.ok === false ? await readStored(context) : before;
+	const services: ComputeServices | null =
+		read?.ok === false && read.reason === 'slow' ? { ...read, reason: 'away' } : read;
+	const hub = stored.snapshots[settings.hub]?.value;
+	const failed = [...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) =>
+		isLastKnownFailed(state) && !state.isPlanned && hub?.up[host] === undefined ? host : [],
+	);
+	// The view has the most urgent hosts first, and those that the hub has forgotten.
+	const down = [...failed, ...Object.keys(hub?.down ?? {})];
+	const world = { stored, settings, self, bootId, hubOutage: readHubOutage(context, stored) };
+	const observed = { stored, services, heartbeats: trackHeartbeats(down, services, world) };
+	await putHeartbeats(context, observed);
+	await putListedHosts(context, observed);
+	return observed;
+}
+
+/**
+ * Returns the current snapshots. If gossip reports hosts at new addresses, their old addresses are
+ * probed first.
+ */
+async function probeMovedHostsForSnapshots(
+	world: World,
+	context: Context,
+): Promise<World['snapshots']> {
+	const { settings, reads, stored, snapshots, now } = world;
+	const moved = settings.networks.map((n) => [n, movedHosts(snapshots[n], reads[n])] as const);
+	if (!settings.agentProbe || moved.every(([, addresses]) => addresses.size === 0))
+		return snapshots;
+	const probes = moved.map(async ([network, addresses]) => {
+		const addressOf = (host: string) => addresses.get(host) ?? null;
+		return [network, await probeHosts(addresses.keys(), addressOf, maxProbes, context)] as const;
+	});
+	const oldAddressProbes = { probes: Object.fromEntries(await Promise.all(probes)), now };
+	return currentSnapshots(settings, reads, stored, oldAddressProbes);
+}
+
+/**
+ * Reads Masakari's hosts and notifications. An error is returned as a value, so that the plan sees
+ * it.
+ */
+export async function readMasakari(
+	{ masakari, clock }: Context,
+	only?: ReadonlySet<string>,
+): Promise<MasakariFacts> {
+	try {
+		return await masakari.readFacts(clock.now, only);
+	} catch (error) {
+		return { ok: false, error: messageOf(error) };
+	}
+}
+
+/** Returns the hosts that KV alone shows may not be healthy. Masakari is read beside the networks. */
+export function hostsInQuestion(stored: World['stored']): ReadonlySet<string> {
+	const snapshots = Object.entries(stored.snapshots).map(([network, { value }]) => [
+		network,
+		value,
+	]);
+	return hostsToEvaluate({ stored, reads: {}, snapshots: Object.fromEntries(snapshots) });
+}
+
+/**
+ * Lists a host's VMs. An empty list counts only if Nova lists the host's service, because for an
+ * unreachable cell it returns empty lists instead of errors.
+ */
+export async function readVmsCheckingCell(
+	host: string,
+	nova: Nova,
+): Promise<NovaResult<readonly Vm[]>> {
+	const list = await nova.readVms(host);
+	if (!list.ok || list.value.length > 0) return list;
+	const service = await nova.readService(host);
+	if (!service.ok) return service;
+	return service.value
+		? list
+		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
+}
+
+/**
+ * Adds to the world the VMs of its failed hosts and of `extraHosts`, if the `disks` gate needs
+ * them. Hosts in `cached` are not read again.
+ */
+export async function readVmsIntoWorld<W extends World>(
+	world: W,
+	{ nova }: Context,
+	cached?: World['vms'],
+	extraHosts: readonly string[] = [],
+): Promise<W> {
+	if (!world.settings.holdsForDisks || nova === null) return world;
+	const hosts = new Set([...hostsNeedingVmList(evaluateHosts(world)), ...extraHosts]);
+	const requests = [...hosts].map(async (host) => {
+		const name = nameInNova(host, world);
+		return name
+			? [[host, cached?.get(host) ?? (await readVmsCheckingCell(name, nova))] as const]
+			: [];
+	});
+	return { ...world, vms: new Map((await Promise.all(requests)).flat()) };
+}
+
+const slowNovaReading = { ok: false, error: reasons.novaIsSlow, reason: 'slow' } as const;
+
+/**
+ * Observes everything: first KV, then all networks and Masakari in parallel, then the probes,
+ * reach checks and Nova's services.
+ *
+ * With a `previous` observation of the same run, Masakari and a Nova that has failed are not read
+ * again, and a network that was unreadable gets a shorter timeout. With `reusedProbes`, those
+ * replace new probes, which saves their timeout. A view must not be stored from a world with reused
+ * probes. For `skipsSlowApis`, see `observeRoutinely`.
+ */
+export async function observe(
+	context: Context,
+	previous?: Pick<World, 'reads' | 'masakari'> & Partial<Pick<World, 'vms' | 'services'>>,
+	reusedProbes?: World['probes'],
+	{ skipsSlowApis = false } = {},
+): Promise<World> {
+	const { settings, digest, self, bootId, clock, previousObservationAt, nova } = context;
+	const { earlierAnswers } = context;
+	let openStackSeconds = 0;
+	const timed = async <T>(read: () => Promise<T>): Promise<T> => {
+		const startedAt = clock.uptime();
+		const answer = await read();
+		openStackSeconds += clock.uptime() - startedAt;
+		return answer;
+	};
+	const stored = await readStored(context);
+	const readsBeganAt = clock.uptime();
+	const now = clock.now();
+	const isSkipped = (api: SlowApi) => skipsSlowApis && isPatientLockHeld({ stored, self }, api);
+	const isMasakariNeeded = needsMasakari({ stored, self, settings, now }) && !isSkipped('masakari');
+	const isMasakariAsked = !earlierAnswers && !previous && isMasakariNeeded;
+	const askMasakari = (hosts: ReadonlySet<string>) => timed(() => readMasakari(context, hosts));
+	const [reads, firstAnswer] = await Promise.all([
+		context.readNetworks(stored, { before: previous?.reads }),
+		isMasakariAsked
+			? askMasakari(hostsInQuestion(stored))
+			: (earlierAnswers?.masakari ?? previous?.masakari ?? null),
+	]);
+	const observed = { stored, reads, snapshots: currentSnapshots(settings, reads, stored) };
+	const masakari =
+		isMasakariAsked && !isCurrentFor(firstAnswer, hostsToEvaluate(observed))
+			? await askMasakari(hostsToEvaluate(observed))
+			: firstAnswer;
+	const world: World = {
+		settings,
+		digest,
+		self,
+		bootId,
+		readsBeganAt,
+		uptime: clock.uptime(),
+		probesEndedAt: clock.uptime(),
+		previousObservationAt,
+		hubOutage: readHubOutage(context, stored),
+		now: trustedWallTime(clock.now(), { masakari, stored, self, bootId, uptime: clock.uptime() }),
+		...observed,
+		probes: {},
+		reachChecks: {},
+		services: null,
+		heartbeats: trackHeartbeats([], null, { stored, settings }),
+		masakari: masakari && rekeyMasakariHosts(masakari, { reads, stored }),
+	};
+	const evaluated = evaluateHosts(world);
+	const failedReading = previous?.services?.ok === false ? previous.services : null;
+	const askNova = (client: Nova) =>
+		isSkipped('nova') ? slowNovaReading : timed(() => readServices(client, world));
+	const [probes, reachChecks, allReachChecks, snapshots, services] = await Promise.all([
+		reusedProbes ?? runProbes(evaluated, world, context),
+		readReachChecks(evaluated, world, context),
+		readAllReachChecks(world, context),
+		probeMovedHostsForSnapshots(world, context),
+		earlierAnswers?.services ??
+			failedReading ??
+			(nova && needsServices(evaluated, world) ? askNova(nova) : null),
+	]);
+	const track = earlierAnswers ? withEarlierReading : trackHeartbeats;
+	const heartbeats = track(unreachableHosts(evaluated), services, world);
+	const complete = {
+		...world,
+		probes,
+		reachChecks,
+		allReachChecks,
+		snapshots,
+		services,
+		heartbeats,
+		isOpenStackSlow: openStackSeconds >= timers.slowOpenStack,
+	};
+	return readVmsIntoWorld({ ...complete, probesEndedAt: clock.uptime() }, context, previous?.vms);
+}
+
+/**
+ * Like `observe`, but does not list what a process of this controller is waiting for (`patient-cycles.ts`).
+ * Masakari is then unread, so the world is no basis for a last check before a request.
+ */
+export const observeRoutinely = (context: Context): Promise<World> =>
+	observe(context, undefined, undefined, { skipsSlowApis: true });
+
+/**
+ * Like `observe`, but reads Masakari even if no decision needs it. For `checks/masakari` and for
+ * commands.
+ */
+export async function observeWithMasakari(
+	context: Context,
+): Promise<World & { readonly masakari: MasakariFacts }> {
+	const withoutMasakari = { reads: {}, masakari: null };
+	const [masakari, world] = await Promise.all([
+		readMasakari(context),
+		observe(context, withoutMasakari),
+	]);
+	// Nova is queried by Masakari's host names, which `observe` did not have.
+	const now = masakari.ok ? correctedWallTime(context.clock.now(), masakari) : world.now;
+	return readVmsIntoWorld(
+		{ ...world, now, masakari: rekeyMasakariHosts(masakari, world) },
+		context,
+	);
+}

@@ -1,0 +1,174 @@
+/** Builds the real `Context` of an executable, from its configuration. */
+
+import type { Context } from '../context.ts';
+import { foreignBmcOwners } from '../decide/host/vote.ts';
+import { hostsOfConsul } from '../decide/network/host-match.ts';
+import { openCeph } from '../io/ceph/ceph.ts';
+import {
+	allowManyListeners,
+	readBootId,
+	readObservationTime,
+	steadyClock,
+	systemClock,
+} from '../io/clock.ts';
+import { configPath, loadConfig } from '../io/config/load-config.ts';
+import { type Consul, openConsul, readNodeName } from '../io/consul/consul-client.ts';
+import { readNetworks, readReachChecks } from '../io/consul/consul-networks.ts';
+import { openHubOutageRecord } from '../io/consul/hub-outage.ts';
+import { openKv } from '../io/consul/kv.ts';
+import { probe } from '../io/consul/probe.ts';
+import { openFence } from '../io/fence/fence-agents.ts';
+import { startFencingProcess } from '../io/fence/fencing-process.ts';
+import { readForecastOfDownHosts } from '../io/forecast-file.ts';
+import { startKdumpListener } from '../io/kdump.ts';
+import { openHostListFile } from '../io/openstack/host-list-file.ts';
+import { openConfiguredAuthorize } from '../io/openstack/keystone-client.ts';
+import { openMasakari } from '../io/openstack/masakari-client.ts';
+import { openNova } from '../io/openstack/nova-client.ts';
+import { openNovaRecord } from '../io/openstack/nova-record.ts';
+import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
+import { startDetached } from '../io/own-program.ts';
+import { openDeviceLocks } from '../kv/device-lock.ts';
+import { hostIdOf, hostNameOfNode } from '../model/names.ts';
+import { timersMs } from '../model/timers.ts';
+import type { FencingInput } from '../schema/fencing-job.ts';
+import type { Config } from '../schema/files/config.ts';
+import { parseOptions, type Run } from './run.ts';
+
+/** The time limits that follow from an executable's own deadline. By default it never acts. */
+interface Limits {
+	/** A POST may begin up to this long after the start, so that the deadline never interrupts one. */
+	readonly latestRequestStartSeconds?: number;
+	/** This long after the start, the run has ended its readings, and starts no fencing round. */
+	readonly fenceDeadlineSeconds?: number;
+	readonly masakariGetTimeoutMs?: number;
+	readonly masakariPostTimeoutMs?: number;
+	/** For all of Masakari's lists together, of which each page and each few segments take one answer. */
+	readonly masakariListsTimeoutMs?: number;
+}
+
+/** What needs the answer of a busy Nova uses `patientNova`, outside the cycle. */
+export const novaLimits = {
+	timeoutMs: timersMs.novaResponse,
+	connectTimeoutMs: 2000,
+	now: Date.now,
+};
+
+/** The context of a real executable, with its configuration and Consul clients. */
+export interface OpenedContext extends Context {
+	readonly config: Config;
+	readonly consulAgentOf: (network: string) => Consul;
+}
+
+/**
+ * Loads the configuration and builds the real context. An executable with options of its own passes
+ * the parsed options as the third argument. `known` is for one that uses a fence agent
+ * without having read the networks.
+ */
+export async function openContext(
+	{ argv, env, signal, log }: Run,
+	{
+		latestRequestStartSeconds = 0,
+		fenceDeadlineSeconds = 0,
+		masakariGetTimeoutMs = 10_000,
+		masakariPostTimeoutMs,
+		masakariListsTimeoutMs,
+	}: Limits = {},
+	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
+	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
+): Promise<OpenedContext> {
+	const startedAt = systemClock.uptime();
+	const config = await loadConfig(configPath(file, env));
+	const { settings, digest, kvPrefix } = config;
+	const agents = Object.fromEntries(
+		Object.entries(config.networks).map(([name, address]) => [name, openConsul(address, signal)]),
+	);
+	const consulAgentOf = (network: string) => {
+		const agent = agents[network];
+		if (agent === undefined) throw new Error(`no agent of network ${network}`);
+		return agent;
+	};
+	const hubAddress = config.networks[settings.hub];
+	if (hubAddress === undefined) throw new Error(`no agent of the hub ${settings.hub}`);
+	const hub = consulAgentOf(settings.hub);
+	const fenceTimeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
+	const authorize = openConfiguredAuthorize(config, env, {
+		signal,
+		timeoutMs: masakariGetTimeoutMs,
+	});
+	const node = await readNodeName(hub);
+	const self = hostIdOf(hostNameOfNode(node, settings.nodeNames[settings.hub]));
+	const bootId = readBootId();
+	// This signal is never aborted, so the outcome of a POST is recorded even if the run is aborted.
+	// Each call still has its timeout.
+	const neverAborted = allowManyListeners(new AbortController().signal);
+	// The hosts of the latest read of the networks, which are matched with those of the fencing file.
+	let knownHosts: ReadonlySet<string> = new Set(known.knownHosts);
+	let bmcOwners = new Map(Object.entries(known.bmcOwners ?? {}));
+	const kv = openKv(hub, kvPrefix);
+	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
+	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
+	const novaOptions = {
+		signal,
+		...novaLimits,
+		slowness: openSlownessRecord(config.cacheDir, 'nova'),
+	};
+	return {
+		config,
+		consulAgentOf,
+		settings,
+		digest,
+		self,
+		bootId,
+		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId, env),
+		previousObservationAt: readObservationTime(config.cacheDir),
+		novaRecord: openNovaRecord(config.cacheDir),
+		clock: steadyClock(systemClock),
+		kv,
+		uninterruptibleKv,
+		masakari: openMasakari(config.masakari, {
+			signal,
+			getTimeoutMs: masakariGetTimeoutMs,
+			postTimeoutMs: masakariPostTimeoutMs,
+			listsTimeoutMs: masakariListsTimeoutMs,
+			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
+			lastList: openHostListFile(config.cacheDir),
+			authorize,
+		}),
+		readNetworks: async (stored, { only = settings.networks, before = {} } = {}) => {
+			const reads = await readNetworks(consulAgentOf, self, settings, { stored, only, before });
+			if (config.fencingFile === undefined) return reads;
+			knownHosts = hostsOfConsul({ reads, stored });
+			bmcOwners = foreignBmcOwners(stored, self);
+			return reads;
+		},
+		readReachChecks: (network, hostNames) =>
+			readReachChecks(consulAgentOf(network), hostNames, settings.nodeNames[network]),
+		probe: (address) => probe(address, signal),
+		nova: authorize ? openNova(authorize, novaOptions) : null,
+		...(authorize && {
+			patientNova: openNova(authorize, {
+				...novaOptions,
+				timeoutMs: timersMs.busyNovaResponse,
+			}),
+		}),
+		latestRequestStart: startedAt + latestRequestStartSeconds,
+		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
+			locks,
+			ownerOfForeignBmc: (host) => bmcOwners.get(host),
+		}),
+		startFencingProcess: (job, waitMs) =>
+			startFencingProcess(
+				config.file,
+				{ job, knownHosts: [...knownHosts], bmcOwners: Object.fromEntries(bmcOwners) },
+				waitMs,
+			),
+		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
+		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
+		startKdumpListener: () => startKdumpListener(config.file),
+		startPatientCycles: () =>
+			startDetached('aggregate-hosts', ['patient', '--config', config.file]),
+		fenceEndDeadline: startedAt + fenceDeadlineSeconds,
+		log,
+	};
+}

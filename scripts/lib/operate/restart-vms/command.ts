@@ -1,0 +1,249 @@
+/** `hostmonitor restart-vms`: starts or evacuates the VMs that an outage has left down. */
+
+import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
+import { isPattern } from '#core/decide/network/host-match.ts';
+import { countText, nameListText, pauseText } from '#core/messages/text.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
+import { isUnread } from '#core/model/vm-list.ts';
+import { isInForce, type World } from '#core/model/world.ts';
+import { observe } from '#core/observe/observe.ts';
+import { type Call, defineCommand, type Result } from '../../cli/command.ts';
+import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
+import {
+	type Arguments,
+	type Options,
+	rejectArguments,
+	requireHosts,
+	type Values,
+} from '../../cli/options.ts';
+import { type Output, spaced } from '../../cli/output.ts';
+import { operatorUserName, parseOptionalReason } from '../../cli/override-arguments.ts';
+import { printToStdout } from '../../cli/terminal.ts';
+import { diskLossLines } from '../capacity.ts';
+import {
+	downVmsIn,
+	masakariProgressOf,
+	maxHostsAtOnce,
+	storedHostVms,
+	withFreshReadings,
+} from '../vms/down-vms.ts';
+import { acknowledgedLines, gapsOf } from '../vms/list-command.ts';
+import { printable, vmName } from '../vms/vm-texts.ts';
+import { type HostPlan, planHost, type RestartContext, readSurroundings } from './plan.ts';
+import {
+	failureText,
+	type Outcome,
+	type Progress,
+	readingLimitSeconds,
+	restartHost,
+} from './restart.ts';
+import { isAction, planOutput } from './texts.ts';
+
+async function openRestartContext(call: Call, values: Values<typeof options>) {
+	const operator = await call.open(call, values);
+	const nova = (await operator.openOwnNova?.()) ?? operator.patientNova ?? operator.nova;
+	if (!nova) throw new InputError('this cloud has no Nova');
+	// As before an automatic start, each VM's action log is read again: its owner may have stopped it.
+	const settings = { ...operator.settings, startsVms: true as const };
+	return { ...operator, settings, nova, isDeclaredOff: values['is-off'] === true };
+}
+
+async function readPlan(operands: readonly string[], world: World, context: RestartContext) {
+	const names = operands.length > 0 ? resolveHosts(operands, knownHosts(world)) : undefined;
+	const surroundings = await readSurroundings(world, context);
+	if (!surroundings.ok)
+		throw new MasakariError(
+			`Nova cannot be read: ${failureText(surroundings)}. Nothing was changed.`,
+		);
+	const stored = storedHostVms(world, names);
+	const hosts = await withFreshReadings(stored, world, context, readingLimitSeconds);
+	const down = downVmsIn(hosts);
+	const affected = [...new Set(down.map(({ of }) => of))];
+	const plans = await mapWithLimit(affected, maxHostsAtOnce, (of) => {
+		const vms = down.filter((one) => one.of === of);
+		return planHost(of, vms, masakariProgressOf(of.facts, world), surroundings.value, context);
+	});
+	return { hosts, plans };
+}
+
+function requireOffHosts(plans: readonly HostPlan[]): void {
+	const refusals = plans.flatMap(({ of, proof }) =>
+		proof?.kind === 'running' ? `${of.list.name} is not off: ${printable(proof.why)}.` : [],
+	);
+	if (refusals.length > 0) throw new InputError([...refusals, 'Nothing was changed.'].join('\n'));
+}
+
+/** Returns the warnings, and what an operator agrees to by `--yes` or on the terminal. */
+function consentFor(
+	plans: readonly HostPlan[],
+	operands: readonly string[],
+	{ stored, now, settings }: World,
+	{ config }: RestartContext,
+) {
+	const evacuated = plans
+		.flatMap(({ steps }) => steps)
+		.filter(({ decision }) => decision.kind === 'evacuate');
+	const withDisk = evacuated.filter(({ inNova }) => !inNova?.bootsFromVolume);
+	const losesDisks = settings.holdsForDisks && withDisk.length > 0;
+	const pauses = Object.entries(stored.paused?.value.pauses ?? {})
+		.filter(([, said]) => isInForce(said, now))
+		.map(([pause, said]) => `A pause does not stop this command: ${pauseText({ pause, said })}`);
+	const names = nameListText(withDisk.map(({ vm }) => vmName(vm)));
+	return {
+		warnings: [
+			...pauses,
+			...(losesDisks
+				? [
+						`An evacuation erases a local disk, which ${countText(withDisk.length, 'VM')} may have: ${names}.`,
+					]
+				: []),
+			...(config.vmDisks === 'local' && withDisk.length > 0 ? diskLossLines('local') : []),
+		],
+		conditions: [
+			...(losesDisks ? ['you accept losing the data on those disks'] : []),
+			...(operands.some(isPattern) ? ['you mean all of these hosts'] : []),
+		],
+	};
+}
+
+function outcomeText(outcome: Outcome): string {
+	if (outcome.kind === 'running') return `runs on ${printable(outcome.host)}`;
+	return outcome.kind === 'gone'
+		? 'was deleted, or stopped by its owner'
+		: `is still down: ${outcome.why}`;
+}
+
+/** Returns the outcome for each VM that has one, also after an interruption. */
+async function carryOut(
+	plans: readonly HostPlan[],
+	why: string,
+	call: Call,
+	context: RestartContext,
+): Promise<Outcome[]> {
+	const { printProgress = printToStdout, signal, env } = call;
+	const total = plans.flatMap(({ steps }) => steps.filter(isAction)).length;
+	const outcomes: Outcome[] = [];
+	const progress: Progress = {
+		signal,
+		// The audit of the command line is only for a run that succeeds.
+		onRequest: ({ vm, of, decision: { kind } }) => {
+			const fields = { host: of.facts.host, vm: vm.id, ...(why && { reason: why }) };
+			const declared = context.isDeclaredOff ? ' --is-off' : '';
+			const text = `${operatorUserName(env)}: restart-vms${declared}: ${kind} ${vmName(vm)}`;
+			context.log('info', text, fields);
+			printProgress(`${kind === 'start' ? 'Starting' : 'Evacuating'} ${vmName(vm)}.`);
+		},
+		onOutcome: (vm, outcome) => {
+			if (signal.aborted) return;
+			outcomes.push(outcome);
+			printProgress(`[${outcomes.length}/${total}] ${vmName(vm)} ${outcomeText(outcome)}`);
+		},
+	};
+	await mapWithLimit(plans, maxHostsAtOnce, async (plan) => {
+		if (signal.aborted) return;
+		await restartHost(plan, context, progress).catch((error: unknown) => {
+			if (!signal.aborted) throw error;
+		});
+	});
+	return outcomes;
+}
+
+const options = {
+	all: { replacesOperands: true, help: 'all hosts that have VMs down' },
+	'is-off': {
+		help: [
+			'you have seen that the host has no power. This replaces the confirmation of its BMC. It',
+			'is refused if the host is up on any network, sends heartbeats, or its BMC reports on',
+		],
+	},
+	yes: {
+		help: [
+			"do not ask. Without a terminal it is needed only if HOST is a pattern such as 'rack1-*',",
+			'or if VMs would lose disks (vm_disks: ask)',
+		],
+	},
+	reason: { value: '"TEXT"', help: 'why; logged to the journal' },
+	'dry-run': { help: 'print the plan, and change nothing' },
+} as const satisfies Options;
+
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
+	if (values.all) rejectArguments(operands, 'give either hosts or --all');
+	else requireHosts(operands);
+	if (values.all && values['is-off'])
+		throw new UsageError('--is-off needs the names of the hosts that you have seen without power');
+	const why = parseOptionalReason(values.reason);
+	const context = await openRestartContext(call, values);
+	const world = await observe(context);
+	const { hosts, plans } = await readPlan(operands, world, context);
+	if (context.isDeclaredOff) requireOffHosts(plans);
+
+	const steps = plans.flatMap((plan) => plan.steps);
+	const count = steps.filter(isAction).length;
+	const gaps = gapsOf(hosts, world);
+	const hasUnread = hosts.some((one) => one.error || (!one.isAcknowledged && isUnread(one.list)));
+	const exitIf = (isAnyDown: boolean) => (isAnyDown || hasUnread ? { exit: 1 as const } : {});
+	const { warnings, conditions } = consentFor(plans, operands, world, context);
+	const notes = [...gaps, ...acknowledgedLines(hosts), ...(count > 0 ? warnings : [])];
+	const shown: Output = spaced([...plans.map(planOutput), notes]);
+	if (count === 0) {
+		const last = steps.length > 0 ? 'Nothing was changed.' : 'No VM is listed as down.';
+		return { output: spaced([shown, last]), ...exitIf(steps.length > 0) };
+	}
+	const needsYes = conditions.length > 0 && !values.yes;
+	const refusal = `Nothing was changed. Only if ${conditions.join(', and ')}, add --yes`;
+	if (values['dry-run'])
+		return { output: [shown, needsYes ? refusal : []], ...exitIf(count < steps.length) };
+
+	call.printToStderr([shown, '']);
+	const confirm = values.yes ? undefined : call.screen?.confirm;
+	if (needsYes && !confirm) throw new InputError(refusal);
+	const condition = needsYes ? `Go on only if ${conditions.join(', and ')}. ` : '';
+	if (confirm && !(await confirm(`${condition}Bring ${countText(count, 'VM')} back? [y/N] `)))
+		throw new InputError('Nothing was changed.');
+
+	const outcomes = await carryOut(plans, why, call, context);
+	const running = outcomes.filter(({ kind }) => kind === 'running').length;
+	const down = steps.length - outcomes.filter(({ kind }) => kind !== 'down').length;
+	const summary = `${running} of ${countText(steps.length, 'VM')} ${running === 1 || steps.length === 1 ? 'runs' : 'run'} again.`;
+	if (call.signal.aborted) {
+		const hint = 'Nova completes what it has begun. To go on, run the command again.';
+		return {
+			output: `${countText(running, 'VM')} had come back so far. ${hint}`,
+			error: call.signal.reason,
+		};
+	}
+	const rest = down > 0 ? ` ${countText(down, 'VM is', 'VMs are')} still down.` : '';
+	return { output: summary + rest, ...exitIf(down > 0) };
+}
+
+export const restartVms = defineCommand({
+	summary: 'start or evacuate the VMs that are still down after a failure',
+	options,
+	operands: { usage: 'HOST...', offers: 'hosts' },
+	usage: ({ all, 'is-off': isOff, yes, reason, 'dry-run': dryRun }, hosts) => {
+		const common = [yes, reason, dryRun].map((label) => `[${label}]`);
+		return [
+			[hosts, `[${isOff}]`, ...common],
+			[all, ...common],
+		];
+	},
+	// It waits for an answer, and then for each VM of what may be a whole site.
+	deadlineSeconds: 12 * 3600,
+	isAudited: true,
+	help: [
+		[
+			'Brings back the VMs that `hostmonitor vms` lists. On a healthy host it starts them. From',
+			'a failed host it evacuates those that Masakari has given up or lost, but only while that',
+			'host is proven off by its BMC or blocked in Ceph. It leaves a VM that is being moved,',
+			'that may run elsewhere, or that Masakari skips on purpose.',
+		],
+		[
+			'It shows its plan, asks on a terminal, and works on five VMs of a host at a time. It is',
+			'safe to interrupt and to repeat. The exit code is 1 if a VM is still down. The command',
+			'needs the credentials of an OpenStack administrator, in OS_CLOUD or the other OS_*',
+			'variables.',
+		],
+		{ examples: ['OS_CLOUD=admin hostmonitor restart-vms compute-1'] },
+	],
+	run,
+});

@@ -1,0 +1,140 @@
+/** Reads all that `restart-vms` decides on for one host: once for its plan, and again for each batch. */
+
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { currentEvacuations, isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
+import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import { mapWithLimit } from '#core/model/selection.ts';
+import type { World } from '#core/model/world.ts';
+import { readServices } from '#core/observe/observe.ts';
+import { hostsInKv } from '../../cli/host-arguments.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import {
+	type DownVm,
+	type HostVms,
+	type MasakariProgress,
+	maxHostsAtOnce,
+} from '../vms/down-vms.ts';
+import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
+import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+
+/** Its `nova` has the operator's own credentials. */
+export type RestartContext = OperatorContext & {
+	readonly nova: Nova;
+	/** `--is-off` */
+	readonly isDeclaredOff: boolean;
+};
+
+export interface Step extends DownVm {
+	readonly decision: Decision;
+	readonly inNova: Vm | undefined;
+	/** The host that is up with an old copy of the VM. */
+	readonly oldCopyOn: string | undefined;
+}
+
+export interface HostPlan {
+	readonly of: HostVms;
+	readonly masakari: MasakariProgress;
+	/** Absent if no decision depends on it. */
+	readonly proof: FencingProof | undefined;
+	readonly steps: readonly Step[];
+}
+
+/** What the decisions about all hosts share. */
+export interface Surroundings {
+	readonly world: World;
+	readonly services: ReadonlyMap<string, ComputeService>;
+	/** By VM, a host that is up, and has not removed its copy of it. */
+	readonly liveOldCopies: ReadonlyMap<string, string>;
+}
+
+/** Whether a host is up after an evacuation, and can write to the VMs' disks. */
+function mayRunOldCopies(host: string, world: World): boolean {
+	const { stored } = world;
+	const wasEvacuated =
+		unreturnedIncident(host, stored)?.state === 'notified' ||
+		stored.annotations['old-copies'][host];
+	return !!wasEvacuated && !isUpNowhere(evaluateHost(host, world).vector);
+}
+
+export async function readSurroundings(
+	world: World,
+	{ nova }: RestartContext,
+): Promise<NovaResult<Surroundings>> {
+	const services = await readServices(nova, world);
+	if (!services.ok) return { ...services, ...(services.reason === 'refused' && { status: 403 }) };
+	const hosts = [...hostsInKv(world.stored)].filter((host) => mayRunOldCopies(host, world));
+	const names = hosts.flatMap((host) => services.byHost.get(host)?.host ?? []);
+	const answers = await mapWithLimit(names, maxHostsAtOnce, async (name) => {
+		return [name, await nova.readEvacuations(name)] as const;
+	});
+	const liveOldCopies = new Map<string, string>();
+	for (const [name, records] of answers) {
+		if (!records.ok) return records;
+		for (const record of records.value.toReversed()) {
+			if (record.status === 'done' || isOpenEvacuation(record)) liveOldCopies.set(record.vm, name);
+			else if (record.status === 'completed' && liveOldCopies.get(record.vm) === name)
+				liveOldCopies.delete(record.vm);
+		}
+	}
+	return { ok: true, value: { world, services: services.byHost, liveOldCopies } };
+}
+
+function isWantedByMasakari(vm: Vm | undefined, { config: { capacity } }: RestartContext): boolean {
+	if (capacity?.evacuate_all_instances !== false) return true;
+	return vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key) === true;
+}
+
+/** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
+export async function planHost(
+	of: HostVms,
+	down: readonly DownVm[],
+	masakari: MasakariProgress,
+	{ world, services, liveOldCopies }: Surroundings,
+	context: RestartContext,
+): Promise<HostPlan> {
+	const { facts, list, reading } = of;
+	// The list's reading has no records unless Masakari was notified, but an operator can evacuate too.
+	const records = reading && (await context.nova.readEvacuations(list.name));
+	const evacuations = records?.ok ? currentEvacuations(records.value, list) : [];
+	const conditionOfHost = (name: string | undefined) => {
+		const [host, service] = [...services].find(([, one]) => one.host === name) ?? [];
+		return host ? conditionOf(evaluateHost(host, world), service, world.stored) : 'unready';
+	};
+	const cases = down.map((one) => {
+		const { id, state } = one.vm;
+		const onHost = reading?.onHost.find((vm) => vm.id === id);
+		const inNova = records?.ok ? (onHost ?? reading?.elsewhere.get(id) ?? undefined) : undefined;
+		const copyOn = liveOldCopies.get(id);
+		const oldCopyOn = copyOn === (onHost ? list.name : inNova?.host) ? undefined : copyOn;
+		const vmCase: Omit<VmCase, 'isFenced'> = {
+			state,
+			vm: inNova,
+			hasMoved: !onHost,
+			host: onHost
+				? conditionOf(facts, reading?.service, world.stored)
+				: conditionOfHost(inNova?.host),
+			evacuation: evacuations.find(({ vm }) => vm === id),
+			hasLiveOldCopy: oldCopyOn !== undefined,
+			masakari,
+			isWanted: isWantedByMasakari(inNova, context),
+		};
+		return { vmCase, step: { ...one, inNova, oldCopyOn } };
+	});
+	const stepsIf = (isFenced: boolean): Step[] =>
+		cases.map(({ vmCase, step }) => ({
+			...step,
+			decision: decideRestart({ ...vmCase, isFenced }),
+		}));
+	const needsProof = stepsIf(false).some(
+		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',
+	);
+	const { isDeclaredOff } = context;
+	const proof =
+		needsProof || isDeclaredOff
+			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
+			: undefined;
+	return { of, masakari, proof, steps: stepsIf(isProven(proof)) };
+}

@@ -1,0 +1,102 @@
+/** Draws the selected host: its state, its findings, what holds it, and its recent outages. */
+
+import { byId, type Content, element, fillIfChanged } from '../../../../page/browser/dom.ts';
+import { badge, durationText } from '../../../../page/browser/labels.ts';
+import { healthSymbols } from '../../../../page/browser/tiles.ts';
+import type { PageCloud, PageHost, PageOutage } from '../content.ts';
+import { vmTable } from './overview.ts';
+import { findingCard, timeText } from './parts.ts';
+import { hostsOf, tileTexts } from './racks.ts';
+import { linkToNoHost, selectedHostId } from './view.ts';
+
+/** A longer wait is drawn this long, and striped. Otherwise a repair of days would hide the rest. */
+const maxBarSeconds = 300;
+
+function facts({ healths, power }: PageHost, { networks }: PageCloud): HTMLElement {
+	const fact = (name: string, isGood: boolean, text: string) =>
+		element(
+			'div',
+			{ className: isGood ? '' : 'lost' },
+			element('dt', {}, name),
+			element('dd', {}, text),
+		);
+	return element(
+		'dl',
+		{ className: 'facts' },
+		healths.map((health, i) =>
+			fact(networks[i] ?? '', health === 'up', `${healthSymbols[health]} ${health}`),
+		),
+		fact('power', power === 'on', power === '?' ? '? unknown' : power),
+	);
+}
+
+function holds(host: PageHost): Content {
+	const items = host.holds.map(({ gate, text, advice }) =>
+		element('li', {}, element('b', {}, gate), `: ${text}.`, advice ? element('p', {}, advice) : ''),
+	);
+	const heading = element('h3', {}, 'The safety rules that hold it');
+	return items.length > 0 ? [heading, element('ul', { className: 'holds' }, items)] : '';
+}
+
+const offsetText = (seconds: number): string =>
+	seconds < 3600
+		? durationText(seconds)
+		: `${Math.floor(seconds / 3600)} h ${Math.floor(seconds / 60) % 60} min`;
+
+/** Each event has a bar for the wait that led to it, which begins where the one above ends. */
+function timeline({ beganAt, outcome, timeline: events, advice }: PageOutage): HTMLElement {
+	let total = 0;
+	const steps = events.map((event, i) => {
+		const wait = event.seconds - (events[i - 1]?.seconds ?? 0);
+		const start = total;
+		total += Math.min(wait, maxBarSeconds);
+		return { ...event, start, end: total, isCut: wait > maxBarSeconds };
+	});
+	const percent = (seconds: number) => `${((100 * seconds) / (total || 1)).toFixed(2)}%`;
+	const rows = steps.map(({ at, seconds, text, start, end, isCut }) => {
+		const style = `margin-left:${percent(start)};width:${percent(end - start)}`;
+		return element(
+			'li',
+			{},
+			element('time', { dateTime: at, title: timeText(at) }, `+${offsetText(seconds)}`),
+			element('div', { className: 'bar' }, element('i', { className: isCut ? 'cut' : '', style })),
+			element('span', {}, text),
+		);
+	});
+	return element(
+		'div',
+		{ className: 'outage' },
+		element('h3', {}, `Outage of ${timeText(beganAt)}`),
+		element('p', {}, outcome),
+		element('ol', { className: 'timeline' }, rows),
+		advice ? element('p', { className: 'evidence' }, advice) : '',
+	);
+}
+
+function hostContent(host: PageHost, cloud: PageCloud): Content {
+	const vms = cloud.downVms.filter((vm) => vm.host === host.id);
+	return [
+		facts(host, cloud),
+		element('p', {}, host.explanation.join(' ')),
+		host.findings.map((finding) => findingCard(null, finding)),
+		holds(host),
+		vms.length > 0 ? [element('h3', {}, 'Its VMs that are down'), vmTable('host-vms', vms)] : '',
+		host.outages.map(timeline),
+	];
+}
+
+export function drawHostPanel(cloud: PageCloud): void {
+	const id = selectedHostId();
+	byId('host').hidden = id === null;
+	if (id === null) return;
+	const host = hostsOf(cloud).find((one) => one.id === id.toLowerCase());
+	const heading = element(
+		'div',
+		{ className: 'row' },
+		element('h2', { id: 'host-name', tabIndex: -1 }, host?.name ?? id),
+		host ? badge({ kind: host.kind, text: tileTexts[host.kind] }) : '',
+		element('a', { id: 'close', href: linkToNoHost, ariaKeyShortcuts: 'Escape' }, 'Close'),
+	);
+	const unknown = element('p', {}, 'No host of this name is monitored.');
+	fillIfChanged('host', heading, host ? hostContent(host, cloud) : unknown);
+}

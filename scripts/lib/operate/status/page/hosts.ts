@@ -1,0 +1,152 @@
+/**
+ * Describes each host for the status page. `explainHost` evaluates the whole cloud for one host, so
+ * this file works from the findings and the protection that `status` has computed once for all.
+ */
+
+import type { Finding } from '#checks/model/finding.ts';
+import { cloudSituation, vmCountOf } from '#checks/report/findings/situation.ts';
+import type { UnprotectedFinding } from '#checks/report/status/protection.ts';
+import { gates } from '#core/decide/gates/gates.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { contextOf, holdsOn, type Plan } from '#core/decide/plan.ts';
+import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { countText, networksText } from '#core/messages/text.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import { type Incident, isEvacuationOver } from '#core/model/incident.ts';
+import type { HostFacts } from '#core/model/world.ts';
+import { compactDurationText } from '../../../cli/tables.ts';
+import { healthsOf, outageSecondsOf, powerOf, whatHappensNext } from '../../affected.ts';
+import { gateStatesOf } from '../../explanation.ts';
+import type { PageFinding, PageHost, PageOutage, TileKind } from './content.ts';
+
+/** What is known about the whole cloud. `outages` has the newest first. */
+interface CloudFacts {
+	readonly plan: Plan;
+	readonly protection: ReadonlyMap<string, UnprotectedFinding | null>;
+	readonly findings: readonly Finding[];
+	readonly outages: readonly PageOutage[];
+}
+
+/** As many as `explain` shows. */
+const maxTimelines = 3;
+
+export function pageFindingOf(found: Finding): PageFinding {
+	const { code, level, summary, evidence, outlook, next, more, details, fix } = found;
+	return { code, level, summary, evidence, outlook, next, more, details, fix };
+}
+
+type State = readonly [kind: TileKind, label: string];
+
+function incidentState(
+	host: string,
+	incident: Incident,
+	isCritical: boolean,
+	{ world }: Plan,
+): State {
+	if (incident.state === 'fencing')
+		return incident.fencing?.failures ? ['unproven', 'unfenced'] : ['fencing', 'fencing'];
+	if (incident.state === 'notifying') return [isCritical ? 'waits' : 'suspect', 'failed'];
+	if (isCritical) return ['waits', 'needs you'];
+	if (recoveryProblem(incident, world.now, lostAtMs(host, world))) return ['notice', 'down'];
+	return ['reported', isEvacuationOver(incident) ? 'evacuated' : 'reported'];
+}
+
+/** `level` is that of the host's worst finding, or 0. */
+function stateOf(facts: HostFacts, level: number, isProtected: boolean, plan: Plan): State {
+	const { host, incident, vector, verdict, maintenance, left } = facts;
+	const isCritical = level === 2;
+	if (incident) return incidentState(host, incident, isCritical, plan);
+	if (!isCritical && maintenance) return ['excluded', 'maint.'];
+	if (!isCritical && left.length > 0 && isUpNowhere(vector)) return ['excluded', 'shut down'];
+	// The first controller to detect a failure is outvoted for a moment, which is no real hold.
+	const holds = holdsOn(host, plan).filter(({ gate }) => gate !== 'outvoted' || isCritical);
+	if (verdict === 'recovery' && holds.length > 0) {
+		const isWanted = holds.some(({ gate }) => gates[gate].isIntentional);
+		return [isCritical && isUpNowhere(vector) && !isWanted ? 'waits' : 'held', 'held'];
+	}
+	if (isCritical) return ['waits', 'needs you'];
+	if (verdict === 'recovery') return ['suspect', 'failed'];
+	if (Object.values(vector).includes('down')) return ['disconnected', 'cut off'];
+	if (level > 0) return ['notice', 'warning'];
+	return isProtected ? ['healthy', ''] : ['unprotected', ''];
+}
+
+function outageLines(facts: HostFacts, plan: Plan): string[] {
+	const seconds = outageSecondsOf(facts.host, plan);
+	const vms = vmCountOf(facts.host, plan.world);
+	const since = seconds === null ? '' : ` ${compactDurationText(Math.round(seconds))} ago`;
+	return [
+		`It failed${since}${vms === null ? '' : `, with ${countText(vms, 'running VM')}`}.`,
+		`What happens next: ${whatHappensNext(facts, plan)}.`,
+	];
+}
+
+function protectionLines(facts: HostFacts, isProtected: boolean, { world }: Plan): string[] {
+	const { maintenance, upDespiteConsul } = facts;
+	const approval = world.settings.holdsForDisks
+		? ', after your approval if a VM has a local disk'
+		: '';
+	return [
+		isProtected
+			? `Protected: if it alone failed now, Masakari would be notified${approval}.`
+			: 'Not protected.',
+		maintenance && `Note that ${causeText(maintenance)}.`,
+		upDespiteConsul.length > 0 && `Consul has lost its agent on ${networksText(upDespiteConsul)}.`,
+	].filter((line) => typeof line === 'string');
+}
+
+function byHost<T extends { readonly host: string | null }>(items: readonly T[]) {
+	const lists = new Map<string | null, T[]>();
+	for (const item of items) {
+		const list = lists.get(item.host) ?? [];
+		list.push(item);
+		lists.set(item.host, list);
+	}
+	return lists;
+}
+
+/** Returns each monitored host, and each that has an incident, by its id. */
+export function pageHostsOf({
+	plan,
+	protection,
+	findings,
+	outages,
+}: CloudFacts): Map<string, PageHost> {
+	const { world } = plan;
+	const [findingsByHost, outagesByHost] = [byHost(findings), byHost(outages)];
+	const [context, situation] = [contextOf(plan), cloudSituation(plan)];
+	const describe = (id: string): PageHost => {
+		const facts = plan.hosts.get(id) ?? evaluateHost(id, world);
+		const own = findingsByHost.get(id) ?? [];
+		const unprotected = protection.get(id);
+		const isProtected = unprotected === null;
+		const hasFailed = facts.verdict === 'recovery' || facts.incident !== undefined;
+		const [kind, label] = stateOf(facts, own[0]?.level ?? 0, isProtected, plan);
+		const isReasonMissing =
+			unprotected && !hasFailed && own.every(({ code }) => code !== unprotected.code);
+		const holds = hasFailed && facts.incident?.state !== 'notified' ? holdsOn(id, plan) : [];
+		const gateStates =
+			holds.length > 0 ? gateStatesOf({ facts, holds, context }, false, situation) : [];
+		return {
+			id,
+			name: facts.name,
+			kind,
+			label,
+			healths: healthsOf(facts, own, plan),
+			power: powerOf(facts, plan),
+			explanation: hasFailed ? outageLines(facts, plan) : protectionLines(facts, isProtected, plan),
+			findings: [...own, ...(isReasonMissing ? [unprotected] : [])].map((found) => {
+				// The details of a hold stand beside its gate.
+				const isHeld = holds.length > 0 && 'holds' in found.why && found.why.holds.length > 0;
+				return pageFindingOf({ ...found, ...(isHeld && { details: '' }) });
+			}),
+			holds: gateStates.flatMap(({ holds: isClosed, gate, text, advice }) =>
+				isClosed ? [{ gate, text, advice }] : [],
+			),
+			outages: outagesByHost.get(id)?.slice(0, maxTimelines) ?? [],
+		};
+	};
+	const ids = new Set([...protection.keys(), ...Object.keys(world.stored.incidents)]);
+	return new Map([...ids].map((id) => [id, describe(id)]));
+}

@@ -1,0 +1,425 @@
+/** Tests which events an outage of several hosts, or a flapping host, sends over time. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { outboxCodec } from '#checks/events/codecs/outbox.ts';
+import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
+import { decideQueue } from '#checks/events/decide/outbox.ts';
+import type { EventTrigger } from '#checks/events/decide/trigger.ts';
+import { queueAndSendEvents, type UpdateQueue } from '#checks/events/send-events.ts';
+import { parseOutbox } from '#checks/events/stored-outbox.ts';
+import { eventInput } from '#checks/messages/events.ts';
+import type { QueuedEvent } from '#checks/model/event.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import {
+	type HealthByHost,
+	healthyExcept,
+	hostNames,
+	kvEntries,
+	masakariOf,
+	notifiedIncidentOf,
+	now,
+	overrideOf,
+	type WorldSpec,
+	withLedgerOf,
+	withSameHealth,
+	withViews,
+	worldOf,
+} from '#test/support/memory/world.ts';
+
+const rack = hostNames(10, 'w');
+const [dead, withoutStorage] = ['down/down/down', 'up/up/down'];
+
+/** For so many seconds these hosts have this health. `stopped` hosts have stopped VMs. Ceph has the `blocked`. */
+type Phase = readonly [
+	seconds: number,
+	hosts: HealthByHost,
+	more?: WorldSpec & { stopped?: string[]; blocked?: string[] },
+];
+
+const repeat = (count: number, ...phases: Phase[]): Phase[] => Array(count).fill(phases).flat();
+
+/** Runs a controller every 10 s. Returns the events about hosts, and the queue at the end. */
+async function eventsOf(phases: readonly Phase[]) {
+	const sent: QueuedEvent[] = [];
+	let queue: readonly QueuedEvent[] = [];
+	const update: UpdateQueue = async (next) => {
+		queue = next(queue);
+		parseOutbox(outboxCodec.encode({ version: 1, events: queue }), 'events/');
+		return queue;
+	};
+	const send = async (event: QueuedEvent) => {
+		if (event.kind !== 'controller-fails') sent.push(event);
+		return null;
+	};
+	let [at, latest] = [0, undefined as Plan | undefined];
+	for (const [seconds, hosts, { stopped = [], blocked = [], ...more } = {}] of phases) {
+		const watch = { version: 1, at: now, running: ['a'], stopped: ['a'], checked_at: now } as const;
+		const watches = kvEntries(
+			Object.fromEntries(stopped.map((name) => [name, { ...watch, name }])),
+		);
+		const block = { version: 1, since: now, opened_at: now, confirmed_at: now } as const;
+		const blocks = kvEntries(
+			Object.fromEntries(blocked.map((address) => [address, { ...block, address }])),
+		);
+		for (const end = at + seconds; at < end; at += 10) {
+			const world = worldOf({ ...healthyExcept(hosts), ...more, at });
+			const annotations = { ...world.stored.annotations, 'vm-watch': watches, blocked: blocks };
+			const withWatches = { ...world, stored: { ...world.stored, annotations } };
+			latest = plan(
+				latest ? withLedgerOf(withViews(withWatches, { c1: latest.view }), latest) : withWatches,
+			);
+			const sender = { self: 'c1', now: () => now + at * 1000, hasTimeToSend: () => true, send };
+			await queueAndSendEvents(update, decideTriggers(latest), sender);
+		}
+	}
+	return { sent, queue: queue.filter(({ kind }) => kind !== 'controller-fails') };
+}
+
+const summaryOf = ({ level, kind, host, group }: QueuedEvent) =>
+	`${level} ${kind} ${host ?? group?.count}`;
+
+const rackDead = withSameHealth(rack, dead);
+const rackWithoutStorage = withSameHealth(rack, withoutStorage);
+const withoutTenant = 'up/down/up';
+const rackWithoutTenant = withSameHealth(rack, withoutTenant);
+const [page, allClear] = ['critical host-waits 10', 'info host-back 10'];
+const evacuated = Object.fromEntries(
+	rack.map((host) => [host, notifiedIncidentOf(host, 0, { masakari_status: 'finished' })]),
+);
+
+const failedFor = (hosts: readonly string[]) => {
+	const failed = hosts.map((host) => [
+		host,
+		notifiedIncidentOf(host, 0, { masakari_status: 'failed' }),
+	]);
+	const running = rack.map((host) => [
+		host,
+		notifiedIncidentOf(host, 0, { masakari_status: 'running' }),
+	]);
+	return { kv: { incidents: Object.fromEntries([...running, ...failed]) } };
+};
+const inMaintenance = {
+	kv: { maintenance: Object.fromEntries(rack.map((host) => [host, overrideOf()])) },
+};
+const heard = { heartbeats: { n1: { received: 2 } }, settings: { heartbeatNetwork: 'management' } };
+const blocked = { ...failedFor([]), blocked: rack };
+const paused = { kv: { pauses: { ann: overrideOf() } } };
+
+const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] = [
+	[
+		'a rack is dead for long',
+		[
+			[900, rackDead],
+			[290, {}],
+		],
+		[page],
+	],
+	[
+		'a switch crashes in a loop',
+		[...repeat(6, [180, rackDead], [120, {}]), [200, {}]],
+		[page, allClear],
+	],
+	[
+		'a rack fails again after its all-clear',
+		repeat(2, [100, rackDead], [320, {}]),
+		[page, allClear, page, allClear],
+	],
+	[
+		'spanning tree blocks a storage switch for 55 s',
+		[
+			[50, rackWithoutStorage],
+			[10, { w001: withoutStorage }],
+			[320, {}],
+		],
+		[],
+	],
+	[
+		'the hosts of a rack fail one after the other',
+		[
+			...rack.map((_, i): Phase => [10, withSameHealth(rack.slice(0, i + 1), dead)]),
+			[200, rackDead],
+		],
+		[page],
+	],
+	[
+		'a further host dies just after the page',
+		[
+			[90, rackDead],
+			[200, { ...rackDead, n1: dead }],
+		],
+		[page, 'critical host-waits n1'],
+	],
+	[
+		'a further host loses its storage just after the page',
+		[
+			[90, rackWithoutStorage],
+			[200, { ...rackWithoutStorage, n1: withoutStorage }],
+		],
+		[page],
+	],
+	[
+		'a host without storage dies',
+		[
+			[400, rackWithoutStorage],
+			[30, { ...rackWithoutStorage, w001: dead }],
+		],
+		[page, 'critical host-waits w001'],
+	],
+	[
+		'a second pair of hosts dies later',
+		[
+			[300, rackDead],
+			[100, { ...rackDead, n1: dead, n2: dead }],
+		],
+		[page, 'critical host-waits 2'],
+	],
+	[
+		'one port is a minute late',
+		[
+			[100, rackDead],
+			[60, { w001: dead }],
+			[320, {}],
+		],
+		[page, allClear],
+	],
+	[
+		'one host stays down after the repair',
+		[
+			[100, rackDead],
+			[400, { w001: dead }],
+		],
+		[page, 'critical host-waits w001'],
+	],
+	[
+		'a rack loses its tenant network briefly',
+		[
+			[170, rackWithoutTenant],
+			[200, {}],
+		],
+		[],
+	],
+	[
+		'a rack loses its tenant network',
+		[
+			[1800, rackWithoutTenant],
+			[20, {}],
+		],
+		['warning host-waits 10', allClear],
+	],
+	['a rack in maintenance loses its tenant network', [[400, rackWithoutTenant, inMaintenance]], []],
+	[
+		'a host loses its tenant network',
+		[
+			[1800, { n1: withoutTenant }],
+			[40, {}],
+		],
+		['warning host-waits n1', 'info host-back n1'],
+	],
+	[
+		'a rack without its tenant network loses its storage',
+		[
+			[200, rackWithoutTenant],
+			[80, withSameHealth(rack, 'up/down/down')],
+		],
+		['warning host-waits 10', page],
+	],
+	[
+		'a host that Nova hears dies',
+		[
+			[100, { n1: dead }, heard],
+			[100, { n1: dead }, { masakari: masakariOf([]) }],
+		],
+		['critical host-waits n1', 'critical host-waits n1'],
+	],
+	[
+		'a blocked rack comes back',
+		[
+			[100, rackDead],
+			...rack
+				.slice(5)
+				.map((_, i): Phase => [10, withSameHealth(rack.slice(2 * i + 2), dead), blocked]),
+			[100, {}, blocked],
+		],
+		[page, 'critical recovery-failed 10'],
+	],
+	['a rack dies during a pause', [[200, rackDead, paused]], ['warning host-waits 10']],
+	[
+		'a rack is back with stopped VMs',
+		[
+			[100, rackDead],
+			[30, {}, { stopped: ['w001'] }],
+			[400, {}, { stopped: rack }],
+		],
+		[page, 'critical host-back 10'],
+	],
+	[
+		'a rack is evacuated',
+		[
+			[100, rackDead],
+			[20, rackDead, { kv: { incidents: evacuated } }],
+		],
+		[page, ...rack.map((host) => `info host-recovered ${host}`), 'info host-recovered 10'],
+	],
+	[
+		'the evacuations of a rack fail one after the other',
+		[
+			[100, rackDead],
+			...rack.map((_, i): Phase => [10, rackDead, failedFor(rack.slice(0, i + 1))]),
+			[200, rackDead, failedFor(rack)],
+		],
+		[page, 'critical recovery-failed 10'],
+	],
+	[
+		'one evacuation of a rack fails',
+		[
+			[100, rackDead],
+			[200, rackDead, failedFor(['w001'])],
+		],
+		[page, 'critical recovery-failed w001'],
+	],
+	[
+		'a dead rack is put into maintenance',
+		[
+			[100, rackDead],
+			[100, rackDead, inMaintenance],
+			[400, {}],
+		],
+		[page, allClear],
+	],
+	[
+		'a switch crashes ten times',
+		[...repeat(10, [90, rackDead], [30, {}]), [320, {}]],
+		[page, allClear],
+	],
+	[
+		'a switch crashes ten times, each too briefly for a page',
+		[...repeat(10, [40, rackDead], [20, {}]), [320, {}]],
+		[page, allClear],
+	],
+	[
+		'a held host crashes ten times',
+		[...repeat(10, [90, { n1: dead }, paused], [10, {}, paused]), [320, {}, paused]],
+		['warning host-waits n1', 'info host-back n1'],
+	],
+	['a storage port fails four times', repeat(4, [40, { n1: withoutStorage }], [20, {}]), []],
+	[
+		'a storage port flaps for half an hour',
+		[...repeat(30, [40, { n1: withoutStorage }], [20, {}]), [320, {}]],
+		['critical host-waits n1', 'info host-back n1'],
+	],
+	[
+		'a flapping host dies',
+		[...repeat(8, [20, { n1: withoutStorage }], [20, {}]), [400, { n1: dead }]],
+		['critical host-waits n1', 'critical host-waits n1'],
+	],
+	[
+		'a host flaps in its maintenance',
+		repeat(8, [20, { n1: dead }, { kv: { maintenance: { n1: overrideOf() } } }], [20, {}]),
+		[],
+	],
+	[
+		'all ports of a switch flap',
+		[...repeat(15, [40, rackWithoutStorage], [20, {}]), [320, {}]],
+		[page, allClear],
+	],
+];
+for (const [what, phases, expected] of rows) {
+	test(`if ${what}, the events are: ${expected.slice(0, 4).join(', ') || 'none'}`, async () => {
+		assert.deepEqual((await eventsOf(phases)).sent.map(summaryOf), expected);
+	});
+}
+
+for (const [who, hosts] of [
+	['rack', rack],
+	['host', ['n1']],
+] as const) {
+	test(`a dead ${who} is paged as soon after flaps as without`, async () => {
+		const death: Phase = [100, withSameHealth(hosts, dead)];
+		const lastPageAfter = async (before: Phase[]) => {
+			const { at, code } = (await eventsOf([...before, death])).sent.at(-1) ?? assert.fail();
+			return { seconds: (at - now) / 1000, code };
+		};
+		const expected = await lastPageAfter([[320, {}]]);
+		assert.ok(expected.seconds <= 380);
+		const flaps = repeat(8, [20, withSameHealth(hosts, withoutStorage)], [20, {}]);
+		assert.deepEqual(await lastPageAfter(flaps), expected);
+	});
+}
+
+test('if not all flapping hosts can be counted, their event says "at least"', async () => {
+	const hosts = hostNames(90, 'compute.'.repeat(20));
+	const phases = repeat(
+		7,
+		[10, withSameHealth(hosts, withoutStorage)],
+		[20, withSameHealth(hosts, 'up/up/up')],
+	);
+	const event = (await eventsOf(phases)).sent.find(({ code }) => code === 'host-flapping');
+	const { env } = eventInput(event ?? assert.fail(), null);
+	assert.match(env['HOSTMONITOR_SUBJECT'] ?? '', /: At least \d+ hosts are flapping/);
+	assert.match(env['HOSTMONITOR_MESSAGE'] ?? '', /^At least \d+ hosts /);
+});
+
+test("a group's event and its all-clear list the hosts and share an id, and nothing stays in KV", async () => {
+	const { sent, queue } = await eventsOf([
+		[100, rackDead],
+		[1000, {}],
+	]);
+	const payloads = sent.map((event) => JSON.parse(eventInput(event, null).stdin));
+	assert.deepEqual(
+		payloads.map(({ group, host, hosts }) => ({ group, host, hosts })),
+		Array(2).fill({ group: sent[0]?.id, host: null, hosts: rack }),
+	);
+	for (const { text } of payloads) assert.ok(text.includes(rack.join(', ')), text);
+	assert.deepEqual(queue, []);
+});
+
+const triggerOf = (host: string, more: Partial<EventTrigger> = {}): EventTrigger => ({
+	...{ kind: 'host-waits', about: [host, 2], level: 'critical', code: 'held-by-disks' },
+	...{ host, text: 'x'.repeat(500), fix: null, ...more },
+});
+
+/** Returns the queue after these triggers have lasted for two minutes. */
+const queueAfter = (triggers: readonly EventTrigger[], before: readonly QueuedEvent[] = []) =>
+	[0, 60, 120].reduce(
+		(queue, seconds) =>
+			decideQueue(
+				queue,
+				{ triggers, isBack: () => false },
+				{ self: 'c1', now: now + seconds * 1000 },
+			),
+		before,
+	);
+
+test("a group's failed evacuations do not hide that the VMs of one host run twice", () => {
+	const kind = 'recovery-failed';
+	const failed = triggerOf('', { kind, code: kind, host: null, group: { hosts: rack } });
+	const queue = queueAfter(
+		[failed, triggerOf('w001', { kind, code: 'vms-run-twice' })],
+		queueAfter([failed]),
+	);
+	assert.deepEqual(
+		queue.map(({ code }) => code),
+		[kind, 'vms-run-twice'],
+	);
+});
+
+test('a full queue takes an unreachable host, and one event names the hosts that got none', () => {
+	const running = hostNames(150).map((host) => triggerOf(host));
+	const queue = queueAfter(
+		[...running, triggerOf('dead', { isUnreachable: true })],
+		queueAfter(running),
+	);
+	assert.deepEqual(queue.slice(100).map(summaryOf), [
+		'critical host-waits 50',
+		'critical host-waits dead',
+	]);
+	assert.deepEqual(queue[100]?.group?.hosts, hostNames(150).slice(100));
+});
+
+test('the event of 10,000 hosts with long names fits into KV, and is queued once', () => {
+	const hosts = hostNames(10_000, 'compute.'.repeat(8));
+	const queue = queueAfter([triggerOf('', { host: null, group: { hosts } })]);
+	assert.deepEqual(queue.map(summaryOf), ['critical host-waits 10000']);
+	assert.ok(JSON.stringify(queue).length < 512 * 1024);
+});

@@ -1,0 +1,266 @@
+/**
+ * Tests compatibility with released versions: every later version must accept what they stored, and
+ * how they were called. If a test here fails, fix the code. A folder of `fixtures/released` is
+ * never edited, and `npm run capture` adds the next one.
+ */
+
+import assert from 'node:assert/strict';
+import {
+	chmodSync,
+	cpSync,
+	existsSync,
+	mkdtempSync,
+	readdirSync,
+	readFileSync,
+	rmSync,
+	writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { after, test } from 'node:test';
+import { root } from '#cli/repository.ts';
+import { InputError, messageOf } from '#core/base/errors.ts';
+import { loadConfig } from '#core/io/config/load-config.ts';
+import { knownTopLevelKeys } from '#core/schema/kv/stored-keys.ts';
+import { pointerTo, valueAt } from '#core/schema/validate.ts';
+import manifest from '#package.json' with { type: 'json' };
+import { runOperatorCommand } from '#test/support/memory/operator.ts';
+import { createSandbox, putInKv, type Sandbox, storedIn } from '#test/support/memory/sandbox.ts';
+import { healthyHosts } from '#test/support/memory/world.ts';
+import {
+	fileShapes,
+	filesBelow,
+	hubAgentConfig,
+	type KvLine,
+	readChecksumLines,
+	readDerivedSecrets,
+	readDigests,
+	releasedDir,
+	storedShapes,
+	strictRelease,
+} from '#test/system/releases/release.ts';
+
+// Work on a copy, because files with passwords need a mode that git does not preserve.
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
+cpSync(releasedDir, workDir, { recursive: true });
+for (const file of filesBelow(workDir)) chmodSync(file, 0o600);
+after(() => rmSync(workDir, { recursive: true, force: true }));
+
+const textOf = (...path: string[]) => readFileSync(resolve(workDir, ...path), 'utf8');
+const linesOf = (...path: string[]) =>
+	textOf(...path)
+		.split('\n')
+		.filter(Boolean);
+const kvOf = (...path: string[]): KvLine[] => linesOf(...path).map((line) => JSON.parse(line));
+const keyOf = ({ key }: KvLine) => key.replace('hostmonitor/', '');
+
+function sandboxOf(lines: readonly KvLine[]): Sandbox {
+	const sandbox = createSandbox({});
+	for (const line of lines) putInKv(sandbox, keyOf(line), line.value);
+	return sandbox;
+}
+
+/** Asserts that `current` contains everything in `before`. Additional keys are allowed. */
+function assertContains(current: unknown, before: unknown, path: string): void {
+	if (typeof before !== 'object' || before === null || Array.isArray(before)) {
+		assert.deepEqual(
+			current,
+			before,
+			`${path} was ${JSON.stringify(before)}, and is ${JSON.stringify(current)}`,
+		);
+		return;
+	}
+	assert.ok(typeof current === 'object' && current !== null, `${path} is gone`);
+	for (const [key, value] of Object.entries(before)) {
+		assertContains(valueAt(current, pointerTo(key)), value, `${path}/${key}`);
+	}
+}
+
+function assertAllIn(lines: readonly string[], others: readonly string[], message: string): void {
+	const missing = lines.filter((line) => !others.includes(line));
+	assert.deepEqual(missing, [], `${message}:\n${missing.join('\n')}`);
+}
+
+const sourceOf = (...folders: string[]) =>
+	folders
+		.flatMap((folder) => filesBelow(join(root, folder)))
+		.flatMap((file) => (file.endsWith('.md') ? [] : [textOf(file)]))
+		.join('\n');
+
+/**
+ * Whether the name in a line of `names.txt` is still found where its kind is defined, or in the
+ * output of `metrics`.
+ */
+function isDefined(line: string, metrics: string): boolean {
+	const [, kind, name = ''] = /^(\w+).* (\S+)$/.exec(line) ?? [];
+	const isIn = (text: string, token = name) =>
+		new RegExp(`(?<![\\w-])${token}(?![\\w-])`).test(text);
+	const [, executable] = /^\/usr\/lib\/hostmonitor\/(.+)\.js$/.exec(name) ?? [];
+	if (executable) return existsSync(join(root, `${executable}.ts`));
+	if (kind === 'check') return isIn(hubAgentConfig);
+	if (kind === 'npm') return name in manifest.scripts;
+	if (kind === 'ansible') return isIn(sourceOf('scripts/ansible'));
+	if (kind === 'metric')
+		return (
+			isIn(metrics) || isIn(sourceOf('handlers', 'checks'), `'${name.replace('hostmonitor_', '')}'`)
+		);
+	return isIn(sourceOf('handlers', 'checks', 'scripts/lib', 'scripts/package', 'consul.d'));
+}
+
+/** Names that the code builds from parts. `credentials.test.ts` and `config.test.ts` cover them. */
+const composedNames = /^env OS_|^path \/etc\/hostmonitor\/(?!hostmonitor)|NETWORK/;
+
+for (const release of readdirSync(releasedDir)) {
+	const path = (file: string) => join(workDir, release, file);
+	const json = (file: string) => JSON.parse(textOf(release, file));
+	/** Defines a test only if this release has the given file. */
+	const testWith = (file: string, title: string, body: () => void | Promise<void>) => {
+		if (existsSync(path(file))) void test(`${release}: ${title}`, body);
+	};
+
+	test(`${release}: the captured files are unchanged`, () => {
+		assert.deepEqual(readChecksumLines(join(releasedDir, release)), linesOf(release, 'SHA256SUMS'));
+	});
+
+	test(`${release}: every value that it stored can be read`, () => {
+		const files = readdirSync(path('.')).filter((file) => file.endsWith('.jsonl'));
+		for (const line of files.flatMap((file) => kvOf(release, file))) {
+			const sandbox = sandboxOf([line]);
+			const { unreadable, ...stored } = storedIn(sandbox);
+			assert.deepEqual(unreadable, [], `${line.key}: ${unreadable[0]?.error}`);
+			// Locks end with their sessions, and an approval of 0.1.0 expired within 15 minutes.
+			if (/^(lock|devices|approved)/.test(keyOf(line))) continue;
+			const entry = `,"index":${sandbox.kv.read(keyOf(line))?.ModifyIndex}}`;
+			assert.ok(JSON.stringify(stored).includes(entry), `${line.key} is ignored`);
+		}
+	});
+
+	test(`${release}: status --json still shows the same for its KV`, async () => {
+		const current = JSON.parse(
+			await runOperatorCommand(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'status', '--json'),
+		);
+		const { protection, networks, hosts, paused, controllers } = json('status.json');
+		assertContains(current.networks, networks, 'networks');
+		for (const [host, { vector, incident }] of Object.entries<Record<string, unknown>>(hosts)) {
+			assertContains(current.hosts[host], { vector, incident }, `hosts/${host}`);
+		}
+		// The other keys have had their current shape since `protection` was added.
+		if (protection)
+			assertContains(current, { protection: {}, hosts, paused, controllers }, 'status');
+		else assertContains({ version: 1, ...current.paused.root }, paused, 'paused');
+	});
+
+	test(`${release}: its configuration with every key is valid`, async () => {
+		await assert.doesNotReject(
+			runOperatorCommand(createSandbox({}), 'validate', '--config', path('etc/hostmonitor.yaml')),
+		);
+	});
+
+	testWith('etc/means.json', 'its configuration means the same', async () => {
+		assertContains(
+			await loadConfig(path('etc/hostmonitor.yaml')),
+			json('etc/means.json'),
+			'config',
+		);
+	});
+
+	testWith('etc/digests.json', 'an unchanged configuration keeps its digest', async () => {
+		const before = json('etc/digests.json');
+		const current = await readDigests(path('etc'), Object.keys(before));
+		assertContains(
+			current,
+			before,
+			'old and new controllers would vote against each other (see Settings): digest',
+		);
+	});
+
+	testWith('shapes.txt', 'every key of its values and files is still known', () => {
+		assertAllIn(
+			linesOf(release, 'shapes.txt'),
+			[...storedShapes(), ...fileShapes()],
+			'no longer known',
+		);
+	});
+
+	testWith('keys', 'its secret gives the tokens and keys that the hosts have', async () => {
+		const current = Object.entries(await readDerivedSecrets(path('keys')));
+		for (const [i, before] of json('keys/gives.json').entries()) {
+			assert.equal(
+				current[i]?.[1],
+				before,
+				`secrets.ts gives another value for ${current[i]?.[0]}`,
+			);
+		}
+	});
+
+	test(`${release}: every option in its help is still accepted`, async () => {
+		const usages = textOf(release, 'help.txt').matchAll(
+			/^usage: hostmonitor ([\w-]+)(.*(\n .*)*)/gm,
+		);
+		for (const [, command = '', rest = ''] of usages) {
+			for (const option of [...(rest.match(/--[\w-]+/g) ?? []), '--config']) {
+				// The first unknown option is rejected, so the command does not run.
+				const output = await runOperatorCommand(
+					createSandbox({}),
+					command,
+					option,
+					'x',
+					'--last',
+				).catch(messageOf);
+				assert.match(output, /--last/, `hostmonitor ${command} ${option}: ${output}`);
+			}
+		}
+	});
+
+	test(`${release}: every way to call a command still works`, async () => {
+		// `render` connects to the hub's agent, which must not be a real one on this machine.
+		const config = path('own-sockets.yaml');
+		writeFileSync(
+			config,
+			textOf(strictRelease, 'etc/plain.yaml').replaceAll(
+				/\/run\/consul|\/etc\/hostmonitor/g,
+				workDir,
+			),
+		);
+		for (const line of linesOf(release, 'commands.txt')) {
+			const args = line
+				.split(' ')
+				.map((token) => token.replaceAll("'", '').replace('OUT', path('out')));
+			await runOperatorCommand(createSandbox(healthyHosts), ...args, '--config', config).catch(
+				(error: unknown) => {
+					// All hosts are healthy here, so none can be recovered or forgotten.
+					assert.ok(error instanceof InputError, `hostmonitor ${line}: ${messageOf(error)}`);
+				},
+			);
+		}
+	});
+
+	testWith(
+		'names.txt',
+		'its scripts, variables, metrics, alerts and paths keep their names',
+		async () => {
+			const metrics = await runOperatorCommand(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'metrics');
+			const names = linesOf(release, 'names.txt').filter((line) => !composedNames.test(line));
+			assertAllIn(
+				names,
+				names.filter((line) => isDefined(line, metrics)),
+				'gone',
+			);
+		},
+	);
+}
+
+/** Written only in the cases that `docs/upgrade.md` names. */
+const laterFields = [
+	'view-1/hosts/*/gates?: object',
+	'view-1/hosts/*/gates?/*: string up to 255',
+	'incident-1/vms?/stayed?: integer',
+	'closed-incident-1/vms?/stayed?: integer',
+];
+
+test('nothing else is stored that 0.2.0 would refuse', () => {
+	const rule = '0.2.0 would hold hosts for this (see the first lines of schema/kv/stored.ts)';
+	assertAllIn(storedShapes(), [...linesOf(strictRelease, 'shapes.txt'), ...laterFields], rule);
+	const keys = kvOf(strictRelease, 'kv.jsonl').map((line) => keyOf(line).replace(/\/.*/, ''));
+	assertAllIn(knownTopLevelKeys, keys, rule);
+});
