@@ -7,15 +7,14 @@
  */
 
 import { runFencingJob } from './lib/act/fencing-job.ts';
-import { timersMs } from './lib/model/timers.ts';
+import { handlerLimits } from './lib/model/time-limits.ts';
 import { openContext } from './lib/process/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/process/run.ts';
 import { parseFencingInput } from './lib/schema/fencing-job.ts';
 
-/** The deadline covers switching two slow outlets and two fallback outlets, and the readings. */
-const limits = { fenceDeadlineSeconds: 880, masakariGetTimeoutMs: timersMs.busyNovaResponse };
+const limits = handlerLimits.fenceHost;
 
-void runHandler('fence-host', 900, async (run) => {
+void runHandler('fence-host', limits.deadlineSeconds, async (run) => {
 	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, {});
 	await runFencingJob(job, await openContext(run, limits, values, known));

@@ -10,8 +10,8 @@
  * `duplicateWindow`. An entry called `…Lifetime` is no wait, but the age at which something expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
- * clients, the deadlines of a run with its executable, and durations that only affect findings or
- * events with those.
+ * clients, the deadlines of a run are in `time-limits.ts`, and durations that only affect findings or
+ * events stay with those.
  */
 
 export const timers = {

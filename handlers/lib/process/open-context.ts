@@ -30,22 +30,11 @@ import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
 import { startDetached } from '../io/own-program.ts';
 import { openDeviceLocks } from '../kv/device-lock.ts';
 import { hostIdOf, hostNameOfNode } from '../model/names.ts';
+import type { RequestLimits } from '../model/time-limits.ts';
 import { timersMs } from '../model/timers.ts';
 import type { FencingInput } from '../schema/fencing-job.ts';
 import type { Config } from '../schema/files/config.ts';
 import { parseOptions, type Run } from './run.ts';
-
-/** The time limits that follow from an executable's own deadline. By default it never acts. */
-interface Limits {
-	/** A POST may begin up to this long after the start, so that the deadline never interrupts one. */
-	readonly latestRequestStartSeconds?: number;
-	/** This long after the start, the run has ended its readings, and starts no fencing round. */
-	readonly fenceDeadlineSeconds?: number;
-	readonly masakariGetTimeoutMs?: number;
-	readonly masakariPostTimeoutMs?: number;
-	/** For all of Masakari's lists together, of which each page and each few segments take one answer. */
-	readonly masakariListsTimeoutMs?: number;
-}
 
 /** What needs the answer of a busy Nova uses `patientNova`, outside the cycle. */
 export const novaLimits = {
@@ -67,13 +56,7 @@ export interface OpenedContext extends Context {
  */
 export async function openContext(
 	{ argv, env, signal, log }: Run,
-	{
-		latestRequestStartSeconds = 0,
-		fenceDeadlineSeconds = 0,
-		masakariGetTimeoutMs = 10_000,
-		masakariPostTimeoutMs,
-		masakariListsTimeoutMs,
-	}: Limits = {},
+	limits: RequestLimits,
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
 	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
 ): Promise<OpenedContext> {
@@ -94,7 +77,7 @@ export async function openContext(
 	const fenceTimeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
 	const authorize = openConfiguredAuthorize(config, env, {
 		signal,
-		timeoutMs: masakariGetTimeoutMs,
+		timeoutMs: limits.masakariGetMs,
 	});
 	const node = await readNodeName(hub);
 	const self = hostIdOf(hostNameOfNode(node, settings.nodeNames[settings.hub]));
@@ -128,9 +111,9 @@ export async function openContext(
 		uninterruptibleKv,
 		masakari: openMasakari(config.masakari, {
 			signal,
-			getTimeoutMs: masakariGetTimeoutMs,
-			postTimeoutMs: masakariPostTimeoutMs,
-			listsTimeoutMs: masakariListsTimeoutMs,
+			getTimeoutMs: limits.masakariGetMs,
+			postTimeoutMs: limits.masakariPostMs,
+			listsTimeoutMs: limits.masakariListsMs,
 			slowness: openSlownessRecord(config.cacheDir, 'masakari'),
 			lastList: openHostListFile(config.cacheDir),
 			authorize,
@@ -152,7 +135,7 @@ export async function openContext(
 				timeoutMs: timersMs.busyNovaResponse,
 			}),
 		}),
-		latestRequestStart: startedAt + latestRequestStartSeconds,
+		latestRequestStart: startedAt + limits.requestStartSeconds,
 		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
 			locks,
 			ownerOfForeignBmc: (host) => bmcOwners.get(host),
@@ -168,7 +151,7 @@ export async function openContext(
 		startKdumpListener: () => startKdumpListener(config.file),
 		startPatientCycles: () =>
 			startDetached('aggregate-hosts', ['patient', '--config', config.file]),
-		fenceEndDeadline: startedAt + fenceDeadlineSeconds,
+		fenceEndDeadline: startedAt + limits.fenceEndSeconds,
 		log,
 	};
 }

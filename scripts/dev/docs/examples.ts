@@ -13,6 +13,7 @@ import { Process } from '#cli/simulator/process.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import type { Notification } from '#core/decide/recovery/notification.ts';
 import { shellQuote } from '#core/messages/text.ts';
+import { defaultLimits } from '#core/model/time-limits.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { codeBlock } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
@@ -55,7 +56,13 @@ async function cloudAfterOutages() {
 async function transcript(cloud: Cloud, argv: readonly string[]): Promise<string> {
 	const machine = cloud.controller('control-1');
 	const process = new Process(cloud.time, cloud.faults);
-	const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);
+	const context = openContext({
+		environment: cloud,
+		machine,
+		process,
+		observer: {},
+		limits: defaultLimits,
+	});
 	const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
 	const { signal } = new AbortController();
 	const words = argv.map((word) => (word.startsWith('--') ? word : shellQuote(word)));

@@ -6,6 +6,7 @@
 import { posix } from 'node:path';
 import fastGossip from '#consul.d/fast-gossip.json' with { type: 'json' };
 import { UsageError } from '#core/base/errors.ts';
+import { type CheckName, checkLimits } from '#core/model/time-limits.ts';
 import { socketPathOf } from '#core/schema/primitives.ts';
 
 export interface RenderedFile {
@@ -64,8 +65,9 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 	);
 	// The checks belong to a service. A critical check of the node itself would take all of the
 	// controller's services out of discovery.
-	const check = (name: string, interval: string, timeout: string, ...options: string[]) => {
-		const id = name.toLowerCase();
+	const check = (id: CheckName, ...options: string[]) => {
+		const { interval, timeout } = checkLimits[id];
+		const name = id.charAt(0).toUpperCase() + id.slice(1);
 		const args = [...commandFor(`checks/${id}.js`), ...options];
 		return { id: `hostmonitor-${id}`, name, args, interval, timeout };
 	};
@@ -74,16 +76,14 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 		name: 'hostmonitor',
 		...(input.serviceToken !== undefined && { token: input.serviceToken }),
 		checks: [
-			check('Pipeline', '10s', '90s', '--for', '50s'),
-			check('Masakari', '60s', '50s'),
-			...(input.hasFencingCheck ? [check('Fencing', '5m', '2m')] : []),
-			...(input.hasEventsCheck ? [check('Events', '10s', '90s')] : []),
+			check('pipeline', '--for', `${checkLimits.pipeline.lifetimeSeconds}s`),
+			check('masakari'),
+			...(input.hasFencingCheck ? [check('fencing')] : []),
+			...(input.hasEventsCheck ? [check('events')] : []),
 			// These two start as passing. Otherwise they would be critical until their first run has
 			// ended, which can take minutes.
-			...(input.hasCapacityCheck
-				? [{ ...check('Room', '40s', '30m', 'if-due'), status: 'passing' }]
-				: []),
-			...(input.hasLinksCheck ? [{ ...check('Links', '15s', '10m'), status: 'passing' }] : []),
+			...(input.hasCapacityCheck ? [{ ...check('room', 'if-due'), status: 'passing' }] : []),
+			...(input.hasLinksCheck ? [{ ...check('links'), status: 'passing' }] : []),
 		],
 	};
 	return jsonFile('hostmonitor.json', {

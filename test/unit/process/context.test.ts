@@ -4,16 +4,13 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { ConfigError, ConsulError } from '#core/base/errors.ts';
+import { checkLimits } from '#core/model/time-limits.ts';
 import { openContext } from '#core/process/open-context.ts';
 import { inDirectory, minimalConfig } from '#test/fixtures/samples/config.ts';
 import { serveJson } from '#test/support/servers/json-server.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
 
-const limits = {
-	latestRequestStartSeconds: 9,
-	fenceDeadlineSeconds: 22,
-	masakariGetTimeoutMs: 4000,
-};
+const limits = checkLimits.pipeline;
 
 /**
  * Opens a real context whose hub agent has the node name `C1-mgmt`. Also returns the requests to
@@ -42,7 +39,7 @@ test('a controller is named after its host, and its time limits count from the s
 	assert.equal(context.self, 'c1');
 	const { latestRequestStart, fenceEndDeadline, clock } = context;
 	assert.ok(Math.abs(fenceEndDeadline - latestRequestStart - 13) < 0.01);
-	assert.ok(latestRequestStart <= clock.uptime() + limits.latestRequestStartSeconds);
+	assert.ok(latestRequestStart <= clock.uptime() + limits.requestStartSeconds);
 });
 test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);

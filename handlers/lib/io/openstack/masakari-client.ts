@@ -14,6 +14,7 @@ import {
 	permissionProbeNotification,
 } from '../../decide/recovery/notification.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
+import { defaultLimits } from '../../model/time-limits.ts';
 import {
 	type NotificationState,
 	parseNotification,
@@ -117,7 +118,12 @@ interface MasakariOptions {
 
 /** Returns a Masakari client. Every request uses its own connection. */
 export function openMasakari(address: MasakariAddress, options: MasakariOptions): Masakari {
-	const { signal, slowness, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
+	const {
+		signal,
+		slowness,
+		getTimeoutMs: timeoutMs = defaultLimits.masakariGetMs,
+		connectTimeoutMs = 3_000,
+	} = options;
 	const authorize = options.authorize ?? withoutToken(address);
 	let hasFailingServer = false;
 	const onRepeat = () => {
@@ -225,7 +231,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 					post: async (notification) => {
 						const outcome = await writeNotification(connection, authorization, notification, {
 							signal,
-							timeoutMs: options.postTimeoutMs ?? postTimeoutMs,
+							timeoutMs: options.postTimeoutMs ?? defaultLimits.masakariPostMs,
 						});
 						if (outcome.kind === 'answered' && outcome.status === 401)
 							authorization.discardToken?.();
@@ -278,12 +284,6 @@ const postHeaders = {
 	'Content-Type': 'application/json',
 	...apiVersionHeader,
 };
-
-/**
- * A POST hangs if Masakari's message broker is down. The notification is already stored by then, so
- * waiting longer gains nothing. Only the process that waits for a slow Masakari does.
- */
-const postTimeoutMs = 15_000;
 
 /** Sends one notification immediately, and returns the outcome. Never throws. */
 async function writeNotification(
