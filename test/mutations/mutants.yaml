@@ -134,8 +134,8 @@
 
 - name: hold-never-critical
   breaks: "A held host never makes the check critical."
-  find: "1000 < 2 * waitMs ? 1 : 2;"
-  replace: "1000 < 2 * waitMs ? 1 : 1;"
+  find: "1000 < 2 * waitMs ? levels.warning : levels.critical;"
+  replace: "1000 < 2 * waitMs ? levels.warning : levels.warning;"
   test:
     - "a failed host is a warning at first, and critical after 30 s, with a remedy (I9)"
     - "notifications keep their invariants"
@@ -156,7 +156,7 @@
 
 - name: refence-without-busy-nova
   breaks: "A host is powered off again before a busy Nova has answered."
-  find: "const commitExpiresAt = awaitsNova ? 0 : committed.commitExpiresAt;"
+  find: "const commitExpiresAt = awaitsNova ? alreadyExpired : committed.commitExpiresAt;"
   replace: "const { commitExpiresAt } = committed;"
   test: "a fenced host that boots during its evacuation pages, and keeps its power, if a busy Nova shows that its forced_down was withdrawn"
 
@@ -601,7 +601,7 @@
 
 - name: moved-is-protected
   breaks: "A host whose failure could not be detected counts as protected."
-  find: "hasAddressChanged ? 'none' :"
+  find: "hasAddressChanged ? 'unsent' :"
   replace: ""
   test: "a host whose old address answers is unprotected until that address is forgotten"
 
@@ -808,7 +808,7 @@
 
 - name: further-host-not-asked-about
   breaks: "A host that has just failed is decided on by Masakari's last list."
-  find: "isMasakariAsked && !isCurrentFor(firstAnswer, hostsToEvaluate(observed))"
+  find: "needed && !isCurrentFor(firstAnswer, needed)"
   replace: "false"
   test: "Masakari is asked about the failed hosts, and again if the networks show a further one"
 
@@ -896,8 +896,8 @@
 
 - name: late-write
   breaks: "A request is written however long its sender was stopped after the commit."
-  find: "Math.min(commitExpiresAt, latestRequestStart))"
-  replace: "latestRequestStart)"
+  find: "Math.min(commitExpiresAt, requestStartDeadline))"
+  replace: "requestStartDeadline)"
   test: "a process that is paused for more than 2 s after the commit sends nothing (I1)"
 
 - name: look-ups-at-once
@@ -930,7 +930,7 @@
 
 - name: post-near-the-deadline
   breaks: "A POST begins though its own deadline may cut it."
-  find: "Math.min(commitExpiresAt, latestRequestStart))"
+  find: "Math.min(commitExpiresAt, requestStartDeadline))"
   replace: "commitExpiresAt)"
   test: "a POST is not sent if the commit used up the remaining time"
 
@@ -1212,7 +1212,7 @@
 
 - name: boot-is-no-gap
   breaks: "A controller that has just booted recovers the hosts that are still booting."
-  find: "if (view !== undefined && view.bootId !== bootId) return { began: 0, ended: uptime };"
+  find: "if (view !== undefined && view.bootId !== bootId) return gapSinceBoot(uptime);"
   replace: ""
   test: "a controller holds an unreachable host for five minutes after its own boot"
 

@@ -66,3 +66,11 @@ export interface EventGroup {
 	/** In an all-clear: the id of the event that it ends. */
 	readonly ends?: string;
 }
+
+export type EventQueue = readonly QueuedEvent[];
+
+/** The controller that runs this cycle, and its wall time in ms. */
+export interface CycleStamp {
+	readonly self: string;
+	readonly now: number;
+}

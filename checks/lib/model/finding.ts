@@ -320,8 +320,9 @@ export interface FindingFacts
 /** Identifies a kind of finding in check output, the runbook, metrics and JSON. */
 export type Code = keyof FindingFacts;
 
-/** The severity of a finding: 1 is a warning, and 2 is critical. */
-export type Level = 1 | 2;
+/** The severities of a finding. The numbers are public, and a check's exit codes for Consul. */
+export const levels = { warning: 1, critical: 2 } as const;
+export type Level = (typeof levels)[keyof typeof levels];
 
 /** The facts about hosts that have failed together. */
 export interface GroupFacts {

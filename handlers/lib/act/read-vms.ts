@@ -6,7 +6,7 @@ import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/stat
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
-import { isUnread, isUnsettled, type VmList } from '../model/vm-list.ts';
+import { awaitsListing, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe/observe.ts';
 
 /** `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it. */
@@ -19,7 +19,7 @@ export type VmReadResult =
 			readonly service?: ComputeService;
 	  };
 
-type ReadContext = Pick<Context, 'clock' | 'settings' | 'latestRequestStart'> & {
+type ReadContext = Pick<Context, 'clock' | 'settings' | 'requestStartDeadline'> & {
 	readonly nova: Nova;
 };
 
@@ -27,7 +27,7 @@ type ReadContext = Pick<Context, 'clock' | 'settings' | 'latestRequestStart'> & 
 async function readEach<T>(
 	keys: readonly string[],
 	read: (key: string) => Promise<NovaResult<T>>,
-	{ clock, latestRequestStart }: ReadContext,
+	{ clock, requestStartDeadline }: ReadContext,
 ): Promise<Map<string, T>> {
 	const answers = new Map<string, T>();
 	let isOver = false;
@@ -35,7 +35,7 @@ async function readEach<T>(
 		if (isOver) return;
 		const answer = await read(key);
 		if (answer.ok) answers.set(key, answer.value);
-		isOver ||= !answer.ok || clock.uptime() > latestRequestStart;
+		isOver ||= !answer.ok || clock.uptime() > requestStartDeadline;
 	});
 	return answers;
 }
@@ -103,7 +103,7 @@ export async function readVms(
 	if (!onHost.ok) return failed(onHost);
 	if (!records.ok) return failed(records);
 	const evacuations = currentEvacuations(records.value, list);
-	const isFirstReading = isUnread(list);
+	const isFirstReading = awaitsListing(list);
 	const wanted = new Set([
 		...vms.filter(isUnsettled).map(({ id }) => id),
 		...evacuations.flatMap(({ vm, status, createdAt }) =>

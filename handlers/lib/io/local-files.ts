@@ -4,15 +4,25 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { orNullOnError } from './failures.ts';
 
-const { O_CREAT, O_NOFOLLOW, O_TRUNC, O_WRONLY } = fs.constants;
-
-/** Replaces a file atomically. If that fails, the old file stays, and no other is left behind. */
-export function replaceFile(path: string, content: string, mode = 0o600): void {
+/**
+ * Replaces a file atomically. If that fails, the old file stays, and no other is left behind. `owner`
+ * is set as far as this user may.
+ */
+export function replaceFile(
+	path: string,
+	content: string,
+	mode = 0o600,
+	owner?: Pick<fs.Stats, 'uid' | 'gid'>,
+): void {
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
-		const file = fs.openSync(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, mode);
+		// A killed run may have left this file, and another user may have put a link there.
+		fs.rmSync(temporary, { force: true });
+		const file = fs.openSync(temporary, 'wx', 0o600);
 		try {
-			fs.fchmodSync(file, mode); // a killed run may have left this file with another mode
+			const isRoot = process.getuid?.() === 0;
+			if (owner) orNullOnError(() => fs.fchownSync(file, isRoot ? owner.uid : -1, owner.gid));
+			fs.fchmodSync(file, mode);
 			fs.writeFileSync(file, content);
 		} finally {
 			fs.closeSync(file);

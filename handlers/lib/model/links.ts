@@ -21,9 +21,12 @@ const linkFaultShape = shape.object({
 	mtu: shape.count,
 	/** The median of the pings that were answered. */
 	round_trip_ms: shape.time,
-	/** TCP is at a standstill, or nearly. */
+	/** The stored and public name of `stallsTcp`. */
 	is_useless: shape.boolean,
 });
+
+/** Whether TCP is at a standstill on the link, or nearly. */
+export const stallsTcp = (fault: LinkFault): boolean => fault.is_useless;
 
 /** The result of measuring one link once. `silent`: it is down, or ICMP is filtered. */
 export type Measurement =

@@ -31,7 +31,7 @@ export function inTurns<T>(queues: Iterable<readonly T[]>): T[] {
  * Returns the items, from a random one on if there are more than `limit`. Runs that each take `limit`
  * of them then leave none out for good.
  */
-export function rotatedIfOver<T>(limit: number, items: readonly T[], random: () => number): T[] {
+export function fromRandomStart<T>(limit: number, items: readonly T[], random: () => number): T[] {
 	const first = items.length > limit ? Math.floor(random() * items.length) : 0;
 	return [...items.slice(first), ...items.slice(0, first)];
 }

@@ -17,9 +17,9 @@ import {
 } from './incident.ts';
 import { timersMs } from './timers.ts';
 import {
+	awaitsListing,
 	downSinceMs,
 	downVmsOf,
-	isUnread,
 	type ListedVm,
 	mustRun,
 	type VmList,
@@ -151,7 +151,8 @@ export function downVmsOn(host: string, stored: Stored): ListedVm[] {
 /** Whether VMs of the host are down, or Nova has yet to list them. It then gets no all-clear. */
 export function mayHaveDownVms(host: string, stored: Stored): boolean {
 	const list = vmListOf(host, stored);
-	const mayHave = list && (downVmsOf(list).length > 0 || (isUnread(list) && !list.is_unlistable));
+	const mayHave =
+		list && (downVmsOf(list).length > 0 || (awaitsListing(list) && !list.is_unlistable));
 	return !!mayHave && !isAcknowledged(host, list, stored);
 }
 
@@ -163,5 +164,5 @@ export function vmsRunningBefore(
 ): string[] | undefined {
 	const list = vmListOf(host, stored);
 	const isOfIncident = list && list.at <= closed_at && (list.back_at ?? Infinity) >= opened_at;
-	return isOfIncident && !isUnread(list) ? list.vms?.map(({ id }) => id) : undefined;
+	return isOfIncident && !awaitsListing(list) ? list.vms?.map(({ id }) => id) : undefined;
 }

@@ -119,14 +119,16 @@ export interface WatchState {
 	readonly pendingSince: number | null;
 }
 
-/**
- * A period in which a controller could not observe a network. `ended` is null while it lasts. One
- * that began at 0 includes the boot, so its length is unknown.
- */
+/** A period in which a controller could not observe a network. `ended` is null while it lasts. */
 export interface ObservationGap {
 	readonly began: number;
 	readonly ended: number | null;
 }
+
+/** Whether a gap began before its controller's boot, so that its length is unknown. */
+export const includesBoot = ({ began }: ObservationGap): boolean => began === 0;
+
+export const gapSinceBoot = (ended: number): ObservationGap => ({ began: 0, ended });
 
 export interface FlapSeries {
 	readonly failures: number;

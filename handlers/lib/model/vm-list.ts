@@ -113,7 +113,7 @@ export const mustRun = (vm: ListedVm): boolean => isDown(vm) || vm.state === 'ru
 export const isUnsettled = (vm: ListedVm): boolean => isDown(vm) || vm.watched_until !== undefined;
 
 /** Whether Nova has yet to list the VMs of this outage. */
-export const isUnread = ({ vms, is_partial }: VmList): boolean => !vms || is_partial === true;
+export const awaitsListing = ({ vms, is_partial }: VmList): boolean => !vms || is_partial === true;
 
 export const downVmsOf = (list: VmList | undefined): ListedVm[] => list?.vms?.filter(isDown) ?? [];
 

@@ -78,15 +78,15 @@ export interface Stored {
  * - `accepted`: something accepted the connection, and no agent served it. That may be the kernel
  *   of a host that hangs, or a proxy in front of a dead one.
  * - `silent`: there was no answer, which alone proves nothing.
- * - `none`: no valid probe was possible. The host's address has changed or belongs to another
+ * - `unsent`: no valid probe was possible. The host's address has changed or belongs to another
  *   member, or this controller cannot open a connection.
  * - `skipped`: more hosts have failed than one observation probes.
  */
-export type ProbeResult = 'answered' | 'refused' | 'accepted' | 'silent' | 'none' | 'skipped';
+export type ProbeResult = 'answered' | 'refused' | 'accepted' | 'silent' | 'unsent' | 'skipped';
 
 /** Whether a probe was due, and none was sent. */
 export const isUnprobed = (probe: ProbeResult | undefined): boolean =>
-	probe === 'none' || probe === 'skipped';
+	probe === 'unsent' || probe === 'skipped';
 
 /** Whether a probe was sent, and neither the host's agent nor a refusal answered it. */
 export const isUnanswered = (probe: ProbeResult | undefined): boolean =>

@@ -5,7 +5,7 @@
 
 import { messageOf } from '../base/errors.ts';
 import { maxProbes } from '../base/limits.ts';
-import { type Context, withPatientNova } from '../context.ts';
+import { type Context, withLongNovaTimeout } from '../context.ts';
 import { hostsNeedingVmList, nameInNova } from '../decide/gates/disks.ts';
 import { needsServices, unreachableHosts } from '../decide/gates/nova.ts';
 import { evaluateHosts, hostsToEvaluate } from '../decide/host/evaluate.ts';
@@ -50,7 +50,7 @@ async function probeHosts(
 	const probes = [...hosts].map(async (host, i): Promise<[string, ProbeResult]> => {
 		if (i >= limit) return [host, 'skipped'];
 		const address = addressOf(host);
-		return [host, address === null ? 'none' : await probe(address)];
+		return [host, address === null ? 'unsent' : await probe(address)];
 	});
 	return new Map(await Promise.all(probes));
 }
@@ -124,7 +124,7 @@ export function servicesOfHosts(
  * busy Nova, so one that does not answer in time is away.
  */
 export async function refreshHeartbeats(context: Context) {
-	const { nova, settings, self, bootId } = withPatientNova(context);
+	const { nova, settings, self, bootId } = withLongNovaTimeout(context);
 	const before = await readStored(context);
 	const read = nova && (await readServices(nova, { stored: before, reads: {} }));
 	// A timeout outlasts the writes of other controllers, which would void this one.
@@ -266,10 +266,11 @@ export async function observe(
 			: (earlierAnswers?.masakari ?? previous?.masakari ?? null),
 	]);
 	const observed = { stored, reads, snapshots: currentSnapshots(settings, reads, stored) };
+	// The networks may show a failed host that KV did not, and about which Masakari was not asked.
+	const isPartial = isMasakariAsked && firstAnswer?.ok && firstAnswer.currentOnlyFor;
+	const needed = isPartial ? hostsToEvaluate(observed) : null;
 	const masakari =
-		isMasakariAsked && !isCurrentFor(firstAnswer, hostsToEvaluate(observed))
-			? await askMasakari(hostsToEvaluate(observed))
-			: firstAnswer;
+		needed && !isCurrentFor(firstAnswer, needed) ? await askMasakari(needed) : firstAnswer;
 	const world: World = {
 		settings,
 		digest,

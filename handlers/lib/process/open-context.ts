@@ -135,7 +135,7 @@ export async function openContext(
 				timeoutMs: timersMs.busyNovaResponse,
 			}),
 		}),
-		latestRequestStart: startedAt + limits.requestStartSeconds,
+		requestStartDeadline: startedAt + limits.requestStartSeconds,
 		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
 			locks,
 			ownerOfForeignBmc: (host) => bmcOwners.get(host),

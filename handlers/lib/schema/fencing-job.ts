@@ -6,9 +6,12 @@ import { parserOf } from './parse.ts';
 
 /** A round of fencing that is committed to KV. */
 export type FencingJob = Omit<shape.TypeOf<typeof jobShape>, 'deadline'> & {
-	/** A power-off that begins later needs a new observation. In seconds since boot; 0 if any does. */
+	/** A power-off that begins later needs a new observation. In seconds since boot. */
 	readonly commitExpiresAt: number;
 };
+
+/** As `commitExpiresAt`: the process has to observe again before any request. */
+export const alreadyExpired = 0;
 
 const jobShape = shape.object({
 	/**

@@ -4,6 +4,7 @@
  * chosen, and all that is only assumed, is a note.
  */
 
+import { levels } from '#checks/model/finding.ts';
 import { pausesInForce } from '#core/model/world.ts';
 import { type Output, table, toned } from '../cli/output.ts';
 import { capacityPoint, disksPoint, waitPoint } from './checklist/evacuation.ts';
@@ -37,7 +38,9 @@ export function decideChecklist(facts: ChecklistFacts) {
 	const points = Object.entries(pointsByName).map(([name, decide]) => ({ name, ...decide(facts) }));
 	const missing = [
 		...points.filter(({ state }) => state === 'open').map(({ name }) => name),
-		...new Set(facts.findings.filter(({ level }) => level === 2).map(({ code }) => code)),
+		...new Set(
+			facts.findings.filter(({ level }) => level === levels.critical).map(({ code }) => code),
+		),
 	];
 	const steps = [
 		...(facts.config.settings.mode === 'observe'

@@ -5,7 +5,7 @@
 
 import { levelNames } from '#checks/messages/findings.ts';
 import { groupNamesText } from '#checks/messages/groups.ts';
-import type { Finding, GroupFacts } from '#checks/model/finding.ts';
+import { type Finding, type GroupFacts, levels } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/host-groups.ts';
 import { type Note, powerOffNotes, shortPowerOffNote } from '#checks/report/status/notes.ts';
 import {
@@ -257,7 +257,7 @@ export function statusOutput(
 			: []),
 		...blockedAddresses(stored).map(([host, address]) => `blocked in Ceph: ${host} (${address})`),
 		...lastOutageLines(stored),
-		...(showAll || findings[0]?.level !== 2 ? powerOffNotes(world.settings) : []).map(
+		...(showAll || findings[0]?.level !== levels.critical ? powerOffNotes(world.settings) : []).map(
 			({ text }) => `note: ${showAll ? text : shortPowerOffNote(world.settings)}`,
 		),
 	];

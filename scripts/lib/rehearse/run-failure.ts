@@ -4,7 +4,7 @@
  */
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import type { Finding } from '#checks/model/finding.ts';
+import { type Finding, levels } from '#checks/model/finding.ts';
 import { gates } from '#core/decide/gates/gates.ts';
 import { fixes } from '#core/messages/text.ts';
 import type { Hold } from '#core/model/hold.ts';
@@ -215,7 +215,7 @@ async function runOperatorAction(
 		});
 	}
 	const timeoutSeconds = giveUpSeconds + gracePeriodsOf(testbed.input.settings).unreachableSeconds;
-	const isAlarmOver = () => recorder.currentFindings.every(({ level }) => level < 2);
+	const isAlarmOver = () => recorder.currentFindings.every(({ level }) => level < levels.critical);
 	const isFailedAndUnreported = (host: string) =>
 		!['calm', 'reported'].includes(states.currentOf(host));
 	await simulateUntil(run, () => {
@@ -236,7 +236,7 @@ async function runOperatorAction(
 	const reported = reportsIn(recorder).flatMap((report) =>
 		report.at >= at ? [{ host: report.host, after: report.at - at }] : [],
 	);
-	const alarmEnd = checks[checks.findLastIndex(({ level }) => level === 2) + 1];
+	const alarmEnd = checks[checks.findLastIndex(({ level }) => level === levels.critical) + 1];
 	return {
 		at,
 		findings,

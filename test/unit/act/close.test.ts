@@ -141,7 +141,7 @@ test('no try is used up if Masakari is unreachable or the run is out of time', a
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
 	await runOneCycle(sandbox);
 	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, connect } });
-	await runOneCycle(sandbox, 'c1', { latestRequestStart: 0 });
+	await runOneCycle(sandbox, 'c1', { requestStartDeadline: 0 });
 	assert.deepEqual([postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.tries], [[], 0]);
 	await runOneCycle(sandbox);
 	assert.equal(onlyHistoryRecordIn(sandbox).started?.state, 'accepted');

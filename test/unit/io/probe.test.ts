@@ -79,7 +79,7 @@ test('a refused connection is reported as refused, which shows that the kernel i
 	assert.equal(await probe(`127.0.0.1:${address.port}`, neverAborted), 'refused');
 });
 test('a probe of an invalid address does not count', async () => {
-	assert.equal(await probe('127.0.0.1:99999', neverAborted), 'none');
+	assert.equal(await probe('127.0.0.1:99999', neverAborted), 'unsent');
 });
 test('a probe returns immediately if the run is or becomes aborted', async (t) => {
 	// A probe that waited would be answered by this server.

@@ -37,9 +37,9 @@ async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
 test('a controller is named after its host, and its time limits count from the start', async (t) => {
 	const { context } = await openTestContext(t);
 	assert.equal(context.self, 'c1');
-	const { latestRequestStart, fenceEndDeadline, clock } = context;
-	assert.ok(Math.abs(fenceEndDeadline - latestRequestStart - 13) < 0.01);
-	assert.ok(latestRequestStart <= clock.uptime() + limits.requestStartSeconds);
+	const { requestStartDeadline, fenceEndDeadline, clock } = context;
+	assert.ok(Math.abs(fenceEndDeadline - requestStartDeadline - 13) < 0.01);
+	assert.ok(requestStartDeadline <= clock.uptime() + limits.requestStartSeconds);
 });
 test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);

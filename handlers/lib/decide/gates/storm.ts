@@ -25,6 +25,7 @@ import {
 } from '../../model/incident.ts';
 import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
+import { includesBoot } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
@@ -80,9 +81,9 @@ export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const skew = isUpNowhere(vector) ? timers.detectionSkew : timers.reachCheckTrustedAfter;
 	const isLostInGap = (network: string) =>
 		observationGapsOn(network, context).some(
-			({ began, ended }) =>
-				(began === 0 || began <= own.latest + skew) &&
-				own.first - (ended ?? context.uptime) <= timers.stormWindow,
+			(gap) =>
+				(includesBoot(gap) || gap.began <= own.latest + skew) &&
+				own.first - (gap.ended ?? context.uptime) <= timers.stormWindow,
 		);
 	if (isUpNowhere(vector))
 		return networks.every(isLostInGap) ? { kind: 'after-total-outage' } : null;

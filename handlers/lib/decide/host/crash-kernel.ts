@@ -87,7 +87,7 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 		// An unreadable network may have no address to probe. That voids no proof (I18).
 		const isUnknown = !world.reads[network]?.ok && !addressIn(world.snapshots[network], host);
 		const found = probes[network]?.get(host) ?? 'silent';
-		const probe = found === 'none' && isUnknown ? 'silent' : found;
+		const probe = found === 'unsent' && isUnknown ? 'silent' : found;
 		const mayRefuse = network === message.network || heartbeats.has(host) || isNovaAway;
 		const isSameOutage =
 			(outage[network] ?? message.outage[network]) === (message.outage[network] ?? outage[network]);

@@ -8,15 +8,16 @@
  */
 
 import { timers } from '../../model/timers.ts';
-import type { ObservationGap, View } from '../../model/view.ts';
+import { gapSinceBoot, includesBoot, type ObservationGap, type View } from '../../model/view.ts';
 import type { HubOutage, World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { isPlannedOutage, probeAddress } from './probes.ts';
 import { ownView } from './state.ts';
 
 /**
- * Returns the hub's outage after a read of it has failed. The last one goes on until a view has it,
- * and also if it was long and has only just ended: a second election must not replace it.
+ * Returns the hub's outage after a read of it has failed. The previous outage is extended, and not
+ * replaced, if no view has stored it yet, or if it was long and has only just ended. Otherwise a second,
+ * short election would hide a long gap, and the hosts that failed in it would not be held.
  */
 export function withFailedRead(last: HubOutage | null, { began, ended }: HubOutage): HubOutage {
 	const { minObservationGap: min } = timers;
@@ -30,7 +31,7 @@ function gapWithoutCycles(world: World): ObservationGap | null {
 	// If the view of the previous boot is still in KV, the hub may have been down too. If it is gone,
 	// the hub was running to expire its session, so the reboot does not count as a gap.
 	const view = stored.views[self]?.value;
-	if (view !== undefined && view.bootId !== bootId) return { began: 0, ended: uptime };
+	if (view !== undefined && view.bootId !== bootId) return gapSinceBoot(uptime);
 	if (hubOutage === null) return null;
 	// The hub was lost some time between the last good cycle and the first that failed.
 	const began = Math.max(1, Math.floor(hubOutage.began - timers.checkInterval));
@@ -48,14 +49,14 @@ function withGap(gaps: readonly ObservationGap[], added: ObservationGap | null) 
 }
 
 /**
- * Whether this controller has failed to send probes, as for lack of file descriptors. The limit of
- * probes is no gap: the ledger dates the hosts that it skips.
+ * Whether this controller has failed to send probes, as for lack of file descriptors. Probes that
+ * `maxProbes` has skipped cause no observation gap, because the ledger still dates their hosts.
  */
 function hasUnsentProbes(network: string, world: World): boolean {
 	for (const [host, probe] of world.probes[network] ?? []) {
 		// All later hosts are skipped too.
 		if (probe === 'skipped') break;
-		if (probe !== 'none' || probeAddress(host, network, world) === null) continue;
+		if (probe !== 'unsent' || probeAddress(host, network, world) === null) continue;
 		if (!isPlannedOutage(evaluateHost(host, world))) return true;
 	}
 	return false;
@@ -73,9 +74,10 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 	const gaps = isUnobservable
 		? withGap(known, { began: Math.floor(uptime), ended: null })
 		: known.map(({ began, ended }) => ({ began, ended: ended ?? uptime }));
-	return gaps.filter(({ began, ended }) => {
+	return gaps.filter((gap) => {
+		const { began, ended } = gap;
 		if (ended === null) return true;
-		const isLong = began === 0 || ended - began >= timers.minObservationGap;
+		const isLong = includesBoot(gap) || ended - began >= timers.minObservationGap;
 		return isLong && uptime - ended < timers.stormCooldown;
 	});
 }

@@ -6,7 +6,7 @@
 import type { Baseline } from '../../model/annotations.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { isUnread, mustRun, type VmList } from '../../model/vm-list.ts';
+import { awaitsListing, mustRun, type VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 
 /** The reason with which Masakari disables a host (`[host_failure] service_disable_reason`). */
@@ -58,7 +58,7 @@ export function decideBaseline(
 	const isDisabledByOperator =
 		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isNovasOwnReason(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
-	const running = list && !isUnread(list) && list.vms?.filter(mustRun).map(({ id }) => id);
+	const running = list && !awaitsListing(list) && list.vms?.filter(mustRun).map(({ id }) => id);
 	return {
 		version: 1,
 		at,

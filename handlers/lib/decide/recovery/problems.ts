@@ -10,7 +10,7 @@ import {
 } from '../../model/incident.ts';
 import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { downVmsOf, hasMovingVm, isUnread } from '../../model/vm-list.ts';
+import { awaitsListing, downVmsOf, hasMovingVm } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
@@ -138,7 +138,7 @@ type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
  */
 function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored']): boolean {
 	const list = vmListOf(host, stored);
-	if (!list?.vms?.length || isUnread(list) || hasMovingVm(list)) return false;
+	if (!list?.vms?.length || awaitsListing(list) || hasMovingVm(list)) return false;
 	const { closed_at, status_at = 0 } = record;
 	const hadProblem = status_at <= closed_at && recoveryProblem(record, closed_at) !== null;
 	return !hadProblem || downVmsOf(list).length === 0 || mayAllVmsRunOn(host, record, stored);

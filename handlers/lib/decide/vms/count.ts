@@ -6,7 +6,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Incident, VmCount } from '../../model/incident.ts';
-import { isUnread, type ListedVm, mustRun, type VmList } from '../../model/vm-list.ts';
+import { awaitsListing, type ListedVm, mustRun, type VmList } from '../../model/vm-list.ts';
 
 /** At most this many VMs are listed by name. */
 const maxNamedVms = 5;
@@ -28,7 +28,7 @@ export function whyLeft({ status }: ListedVm, incident: Incident | undefined): W
 export function countVms(list: VmList, incident: Incident, now: number): VmCount | undefined {
 	const { vms: previous } = incident;
 	const vms = list.vms?.filter(mustRun);
-	if (!vms || isUnread(list)) return previous;
+	if (!vms || awaitsListing(list)) return previous;
 	// The list of a later outage has only those VMs of this one that were still down.
 	const isComplete = previous && previous.running === previous.total;
 	if (isComplete && vms.length === 0) return previous;

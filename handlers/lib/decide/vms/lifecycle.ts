@@ -16,8 +16,8 @@ import {
 } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
+	awaitsListing,
 	downVmsOf,
-	isUnread,
 	isUnsettled,
 	type ListedVm,
 	type VmList,
@@ -108,7 +108,11 @@ function listOfReturnedHost(facts: HostFacts, last: VmList | undefined, world: W
 	const list = isUnlisted ? newList(facts, failedAt, last, world) : last;
 	if (!list || list.back_at !== undefined) return list;
 	const stopped_after = list.stopped_after ?? list.at;
-	return { ...list, back_at: Math.max(now, list.at), ...(isUnread(list) && { stopped_after }) };
+	return {
+		...list,
+		back_at: Math.max(now, list.at),
+		...(awaitsListing(list) && { stopped_after }),
+	};
 }
 
 /** Returns the host's list as it follows from its health, before Nova is read. */
@@ -146,11 +150,13 @@ export function listsToRead(
 		if (!list || (last && !isVmListNeeded(last, host, world) && list.at === last.at)) continue;
 		const { vms, back_at, checked_at = 0 } = list;
 		const isDue = Math.abs(now - checked_at) >= checkIntervalMs;
-		const isUrgent = (isUnread(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
+		const isUrgent =
+			(awaitsListing(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
 		// Nova gives a dead host VMs until it notices the failure.
 		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
 		const mayChange = () =>
-			(isUnread(list) || mayGrow || vms?.some(isUnsettled)) && !isAcknowledged(host, list, stored);
+			(awaitsListing(list) || mayGrow || vms?.some(isUnsettled)) &&
+			!isAcknowledged(host, list, stored);
 		if (list.at !== last?.at || back_at !== last.back_at) changed.push({ facts, list });
 		else if (isUrgent || (which === 'all' && mayChange())) others.push({ facts, list });
 	}
@@ -171,7 +177,7 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return true;
 	// Only a VM that is known to be down is waited for without a limit.
-	const mayChange = isUnread(list) ? !list.is_unlistable : isReadFrequently(list);
+	const mayChange = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||
 		(mayChange && now - back_at < timersMs.followAfterReturn) ||

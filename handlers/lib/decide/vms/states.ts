@@ -16,8 +16,8 @@ import {
 } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
+	awaitsListing,
 	isDown,
-	isUnread,
 	isUnsettled,
 	type ListedVm,
 	type VmList,
@@ -56,7 +56,7 @@ const isStopped = ({ status, isStoppedInResize }: Vm): boolean =>
 /** Returns the VMs on the host that join its list. Once Masakari has changed them, it is too late. */
 export function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {
 	const { at, vms, stopped_after = Infinity, back_at } = list;
-	const isFirstReading = isUnread(list);
+	const isFirstReading = awaitsListing(list);
 	if (!isFirstReading && (back_at !== undefined || recovery !== 'none')) return [];
 	const isStoppedByOutage = ({ status, updatedAt }: Vm) =>
 		status === 'ERROR' && recovery !== 'none'

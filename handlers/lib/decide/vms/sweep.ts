@@ -7,7 +7,7 @@
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { isUnread, type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
+import { awaitsListing, type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { liveViews } from '../host/state.ts';
@@ -64,7 +64,8 @@ export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: n
  */
 export function unaccountedSince(host: string, sweep: VmSweep, world: World): number | null {
 	const list = vmListOf(host, world.stored);
-	if (list && (list.back_at === undefined || isUnread(list) || isReadFrequently(list))) return null;
+	if (list && (list.back_at === undefined || awaitsListing(list) || isReadFrequently(list)))
+		return null;
 	const { verdict, incident, maintenance } = evaluateHost(host, world);
 	if (verdict !== 'none' || incident || maintenance) return null;
 	const { back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};

@@ -1,6 +1,7 @@
 /** Finds the last period in which a host may have booted and lost its VMs without any record of that. */
 
 import { timersMs } from '../../model/timers.ts';
+import { includesBoot } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
 import { heartbeatsKey } from '../host/heartbeats.ts';
 import { wallTimeMs } from '../host/ledger-sources.ts';
@@ -22,7 +23,7 @@ export function lastHubGap(world: World): UnobservedPeriod | undefined {
 	const gap = observationGapsOn(world.settings.hub, world).at(-1);
 	if (!gap) return undefined;
 	const began = wallTimeMs(gap.began, world);
-	const stoppedAfter = Math.max(0, began - (gap.began > 0 ? 0 : maxHeadStartMs));
+	const stoppedAfter = Math.max(0, began - (includesBoot(gap) ? maxHeadStartMs : 0));
 	return { began, ended: wallTimeMs(gap.ended ?? world.uptime, world), stoppedAfter };
 }
 

@@ -15,7 +15,7 @@ const [timeoutTicks, tickMs] = [5, 100];
 
 /**
  * Errors which mean that the address did not respond, or reset the connection. Any other error,
- * except a refusal, is a local problem, and the probe does not count (`none`).
+ * except a refusal, is a local problem, and the probe does not count (`unsent`).
  */
 const noResponseCodes = [
 	'ETIMEDOUT',
@@ -39,7 +39,7 @@ export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeR
 	const { address, port } = parseAddress(agentAddress);
 	return new Promise((resolve) => {
 		// Such a port can only come from a manual edit. Node would throw on it.
-		if (port > 65_535) return resolve('none');
+		if (port > 65_535) return resolve('unsent');
 		let [ticksLeft, connectedTicks] = [timeoutTicks, 0];
 		const socket = connect({ host: address, port, allowHalfOpen: true });
 		const finish = (result: ProbeResult) => {
@@ -59,7 +59,7 @@ export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeR
 		socket.once('end', () => finish(socket.writableEnded ? 'answered' : 'silent'));
 		socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
 			if (code === 'ECONNREFUSED') finish('refused');
-			else finish(noResponseCodes.includes(code) ? 'silent' : 'none');
+			else finish(noResponseCodes.includes(code) ? 'silent' : 'unsent');
 		});
 	});
 }

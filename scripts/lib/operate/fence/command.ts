@@ -4,7 +4,7 @@
  */
 
 import { InputError, UsageError } from '#core/base/errors.ts';
-import { withPatientNova } from '#core/context.ts';
+import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInNova } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
@@ -33,7 +33,7 @@ async function readHostInNova(
 	world: World,
 	operator: OperatorContext,
 ): Promise<HostInNova> {
-	const { nova } = withPatientNova(operator);
+	const { nova } = withLongNovaTimeout(operator);
 	if (nova === null) return { ok: false, error: 'hostmonitor has no credentials for Keystone' };
 	const name = nameInNova(host, world) ?? evaluateHost(host, world).name;
 	const service = await nova.readService(name);

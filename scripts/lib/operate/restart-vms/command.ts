@@ -4,7 +4,7 @@ import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { isPattern } from '#core/decide/network/host-match.ts';
 import { countText, nameListText, pauseText } from '#core/messages/text.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
-import { isUnread } from '#core/model/vm-list.ts';
+import { awaitsListing } from '#core/model/vm-list.ts';
 import { isInForce, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
@@ -180,7 +180,9 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const steps = plans.flatMap((plan) => plan.steps);
 	const count = steps.filter(isAction).length;
 	const gaps = gapsOf(hosts, world);
-	const hasUnread = hosts.some((one) => one.error || (!one.isAcknowledged && isUnread(one.list)));
+	const hasUnread = hosts.some(
+		(one) => one.error || (!one.isAcknowledged && awaitsListing(one.list)),
+	);
 	const exitIf = (isAnyDown: boolean) => (isAnyDown || hasUnread ? { exit: 1 as const } : {});
 	const { warnings, conditions } = consentFor(plans, operands, world, context);
 	const notes = [...gaps, ...acknowledgedLines(hosts), ...(count > 0 ? warnings : [])];

@@ -13,7 +13,6 @@ import { masakariFindings, type OperatorContext, observeAsCommand } from '../../
 import type { Arguments, Options, Values } from '../../cli/options.ts';
 import { jsonText } from '../../cli/tables.ts';
 import { textFor } from '../../cli/terminal.ts';
-import { withServices } from '../affected.ts';
 import { capacityLines } from '../capacity.ts';
 import { composeJsonStatus, type StatusOutput, statusOutput } from '../status-output.ts';
 import { pageCloudOf, type StatusReading } from './page/cloud.ts';
@@ -47,7 +46,7 @@ async function readStatusJson(operator: OperatorContext): Promise<Result> {
 	const { kvPrefix, vmDisks = null } = operator.config;
 	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
 	const json = {
-		...composeJsonStatus(await withServices(plan(world), operator), findings, kvPrefix),
+		...composeJsonStatus(plan(world), findings, kvPrefix),
 		room: capacity,
 		vm_disks: vmDisks,
 		checks,
@@ -74,7 +73,7 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 		const isRepeated = world.masakari.ok || values.html !== undefined;
 		const masakari = isRepeated ? world.masakari : { ...world.masakari, error: 'see above' };
 		const { kvPrefix, vmDisks } = operator.config;
-		const currentPlan = await withServices(plan({ ...world, masakari }), operator);
+		const currentPlan = plan({ ...world, masakari });
 		const report = operator.diagnostics?.readCapacityReport() ?? null;
 		// During an incident, a missing forecast would look like its cause.
 		const hasIncident =

@@ -9,8 +9,8 @@ import type { VmReading } from '#core/decide/vms/states.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { isAcknowledged, vmLists } from '#core/model/stored-vm-lists.ts';
 import {
+	awaitsListing,
 	downVmsOf,
-	isUnread,
 	isUnsettled,
 	type ListedVm,
 	type VmList,
@@ -66,13 +66,14 @@ export function withFreshReadings(
 	context: Context,
 	limitSeconds: number,
 ): Promise<HostVms[]> {
-	const latestRequestStart = context.clock.uptime() + limitSeconds;
+	const requestStartDeadline = context.clock.uptime() + limitSeconds;
 	return mapWithLimit(all, maxHostsAtOnce, async (one) => {
 		const { list } = one;
-		const mayChange = isUnread(list) || list.back_at === undefined || list.vms?.some(isUnsettled);
+		const mayChange =
+			awaitsListing(list) || list.back_at === undefined || list.vms?.some(isUnsettled);
 		if (one.isAcknowledged || !mayChange) return one;
-		if (context.clock.uptime() > latestRequestStart) return { ...one, error: 'Nova is too slow' };
-		const read = await readVmList(one, world, { ...context, latestRequestStart });
+		if (context.clock.uptime() > requestStartDeadline) return { ...one, error: 'Nova is too slow' };
+		const read = await readVmList(one, world, { ...context, requestStartDeadline });
 		if (read === null) return { ...one, error: 'hostmonitor has no credentials for Nova' };
 		const { reading } = read;
 		return reading.ok

@@ -1,11 +1,11 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
 import { InputError } from '#core/base/errors.ts';
-import { withPatientNova } from '#core/context.ts';
+import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { currentSweep } from '#core/decide/vms/sweep.ts';
 import { countText, nameListText, timeText } from '#core/messages/text.ts';
-import { downVmsOf, isUnread } from '#core/model/vm-list.ts';
+import { awaitsListing, downVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { observe, readServices } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
@@ -49,7 +49,7 @@ const namesOf = (hosts: readonly HostVms[]) => nameListText(hosts.map(({ list })
 /** Returns each reason why VMs may be down that these lists do not show. */
 export function gapsOf(hosts: readonly HostVms[], world: World): string[] {
 	const open = hosts.filter(({ isAcknowledged }) => !isAcknowledged);
-	const unlisted = open.filter(({ list }) => isUnread(list));
+	const unlisted = open.filter(({ list }) => awaitsListing(list));
 	const stale = open.filter(({ list, error }) => error && list.vms);
 	const errorOf = ([first]: readonly HostVms[]) =>
 		first?.error ? ` (${printable(first.error)})` : '';
@@ -71,7 +71,8 @@ export const unreadableVmKeys = ({ stored }: World) =>
 
 export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
 	const hidden = hosts.filter(
-		({ list, isAcknowledged }) => isAcknowledged && (isUnread(list) || downVmsOf(list).length > 0),
+		({ list, isAcknowledged }) =>
+			isAcknowledged && (awaitsListing(list) || downVmsOf(list).length > 0),
 	);
 	return hidden.length > 0
 		? [`The VMs of ${namesOf(hidden)} are acknowledged, and no longer listed.`]
@@ -80,7 +81,7 @@ export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
 
 /** Nova is asked once first, so that a Nova that is away costs one timeout, and not one for each host. */
 async function readHosts(stored: readonly HostVms[], world: World, operator: OperatorContext) {
-	const context = withPatientNova(operator);
+	const context = withLongNovaTimeout(operator);
 	const services = context.nova && (await readServices(context.nova, world));
 	if (services?.ok) {
 		const hosts = await withFreshReadings(stored, world, context, readingLimitSeconds);
@@ -153,7 +154,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 				vms,
 				is_complete: isComplete,
 				gaps,
-				unlisted_hosts: hostsWhere((one) => !one.isAcknowledged && isUnread(one.list)),
+				unlisted_hosts: hostsWhere((one) => !one.isAcknowledged && awaitsListing(one.list)),
 				acknowledged_hosts: hostsWhere((one) => one.isAcknowledged),
 			}).replace(/[\x7f-\x9f]/g, (char) => `\\u00${char.charCodeAt(0).toString(16)}`)
 		: spaced([

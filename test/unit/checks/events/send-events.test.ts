@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { outboxCodec } from '#checks/events/codecs/outbox.ts';
+import { unsentEventFindings } from '#checks/events/decide/delivery.ts';
 import { decideTriggers, type EventObservation } from '#checks/events/decide/event-triggers.ts';
-import { eventLimits, unsentEventFindings } from '#checks/events/decide/outbox.ts';
-import { queueAndSendEvents, readEventVms, type UpdateQueue } from '#checks/events/send-events.ts';
+import { eventLimits } from '#checks/events/decide/outbox-limits.ts';
+import { readEventVms } from '#checks/events/event-vms.ts';
+import { queueAndSendEvents, type UpdateQueue } from '#checks/events/send-events.ts';
 import { parseOutbox } from '#checks/events/stored-outbox.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import type { Incident } from '#core/model/incident.ts';

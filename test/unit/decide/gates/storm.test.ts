@@ -482,7 +482,7 @@ test('a stored observation gap is not reported as a dead watch', () => {
 });
 
 /** The controller cannot send its probe of n1. */
-const withUnsentProbe: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'none' } };
+const withUnsentProbe: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'unsent' } };
 
 test('a host that could not be probed for minutes does not count as a single failure (I6)', () => {
 	const cycles = [

@@ -49,7 +49,7 @@ for (const [healths, verdict] of [
 	});
 }
 
-for (const probe of ['answered', 'refused', 'silent', 'none'] as const) {
+for (const probe of ['answered', 'refused', 'silent', 'unsent'] as const) {
 	test(`a host whose storage is down is ${probe === 'silent' ? '' : 'not '}failed if the probe result is ${probe}`, () => {
 		const probes = { 'n1/storage': probe, 'n2/storage': 'answered' as const };
 		const spec = { ...storageDown, probes };

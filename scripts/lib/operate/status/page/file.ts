@@ -1,9 +1,9 @@
 /** Writes the file of the status page: once, or after each reading of `--watch`. */
 
-import { lstat, open, rename, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { lstat } from 'node:fs/promises';
 import { InputError, messageOf } from '#core/base/errors.ts';
 import { fileErrorText } from '#core/io/failures.ts';
+import { replaceFile } from '#core/io/local-files.ts';
 import type { PageCloud } from './content.ts';
 import { statusPageOf } from './html.ts';
 
@@ -15,24 +15,12 @@ const newFileMode = 0o644;
  * keeps its mode, and its owner and group as far as this user may set them.
  */
 export async function writePageFile(path: string, html: string): Promise<void> {
-	const temporary = join(dirname(path), `.${basename(path)}.${process.pid}.tmp`);
 	try {
-		const existing = await lstat(path).catch(() => null);
+		const existing = await lstat(path).catch(() => undefined);
 		// The rename would destroy a device such as /dev/null, or the link /dev/stdout.
 		if (existing && !existing.isFile()) throw new Error('it is not a regular file');
-		await rm(temporary, { force: true });
-		const file = await open(temporary, 'wx', 0o600);
-		try {
-			await file.writeFile(html);
-			const isRoot = process.getuid?.() === 0;
-			if (existing) await file.chown(isRoot ? existing.uid : -1, existing.gid).catch(() => {});
-			await file.chmod(existing ? existing.mode & 0o777 : newFileMode);
-		} finally {
-			await file.close();
-		}
-		await rename(temporary, path);
+		replaceFile(path, html, existing ? existing.mode & 0o777 : newFileMode, existing);
 	} catch (error) {
-		await rm(temporary, { force: true }).catch(() => {});
 		throw new InputError(`--html ${path}: cannot be written: ${fileErrorText(error)}`, {
 			cause: error,
 		});

@@ -3,7 +3,7 @@
  * this file works from the findings and the protection that `status` has computed once for all.
  */
 
-import type { Finding } from '#checks/model/finding.ts';
+import { type Finding, levels } from '#checks/model/finding.ts';
 import { cloudSituation, vmCountOf } from '#checks/report/findings/situation.ts';
 import type { UnprotectedFinding } from '#checks/report/status/protection.ts';
 import { gates } from '#core/decide/gates/gates.ts';
@@ -55,7 +55,7 @@ function incidentState(
 /** `level` is that of the host's worst finding, or 0. */
 function stateOf(facts: HostFacts, level: number, isProtected: boolean, plan: Plan): State {
 	const { host, incident, vector, verdict, maintenance, left } = facts;
-	const isCritical = level === 2;
+	const isCritical = level === levels.critical;
 	if (incident) return incidentState(host, incident, isCritical, plan);
 	if (!isCritical && maintenance) return ['excluded', 'maint.'];
 	if (!isCritical && left.length > 0 && isUpNowhere(vector)) return ['excluded', 'shut down'];

@@ -71,7 +71,7 @@ test('a group has its rack if the names show one, and its hosts in natural order
 test('1,000 hosts without storage are one line, one trigger and one series, and a dead host another', () => {
 	const names = hostNames(1000);
 	const probes = Object.fromEntries(
-		names.slice(131).map((host) => [`${host}/storage`, 'none'] as const),
+		names.slice(131).map((host) => [`${host}/storage`, 'unsent'] as const),
 	);
 	const outage = { hosts: { ...withSameHealth(names, withoutStorage), z: 'up/up/up' }, probes };
 	const crash = { ...outage, hosts: { ...outage.hosts, z: dead } };

@@ -177,7 +177,7 @@ test('a failed host is critical if the storage network cannot be read', () => {
 });
 test('a failed host whose address another node has taken is critical', () => {
 	assert.deepEqual(
-		levels(planAfter(60, { ...storageDown, probes: { 'n1/storage': 'none' } })),
+		levels(planAfter(60, { ...storageDown, probes: { 'n1/storage': 'unsent' } })),
 		[2],
 	);
 });

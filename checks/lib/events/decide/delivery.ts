@@ -1,0 +1,67 @@
+/**
+ * Decides which controller sends a queued event, and when. An event is stored before its program starts,
+ * and counts as sent only after the program has succeeded. So it is delivered at least once, even if a
+ * controller dies.
+ */
+
+import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
+import { type Finding, levels } from '../../model/finding.ts';
+import { finding } from '../../report/findings/findings.ts';
+import { eventLimits, severityRank } from './outbox-limits.ts';
+
+/**
+ * Whether this controller may send the event now. The controller that acted tries first. After a
+ * failure the others go first, because their delivery path may work.
+ */
+function maySend(
+	{ state, kind, sender, tries, next_try }: QueuedEvent,
+	{ self, now }: CycleStamp,
+): boolean {
+	if (state !== 'due') return false;
+	if (kind === 'test') return sender === self && tries === 0;
+	const hasTurn = (sender === self) === (tries === 0);
+	const isFromWrongClock = next_try - now > 2 * eventLimits.maxRetryMs;
+	return isFromWrongClock || now >= next_try + (hasTurn ? 0 : eventLimits.headStartMs);
+}
+
+/**
+ * Returns the event that this controller sends next, in the form to store before sending. Events
+ * with fewer tries go first, so that a failing one does not block the others. Then the worst go first.
+ */
+export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
+	const [next] = queue
+		.filter((event) => maySend(event, stamp))
+		.sort((a, b) => a.tries - b.tries || severityRank(a) - severityRank(b));
+	if (!next) return null;
+	return {
+		...next,
+		sender: stamp.self,
+		tries: next.tries + 1,
+		next_try: stamp.now + eventLimits.leaseMs,
+	};
+}
+
+/** Returns the event after its program has ended. `error` is null if it succeeded. */
+export function eventAfterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
+	const { parts, ...withoutParts } = event;
+	if (error === null) return { ...withoutParts, state: 'sent', text: '', fix: null, error };
+	const { maxTries, firstRetryMs, maxRetryMs } = eventLimits;
+	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';
+	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));
+	return { ...event, state, error, next_try: now + delayMs };
+}
+
+/** Reports events whose delivery failed. For a test event, the command itself shows the error. */
+export const unsentEventFindings = (queue: EventQueue): Finding[] =>
+	queue.flatMap(({ id, kind, sender: controller, error, state }) =>
+		error === null || kind === 'test'
+			? []
+			: [
+					finding('event-unsent', levels.warning, {
+						id,
+						controller,
+						error,
+						lost: state === 'lost',
+					}),
+				],
+	);
