@@ -2,7 +2,7 @@
  * Finds the lists of VMs in KV, and the incidents that belong to them.
  *
  * Compat 0.5.0: that release has a host's VMs in the annotations `before` and `vm-watch`. A list is
- * made of them if it has written them. Otherwise they are our copies, which it needs after a rollback.
+ * made of them if it has written them. Otherwise they are our copies, which stay because they are documented.
  */
 
 import type { Baseline, VmWatch } from './annotations.ts';

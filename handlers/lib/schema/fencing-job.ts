@@ -31,7 +31,7 @@ const jobShape = shape.object({
 	alongWith: shape.optional(
 		shape.listOf(shape.object({ host: shape.name, openedAt: shape.time, round: shape.count })),
 	),
-	/** Compat 0.5.0: `commitExpiresAt`. During an upgrade, one release starts the other's process. */
+	/** Compat 0.6.0 (peer): `commitExpiresAt`. During an upgrade, one release starts the other's process. */
 	deadline: shape.time,
 });
 

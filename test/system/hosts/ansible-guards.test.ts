@@ -8,6 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadCephAccess, loadConfig } from '#core/io/config/load-config.ts';
+import { olderReleases, previousRelease } from '#test/system/releases/upgrade-sources.ts';
 import { runTasks, workDir, writeFakeProgram } from './local-tasks.ts';
 
 const installedConfig = join(workDir, 'installed.yaml');
@@ -29,7 +30,6 @@ test('hostmonitor_block gives files with a block, also without any BMC', async (
 		hostmonitor_management_interface: 'eth0',
 		hostmonitor_tenant_interface: 'eth0',
 		hostmonitor_storage_interface: 'eth1',
-		_hostmonitor_copy: join(workDir, 'none.deb'),
 		_hostmonitor_host: 'h1',
 		_hostmonitor_addresses: { management: '10.1.0.9', storage: '10.2.0.9' },
 	};
@@ -123,3 +123,12 @@ for (const [name, mode, validate, exitCode, expected] of [
 		assert.match(await runTasks(exitCode, 'fence-agents', vars, { postTasks }), expected);
 	});
 }
+
+test('a package of the previous release is accepted, and an older one is refused', async () => {
+	const run = (exitCode: 0 | 2, version = '') => {
+		writeFakeProgram('dpkg-deb', `echo ${version}+20261230093000.g1a2b3c4`);
+		return runTasks(exitCode, 'package-version', { _hostmonitor_copy: 'package.deb' });
+	};
+	await run(0, previousRelease.version);
+	assert.match(await run(2, olderReleases.at(-1)?.version), /rolls back only to/);
+});

@@ -52,7 +52,6 @@ interface Cloud {
 	readonly bmcs: Readonly<Record<string, object | false | null>>;
 	readonly vars?: object;
 	readonly installed?: string;
-	readonly packageText?: string;
 }
 
 const login = { hostmonitor_bmc_username: 'admin', hostmonitor_bmc_password: 'secret' };
@@ -64,9 +63,8 @@ const foundEntry = (number: number) => ({
 });
 
 async function render(exitCode: 0 | 2, cloud: Cloud) {
-	const { hardware, bmcs, vars = login, installed = '', packageText = '--bmcs' } = cloud;
+	const { hardware, bmcs, vars = login, installed = '' } = cloud;
 	for (const [host, its] of Object.entries(hardware)) writePython(host, its);
-	writeFakeProgram('dpkg', `echo ${packageText}`);
 	writeFileSync(installedFile, installed || "  # the playbook's section: block\n");
 	writeFileSync(fencingFile, '{}', { mode: 0o600 });
 	const inventory = Object.fromEntries(
@@ -77,7 +75,6 @@ async function render(exitCode: 0 | 2, cloud: Cloud) {
 		hostmonitor_computes: Object.keys(bmcs),
 		hostmonitor_keys: join(workDir, 'keys'),
 		_hostmonitor_settings: { mode: 'observe', fencing: { mode: 'power-off' } },
-		_hostmonitor_copy: 'package.deb',
 		_hostmonitor_installed_fencing: installedFile,
 		_hostmonitor_python: 'python-{{ inventory_hostname }}',
 		...vars,
@@ -141,15 +138,6 @@ test('a host that is left out, or whose BMC fails, keeps what was found', slow, 
 	const again = await render(0, { hardware: { h1: identityOf(1) }, bmcs, installed: text });
 	assert.equal(again.text, text);
 	assert.match(again.output, /h2: BMC 10.9.0.2 \(from an earlier run, because --limit/);
-});
-
-test('an earlier release gets no identity, and the next upgrade restores it', slow, async () => {
-	const bmcs = { h1: null, h2: { options: { ip: '10.9.0.2' } } };
-	const hardware = { h1: server(1), h2: server(2) };
-	const { text, file } = await render(0, { hardware, bmcs, packageText: '0.4.0' });
-	assert.doesNotMatch(JSON.stringify(file), /identity/);
-	const upgraded = await render(0, { hardware: { h1: server(1) }, bmcs, installed: text });
-	assert.deepEqual(upgraded.file.hosts, { h1: foundEntry(1), h2: foundEntry(2) });
 });
 
 const block = { hostmonitor_block: { mon_host: '10.2.0.1' } };

@@ -16,12 +16,6 @@ import { fromRoot } from '#cli/repository.ts';
 /** The directory with one folder for each release, named after its commit. */
 export const releasedDir = fromRoot('test/fixtures/released');
 
-/**
- * The commit of 0.2.0, whose parsers reject unknown keys and values. An upgrade can start there,
- * and roll back to it.
- */
-export const strictRelease = 'd61f630';
-
 /** A line of `kv.jsonl`. */
 export interface KvLine {
 	readonly key: string;

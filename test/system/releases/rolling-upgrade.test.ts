@@ -1,25 +1,18 @@
 /**
- * Upgrades a cloud from an earlier release and rolls it back, controller by controller, on real
- * Consul, while hosts fail and return. `UPGRADE_FROM` names the release, by default the latest.
- * It is built from this repository's history.
+ * Upgrades a cloud from the previous release and rolls it back, controller by controller, on real
+ * Consul, while hosts fail and return.
  */
 
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { execa } from 'execa';
-import { root } from '#cli/repository.ts';
 import { isHeldBy, lastOutageStart } from '#core/decide/host/state.ts';
 import type { parseStored } from '#core/schema/kv/stored.ts';
-import { ensureCachedFolder } from '#dev/build/cached.ts';
-import manifest from '#package.json' with { type: 'json' };
 import { openHubKv } from '#test/support/clusters/hub-kv.ts';
 import {
 	type CloudObserver,
 	observeCloud,
 	runningHubUrl,
-	waitTimeoutMs,
 } from '#test/support/clusters/installed-cloud.ts';
 import { recordKv } from '#test/support/clusters/kv-recorder.ts';
 import {
@@ -27,26 +20,21 @@ import {
 	notifiedIncident,
 	stoppedPosts,
 } from '#test/support/clusters/notifications.ts';
-import { consulGet, type NodeCheck } from '#test/support/consul/api.ts';
-import { type Cloud, computeNames, type Host, startCloud } from '#test/support/consul/cloud.ts';
-import { eventually } from '#test/support/eventually.ts';
+import { type Cloud, computeNames, startCloud } from '#test/support/consul/cloud.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
-import { filesBelow } from './release.ts';
-import { upgradeSources } from './upgrade-sources.ts';
+import {
+	buildRelease,
+	current,
+	install,
+	type Release,
+	readChecks,
+	runCli,
+	setUp,
+	untilAllPass,
+} from './earlier-cloud.ts';
+import { previousRelease } from './upgrade-sources.ts';
 
-interface Release {
-	readonly version: string;
-	readonly root: string;
-}
-
-const requestedVersion = process.env['UPGRADE_FROM'];
-const source =
-	upgradeSources.findLast(
-		({ version }) => requestedVersion === undefined || version === requestedVersion,
-	) ?? assert.fail(`UPGRADE_FROM=${requestedVersion} is not a release that can be upgraded`);
-
-const current: Release = { version: manifest.version, root: root };
 let earlier: Release;
 let cloud: Cloud & CloudObserver;
 let masakari: MasakariApi;
@@ -57,89 +45,17 @@ const checkLines = new Set<string>();
 
 const controller = (number: number) => cloud.host(`controller-${number}`);
 
-async function buildEarlier(): Promise<Release> {
-	const root = await ensureCachedFolder(`release-${source.commit}`, async (cwd) => {
-		const archive = join(cwd, 'source.tar');
-		await execa('git', ['archive', '--output', archive, source.commit], { cwd: current.root });
-		await execa('tar', ['-xf', archive], { cwd });
-		await execa('npm', ['run', 'build'], { cwd, timeout: 600_000 });
-	});
-	return { version: source.version, root };
-}
-
-/** Installs the files as a package does: each is replaced atomically, and no agent is restarted. */
-function unpack({ root }: Release, { dir }: Host): void {
-	for (const file of filesBelow(join(root, 'dist'))) {
-		const target = join(dir, relative(root, file));
-		mkdirSync(dirname(target), { recursive: true });
-		copyFileSync(file, `${target}.new`);
-		renameSync(`${target}.new`, target);
-	}
-}
-
-/** Installs a release on these controllers, and waits until their checks run it. */
-async function install(release: Release, ...numbers: readonly number[]): Promise<void> {
-	const hosts = numbers.map(controller);
-	for (const host of hosts) unpack(release, host);
-	const runsRelease = ({ dir }: Host) =>
-		readFileSync(join(dir, 'hostmonitor-pipeline.prom'), 'utf8').includes(
-			`version="${release.version}"`,
-		);
-	await eventually(() => hosts.every(runsRelease), {
-		timeoutMs: waitTimeoutMs,
-		what: release.version,
-	});
-}
-
-/** Runs the command that is installed on a controller. */
-async function runCli({ dir }: Host, ...args: readonly string[]): Promise<string> {
-	const command = [
-		join(dir, 'dist/scripts/hostmonitor.js'),
-		'--config',
-		join(dir, 'hostmonitor.yaml'),
-	];
-	return (await execa(process.execPath, [...command, ...args], { timeout: 60_000 })).stdout;
-}
-
-async function readChecks(): Promise<NodeCheck[]> {
-	const readChecksOf = async (host: Host) =>
-		(await consulGet(host.agent(cloud.hub).http, '/v1/agent/checks')) as object;
-	return (await Promise.all(cloud.controllers.map(readChecksOf))).flatMap(Object.values);
-}
-
-const untilAllPass = () =>
-	eventually(async () => (await readChecks()).every(({ Status }) => Status === 'passing'), {
-		timeoutMs: waitTimeoutMs,
-		everyMs: 500,
-		what: 'checks that pass',
-	});
-
 before(async () => {
-	earlier = await buildEarlier();
+	earlier = await buildRelease(previousRelease);
 	masakari = await startMasakariApi({ hosts: computeNames(4) });
 	const started = await startCloud({ computes: 4 });
 	cloud = { ...started, ...observeCloud(started) };
-	for (const host of cloud.controllers) {
-		const directories = { cache_dir: host.dir, metrics_dir: host.dir };
-		// These tests kill two hosts within minutes, which must not close the storm gate.
-		host.writeConfig({
-			...directories,
-			masakari: { endpoint: masakari.url, auth: 'none' },
-			storm: { at_once: 2 },
-		});
-		unpack(earlier, host);
-		for (const agent of host.agents) {
-			const paths = ['--prefix', join(host.dir, 'dist'), '--node', process.execPath];
-			await runCli(host, 'render', '--network', agent.network, '--out', agent.configDir, ...paths);
-			await agent.reload();
-		}
-	}
-	await untilAllPass();
+	await setUp(earlier, cloud, masakari);
 	stopRecording = recordKv(runningHubUrl(cloud));
 	// Polls the agents, because the catalog gets a check's new output late. An output lasts at least
 	// 10 s, so none is missed.
 	pollTimer = setInterval(async () => {
-		for (const { Output } of await readChecks().catch(() => [])) {
+		for (const { Output } of await readChecks(cloud).catch(() => [])) {
 			for (const line of Output.trim().split('\n').slice(1)) checkLines.add(line);
 		}
 	}, 1000);
@@ -154,9 +70,9 @@ after(async () => {
 test('a host that dies in the middle of an upgrade is reported once (I2)', async () => {
 	await runCli(controller(1), 'maintenance', 'compute-3', '--reason', 'new disks');
 	await cloud.host('compute-3').kill();
-	await install(current, 1);
+	await install(current, controller(1));
 	await cloud.host('compute-1').kill();
-	await install(current, 2);
+	await install(current, controller(2));
 	assertNotifiedOnce(
 		masakari,
 		'compute-1',
@@ -175,7 +91,7 @@ test('while both releases run, each counts the running hosts as protected', asyn
 
 test('a host that dies while the last controller is upgraded is reported once (I2)', async () => {
 	await cloud.host('compute-2').kill();
-	await install(current, 3);
+	await install(current, controller(3));
 	assertNotifiedOnce(
 		masakari,
 		'compute-2',
@@ -183,7 +99,7 @@ test('a host that dies while the last controller is upgraded is reported once (I
 	);
 });
 
-test(`after a rollback, ${source.version} closes the incidents that this release opened`, async () => {
+test(`after a rollback, ${previousRelease.version} closes the incidents that this release opened`, async () => {
 	await runCli(controller(1), 'pause', '--name', 'back', '--reason', 'the way back');
 	await runCli(controller(1), 'maintenance', 'compute-3', '--reason', 'more disks', '--for', '1h');
 	const bringBack = (name: string) => {
@@ -191,8 +107,8 @@ test(`after a rollback, ${source.version} closes the incidents that this release
 		return cloud.host(name).start();
 	};
 	await bringBack('compute-1');
-	await install(earlier, 1);
-	await install(earlier, 2, 3);
+	await install(earlier, controller(1));
+	await install(earlier, controller(2), controller(3));
 	await Promise.all(['compute-2', 'compute-3'].map(bringBack));
 	await cloud.until('both are back', ({ history }) => {
 		return (
@@ -205,7 +121,7 @@ test(`after a rollback, ${source.version} closes the incidents that this release
 	);
 	await runCli(controller(2), 'resume', 'back');
 	await runCli(controller(2), 'maintenance', '--clear', 'compute-3');
-	await untilAllPass();
+	await untilAllPass(cloud);
 	const reportedHosts = stoppedPosts(masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(
 		reportedHosts,
@@ -214,9 +130,9 @@ test(`after a rollback, ${source.version} closes the incidents that this release
 	);
 });
 
-test(`${source.version} can read every value that was stored, and all controllers had the same digest`, async () => {
+test(`${previousRelease.version} can read every value that was stored, and all controllers had the same digest`, async () => {
 	const earlierParser: { parseStored: typeof parseStored } = await import(
-		join(earlier.root, source.kvParser)
+		join(earlier.root, 'handlers/lib/schema/kv/stored.ts')
 	);
 	const values = ((await stopRecording?.()) ?? []).map((entry) =>
 		earlierParser.parseStored([entry], 0),
@@ -229,19 +145,12 @@ test(`${source.version} can read every value that was stored, and all controller
 	assert.equal(new Set(views.map(({ value }) => value.digest)).size, 1);
 });
 
-/** The words of 0.4.0 and earlier, whose checks are critical between a POST and its record. */
-const earlierPageDuringPost =
-	/Not evacuated yet: .*is still recording that|its answer is being read/;
-
 test('no check was critical, or mentioned anything but the dead hosts and the pause', (t) => {
 	for (const line of checkLines) t.diagnostic(line);
 	assert.ok(checkLines.size > 0);
 	assert.doesNotMatch([...checkLines].join('\n'), findingLinePattern('held-by-outvoted'));
 	assert.deepEqual(
-		[...checkLines].filter(
-			(line) =>
-				!/^warning: .*(compute-[123]|the way back)/.test(line) && !earlierPageDuringPost.test(line),
-		),
+		[...checkLines].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
 		[],
 	);
 });
@@ -260,8 +169,8 @@ test('hosts that have failed together stay held, with their dates, through an up
 	await Promise.all(rack.map((host) => cloud.host(host).kill()));
 	const dates = await datesOfHeldRack();
 
-	await install(current, 1);
-	await install(current, 2, 3);
+	await install(current, controller(1));
+	await install(current, controller(2), controller(3));
 	await cloud.until('every ledger has the rack', ({ annotations }) =>
 		cloud.controllers.every(({ name }) =>
 			rack.every((host) => annotations.outages[name]?.value.hosts[host]),
@@ -269,7 +178,7 @@ test('hosts that have failed together stay held, with their dates, through an up
 	);
 	assert.deepEqual(await datesOfHeldRack(), dates);
 
-	await install(earlier, 1, 2, 3);
+	await install(earlier, controller(1), controller(2), controller(3));
 	assert.deepEqual(await datesOfHeldRack(), dates);
 	assert.equal(stoppedPosts(masakari).length, postsBefore);
 });

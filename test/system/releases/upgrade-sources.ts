@@ -1,16 +1,17 @@
-/** The releases whose rolling upgrade is tested, oldest first. CI tests the last. */
+/** The releases from which an upgrade is tested on real Consul. */
 
-/** A release from which a cloud can be upgraded controller by controller, and rolled back to. */
 export interface UpgradeSource {
 	readonly version: string;
 	readonly commit: string;
-	/** The module of that commit which exports `parseStored`. */
-	readonly kvParser: string;
 }
 
-export const upgradeSources: readonly UpgradeSource[] = [
-	{ version: '0.2.0', commit: 'd61f630', kvParser: 'handlers/lib/schema/stored.ts' },
-	{ version: '0.3.0', commit: '01cac0f', kvParser: 'handlers/lib/schema/kv/stored.ts' },
-	{ version: '0.4.0', commit: '13f3a11', kvParser: 'handlers/lib/schema/kv/stored.ts' },
-	{ version: '0.5.0', commit: '784e7ca', kvParser: 'handlers/lib/schema/kv/stored.ts' },
+/** Only this one has to run beside the current code: in a rolling upgrade, and in a rollback. */
+export const previousRelease: UpgradeSource = { version: '0.6.0', commit: '712300b' };
+
+/** These are upgraded under a pause. Oldest first. */
+export const olderReleases: readonly UpgradeSource[] = [
+	{ version: '0.2.0', commit: 'd61f630' },
+	{ version: '0.3.0', commit: '01cac0f' },
+	{ version: '0.4.0', commit: '13f3a11' },
+	{ version: '0.5.0', commit: '784e7ca' },
 ];

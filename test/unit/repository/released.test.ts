@@ -21,7 +21,6 @@ import { after, test } from 'node:test';
 import { root } from '#cli/repository.ts';
 import { InputError, messageOf } from '#core/base/errors.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
-import { knownTopLevelKeys } from '#core/schema/kv/stored-keys.ts';
 import { pointerTo, valueAt } from '#core/schema/validate.ts';
 import manifest from '#package.json' with { type: 'json' };
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
@@ -37,8 +36,8 @@ import {
 	readDigests,
 	releasedDir,
 	storedShapes,
-	strictRelease,
 } from '#test/system/releases/release.ts';
+import { previousRelease } from '#test/system/releases/upgrade-sources.ts';
 
 // Work on a copy, because files with passwords need a mode that git does not preserve.
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
@@ -87,6 +86,10 @@ const sourceOf = (...folders: string[]) =>
 		.flatMap((file) => (file.endsWith('.md') ? [] : [textOf(file)]))
 		.join('\n');
 
+const playbookText = sourceOf('scripts/ansible');
+const checksText = sourceOf('checks');
+const productText = sourceOf('handlers', 'checks', 'scripts/lib', 'scripts/package', 'consul.d');
+
 /**
  * Whether the name in a line of `names.txt` is still found where its kind is defined, or in the
  * output of `metrics`.
@@ -99,12 +102,10 @@ function isDefined(line: string, metrics: string): boolean {
 	if (executable) return existsSync(join(root, `${executable}.ts`));
 	if (kind === 'check') return isIn(hubAgentConfig);
 	if (kind === 'npm') return name in manifest.scripts;
-	if (kind === 'ansible') return isIn(sourceOf('scripts/ansible'));
+	if (kind === 'ansible') return isIn(playbookText);
 	if (kind === 'metric')
-		return (
-			isIn(metrics) || isIn(sourceOf('handlers', 'checks'), `'${name.replace('hostmonitor_', '')}'`)
-		);
-	return isIn(sourceOf('handlers', 'checks', 'scripts/lib', 'scripts/package', 'consul.d'));
+		return isIn(metrics) || isIn(checksText, `'${name.replace('hostmonitor_', '')}'`);
+	return isIn(productText);
 }
 
 /** Names that the code builds from parts. `credentials.test.ts` and `config.test.ts` cover them. */
@@ -217,7 +218,7 @@ for (const release of readdirSync(releasedDir)) {
 		const config = path('own-sockets.yaml');
 		writeFileSync(
 			config,
-			textOf(strictRelease, 'etc/plain.yaml').replaceAll(
+			textOf(previousRelease.commit, 'etc/plain.yaml').replaceAll(
 				/\/run\/consul|\/etc\/hostmonitor/g,
 				workDir,
 			),
@@ -250,17 +251,13 @@ for (const release of readdirSync(releasedDir)) {
 	);
 }
 
-/** Written only in the cases that `docs/upgrade.md` names. */
-const laterFields = [
-	'view-1/hosts/*/gates?: object',
-	'view-1/hosts/*/gates?/*: string up to 255',
-	'incident-1/vms?/stayed?: integer',
-	'closed-incident-1/vms?/stayed?: integer',
-];
-
-test('nothing else is stored that 0.2.0 would refuse', () => {
-	const rule = '0.2.0 would hold hosts for this (see the first lines of schema/kv/stored.ts)';
-	assertAllIn(storedShapes(), [...linesOf(strictRelease, 'shapes.txt'), ...laterFields], rule);
-	const keys = kvOf(strictRelease, 'kv.jsonl').map((line) => keyOf(line).replace(/\/.*/, ''));
-	assertAllIn(knownTopLevelKeys, keys, rule);
+test('the values that the previous release reads have no new type or enum value', () => {
+	const before = linesOf(previousRelease.commit, 'shapes.txt');
+	const fieldOf = (line: string) => line.replace(/(:| =) .*/, '').replaceAll('?', '');
+	const knownFields = new Set(before.map(fieldOf));
+	assertAllIn(
+		storedShapes().filter((line) => knownFields.has(fieldOf(line))),
+		before,
+		`${previousRelease.version} would refuse this (see the first lines of schema/kv/stored.ts)`,
+	);
 });

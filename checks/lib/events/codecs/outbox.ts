@@ -1,7 +1,7 @@
 /**
  * The stored form of the event queue. `model/event.ts` explains the fields.
  *
- * Compat 0.3.0: that release shares the queue. It keeps `group` and `parts`, and sends such an event like any
+ * Compat 0.3.0 (peer): that release shares the queue. It keeps `group` and `parts`, and sends such an event like any
  * other without a host.
  */
 

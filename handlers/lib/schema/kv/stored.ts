@@ -2,10 +2,9 @@
  * Turns every value below our KV prefix into its plain form in `model/`, and back. `codecs/` has
  * the values whose stored form differs from that.
  *
- * A rollback is owed to 0.5.0, which keeps fields and keys that it does not know, and refuses a new enum
- * value. Compat 0.2.0: that release refuses all three, and holds hosts while it runs beside this one in
- * an upgrade. So store a new fact as an annotation (`model/annotations.ts`) where you can: a separate KV
- * key that ends with `/`, which it takes for a folder. `released.test.ts` lists the fields that it lacks.
+ * The previous release reads these values during an upgrade and after a rollback. It keeps fields and keys
+ * that it does not know, and refuses a new type or enum value. So store a new fact as an optional field of
+ * the value that it belongs to. `released.test.ts` compares the shapes.
  */
 
 import { LaterReleaseError, messageOf, ValueError } from '../../base/errors.ts';

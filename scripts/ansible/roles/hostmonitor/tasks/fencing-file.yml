@@ -48,22 +48,6 @@
     quiet: true
   run_once: true
 
-# Compat 0.4.0: that release refuses `identity`, and the playbook can roll back to it. The option came with that key.
-# The preflight checks report a package that cannot be unpacked.
-- name: Check whether the package supports the identities of hosts # noqa: risky-shell-pipe
-  ansible.builtin.shell:
-    cmd: |
-      unpack=rpm2cpio
-      ! command -v dpkg >/dev/null || unpack='dpkg --fsys-tarfile'
-      $unpack {{ _hostmonitor_copy }} 2>/dev/null | grep -aqF -e --bmcs
-  when: _hostmonitor_has_fencing | bool
-  delegate_to: "{{ _hostmonitor_first }}"
-  run_once: true
-  register: _hostmonitor_identity_support
-  changed_when: false
-  failed_when: false
-  check_mode: false
-
 - name: Render fencing.yaml
   ansible.builtin.set_fact:
     _hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if _hostmonitor_bmc_hosts or _hostmonitor_has_block | bool else '' }}"

@@ -37,7 +37,7 @@
 
 - name: Check that each BMC is that of its host
   ansible.builtin.import_tasks: bmc-identities.yml
-  when: _hostmonitor_knows_identity | bool
+  when: _hostmonitor_has_fencing | bool
 
 - name: Check that the cloud was not installed manually or with other keys
   ansible.builtin.import_tasks: manual-install.yml
@@ -82,12 +82,11 @@
   vars:
     _hostmonitor_by: >-
       {{ 'hostmonitor_admin' if hostmonitor_admin else 'hostmonitor_clouds' if hostmonitor_clouds else 'hostmonitor_masakari' }}
-    # A line ends with its [code]. Compat 0.2.0: lines of that release have none, and are matched by
-    # their beginning.
+    # A line ends with its [code].
     _hostmonitor_complaints: >-
       {{ _hostmonitor_preflight.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
       | reject('search', ' .(' ~ _hostmonitor_bare_codes | join('|') ~ ')]$')
-      | reject('match', '(?!.*[a-z]]$)(valid$|' ~ _hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
+      | reject('eq', 'valid') }}
   when: hostmonitor_look_first | bool
   run_once: true
 

@@ -3,6 +3,8 @@
   tags: [preflight, install]
   any_errors_fatal: true
   block:
+    - name: Check the version of the package
+      ansible.builtin.import_tasks: package-version.yml
     - name: Show what was found
       ansible.builtin.import_tasks: summary.yml
     - name: Prepare fencing.yaml
@@ -46,8 +48,11 @@
       ansible.builtin.import_tasks: packages.yml
     - name: Set up or remove the sender for kdump
       ansible.builtin.import_tasks: kdump.yml
-    - name: Choose the derived settings that the installed release supports
-      ansible.builtin.import_tasks: derived-settings.yml
+    # The preflight checks have validated what the operator has written, and name those variables.
+    - name: Add the derived settings to the configuration
+      ansible.builtin.set_fact:
+        _hostmonitor_adds_derived: true
+      run_once: true
     - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
     - name: Install the Consul agents

@@ -95,7 +95,6 @@ _hostmonitor_link_packages: "{{ {'fping': ['fping']} if _hostmonitor_settings.me
 _hostmonitor_fence_packages: >-
   {{ (hostmonitor_fence_packages if _hostmonitor_bmc_hosts | default([]) else []) + (['ceph-common'] if _hostmonitor_has_block | bool else []) }}
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
-_hostmonitor_knows_identity: "{{ _hostmonitor_identity_support.rc | default(1) == 0 }}"
 # Then a compute host may be one that is not monitored, and needs no BMC.
 _hostmonitor_chooses_hosts: "{{ hostmonitor_config.hosts.include is defined or hostmonitor_config.hosts.exclude is defined }}"
 _hostmonitor_without_address: >-
@@ -171,9 +170,9 @@ _hostmonitor_key_hashes: >-
   key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
   while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done; }
 # The codes at the end of the lines of `hostmonitor protect` and `hostmonitor rotate`.
-# Compat 0.4.0: that release and earlier ones print none, and are matched by their words.
+# Compat 0.4.0: that release and earlier ones print none when they are removed, and are matched by their words.
 _hostmonitor_change_code: '\[changed\]|(made|deleted) in '
-_hostmonitor_without_manual_step: '/\[manual-step\]$/d; s/ Now run .*//'
+_hostmonitor_without_manual_step: '/\[manual-step\]$/d'
 # Runs as the administrator, or else with the controllers' credential, which can only read.
 _hostmonitor_protect: |
   export OS_CLOUD={{ (hostmonitor_admin or hostmonitor_masakari.cloud) | quote }}
