@@ -1,31 +1,22 @@
 /** `npm test`: chooses suites from `support/suites/table.ts`, sets them up, and runs them side by side. */
 
-import { mkdirSync, readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { messageOf } from '#core/base/errors.ts';
-import { runSideBySide } from './support/suites/schedule.ts';
+import { type ChosenSuite, runSuites, runVisibly, secondsSince } from './support/suites/execute.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from './support/suites/select.ts';
-import { type Suite, setups } from './support/suites/suite.ts';
+import { type Suite, setups, type Tier } from './support/suites/suite.ts';
 import { suites } from './support/suites/table.ts';
 
 const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
 
-  SUITE…         these suites; by default the fast ones, which need no root
+  SUITE…         these suites, in full; by default the fast ones, which need no root
   --changed REF  the suites of CI that cover what differs from the git revision REF
-  --ci           what .ci/run runs on every commit
+  --ci [SUITE…]  what .ci/run runs on every commit, or only these of its suites
   --all          every suite, in full
   --list         print the suites instead of running them; alone, it prints all
   -- ARGUMENT…   passed on to the suite, if only one is chosen`;
-
-const logs = join(root, '.cache/logs');
-/** How many lines of a failed suite's log are printed. */
-const shownLines = 200;
-
-type ChosenSuite = Suite & { readonly name: string };
 
 async function changedFiles(ref: string): Promise<string[]> {
 	const git = async (...args: string[]) =>
@@ -36,10 +27,20 @@ async function changedFiles(ref: string): Promise<string[]> {
 	];
 }
 
-/** The nightly tier is left out: nearly any change would select hours of it. */
+/** The nightly suites are only named, because they can take hours. */
 async function suitesForChangesSince(ref: string): Promise<string[]> {
 	const covering = suitesCovering(await changedFiles(ref));
-	return suitesUpTo('ci').filter((name) => covering.includes(name));
+	const nightly = covering.filter((name) => suites[name]?.tier === 'nightly');
+	if (nightly.length > 0)
+		console.error(`The change also touches nightly suites: npm test -- ${nightly.join(' ')}`);
+	return covering.filter((name) => !nightly.includes(name));
+}
+
+/** Returns a suite as a run of this tier has it. In its own tier, a suite skips its slow tests. */
+function asRunIn(tier: Tier, name: string, suite: Suite): ChosenSuite {
+	const command = (tier === 'ci' && suite.commandInCi) || suite.command;
+	const isQuick = tier === suite.tier && tier !== 'nightly';
+	return { ...suite, name, command, env: isQuick ? { QUICK: '1' } : {} };
 }
 
 /** Throws if the arguments are not as `usage` says. */
@@ -56,76 +57,44 @@ async function readRequest(argv: readonly string[]) {
 	const selections = [
 		...(positionals.length > 0 ? [positionals.flatMap(suitesNamed)] : []),
 		...(values.changed === undefined ? [] : [await suitesForChangesSince(values.changed)]),
-		...(values.ci ? [suitesUpTo('ci')] : []),
+		...(values.ci && positionals.length === 0 ? [suitesUpTo('ci')] : []),
 		...(values.all ? [suitesUpTo('nightly')] : []),
 	];
 	if (selections.length > 1) throw new Error('choose the suites in only one way');
 	const [names = suitesUpTo(values.list ? 'nightly' : 'default')] = selections;
+	const isAsInCi = values.ci || values.changed !== undefined;
+	const tier = isAsInCi ? 'ci' : selections.length > 0 ? 'nightly' : 'default';
 	const chosen = Object.entries(suites)
 		.filter(([name]) => names.includes(name))
-		.map(([name, suite]): ChosenSuite => {
-			const command = (values.ci && suite.commandInCi) || suite.command;
-			return { ...suite, name, command };
-		});
+		.map(([name, suite]) => asRunIn(tier, name, suite));
 	const args = argv.slice(end + 1);
 	if (args.length > 0 && chosen.length !== 1) throw new Error('arguments need exactly one suite');
 	return { ...values, chosen, args };
 }
 
-/** Runs a shell command in the foreground, and returns its exit code. */
-async function runVisibly(command: string, args: readonly string[] = []): Promise<number> {
-	const options = { cwd: root, stdio: 'inherit', reject: false } as const;
-	return (await execa('sh', ['-c', `${command} "$@"`, 'sh', ...args], options)).exitCode ?? 1;
-}
-
-const secondsSince = (startMs: number) => `${((performance.now() - startMs) / 1000).toFixed(0)} s`;
-
-/** Adds up the output of the shell's `times`, such as `1m2.5s 0m0.3s`. */
-const cpuSecondsIn = (times: string): number =>
-	[...times.matchAll(/(\d+)m([\d.]+)s/g)].reduce(
-		(sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds),
-		0,
-	);
-
-/** Runs a suite with its output in a log, and prints one line. Returns whether it passed. */
-async function runLogged({ name, command, cores }: ChosenSuite): Promise<boolean> {
-	const startMs = performance.now();
-	const log = join(logs, `${name.replace('/', '-')}.log`);
-	const niceness = cores === 'spare' ? '15' : '0';
-	const { failed, stdout: times } = await execa(
-		'nice',
-		[
-			'-n',
-			niceness,
-			'sh',
-			'-c',
-			`${command} >"$1" 2>&1; status=$?; times; exit $status`,
-			'sh',
-			log,
-		],
-		{ cwd: root, env: { NO_COLOR: '1' }, stdin: 'ignore', reject: false },
-	);
-	const output = readFileSync(log, 'utf8');
-	if (failed) {
-		const failures = output.split('failing tests:\n').at(-1) ?? output;
-		console.log(`\n${failures.split('\n').slice(-shownLines).join('\n')}\nThe whole log: ${log}`);
+/** Installs what the suites need, and returns whether that worked. */
+async function setUp(chosen: readonly ChosenSuite[]): Promise<boolean> {
+	const needed = new Set<string>(chosen.flatMap(({ setup }) => setup));
+	for (const [name, command] of Object.entries(setups)) {
+		if (!needed.has(name) || (await runVisibly(command)) === 0) continue;
+		console.error(`The set-up "${name}" failed: ${command}`);
+		return false;
 	}
-	const tests = /^\S+ pass (\d+)$/m.exec(output)?.[1];
-	const count = tests === undefined ? '' : `, ${tests} tests`;
-	const cpu = `${cpuSecondsIn(times).toFixed(0)} s of CPU`;
-	console.log(`${failed ? '✖' : '✔'} ${name}: ${secondsSince(startMs)}, ${cpu}${count}`);
-	return !failed;
+	return true;
 }
 
+/** The linters run before anything else is installed, and their failure ends the run. */
 async function runAll(chosen: readonly ChosenSuite[]): Promise<number> {
+	const linters = chosen.filter(({ name }) => name === 'lint');
+	const others = chosen.filter((suite) => !linters.includes(suite));
+	if (!(await setUp(linters)) || (await runSuites(linters)).length > 0) return 1;
 	const startMs = performance.now();
-	const failed: string[] = [];
-	mkdirSync(logs, { recursive: true });
-	await runSideBySide(chosen, availableParallelism(), async (suite) => {
-		if (!(await runLogged(suite))) failed.push(suite.name);
-	});
-	console.log(`The suites took ${secondsSince(startMs)}.`);
-	if (failed.length > 0) console.log(`Failed: ${failed.join(', ')}`);
+	console.log(`Setting up: ${others.map(({ name }) => name).join(', ') || 'no suite'}`);
+	if (!(await setUp(others))) return 1;
+	const setUpTime = secondsSince(startMs);
+	const failed = await runSuites(others);
+	console.log(`That took ${secondsSince(startMs)}, of which ${setUpTime} for the set-up.`);
+	if (failed.length > 0) console.log(`Failed: ${failed.map(({ name }) => name).join(', ')}`);
 	console.log(`suites: ${chosen.length - failed.length} passed, ${failed.length} failed`);
 	return failed.length > 0 ? 1 : 0;
 }
@@ -143,14 +112,9 @@ async function main(): Promise<number> {
 	}
 	// A run that stands for a whole tier must not pass by skipping OpenStack.
 	if (request.ci || request.all) process.env['HOSTMONITOR_REQUIRE_OPENSTACK'] = '1';
-	const needed = new Set<string>(chosen.flatMap(({ setup }) => setup));
-	for (const [name, command] of Object.entries(setups)) {
-		if (!needed.has(name) || (await runVisibly(command)) === 0) continue;
-		console.error(`The set-up "${name}" failed, so no suite was run: ${command}`);
-		return 1;
-	}
 	const [only] = chosen;
-	return only && chosen.length === 1 ? runVisibly(only.command, args) : runAll(chosen);
+	if (!only || chosen.length > 1 || (only.shards && args.length === 0)) return runAll(chosen);
+	return (await setUp(chosen)) ? runVisibly(only.command, args, only.env) : 1;
 }
 
 process.exitCode = await main();

@@ -69,8 +69,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		format: 'cjs',
 		target: 'node20',
 	});
-	const files: string[] = [];
-	for (const { path, text } of outputFiles) {
+	const written = outputFiles.map(async ({ path, text }) => {
 		const codePath = path.replace(/\.js$/, '.code.js');
 		await mkdir(dirname(path), { recursive: true });
 		// The bundle is loaded every few seconds, so it is minified. Doing that in a separate step
@@ -83,9 +82,9 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		await writeFile(codePath, `${code}// ${hash}`);
 		await writeFile(path, `#!/usr/bin/env node\n${launcherCode}`);
 		await chmod(path, 0o755);
-		files.push(codePath, path);
-	}
-	return files.map((path) => path.slice(workDir.length + 1));
+		return [codePath, path];
+	});
+	return (await Promise.all(written)).flat().map((path) => path.slice(workDir.length + 1));
 }
 
 function embeddedFiles(): Plugin {

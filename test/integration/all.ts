@@ -1,8 +1,5 @@
 /** Runs all integration tests in one process, so that they share their real clusters. */
 
-import { readdirSync } from 'node:fs';
+import { loadTests } from '#test/support/suites/load.ts';
 
-const files = readdirSync(import.meta.dirname).sort();
-for (const file of files.filter((name) => name.endsWith('.test.ts'))) {
-	await import(`./${file}`);
-}
+loadTests(import.meta.dirname);

@@ -18,6 +18,7 @@ import { type Agent, consulBinary, createAgent } from '#test/support/consul/agen
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern, literalPattern } from '#test/support/findings.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '#test/support/processes.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
@@ -184,35 +185,44 @@ describe('an installation by hostmonitor render', () => {
 		});
 	});
 
-	test('a check with unchanged output runs for its full time, and limits its cycles if a snapshot keeps changing', async () => {
-		const cacheDir = mkdtempSync(join(dir, 'again-'));
-		const config = configure('again.yaml', writeTokenFiles(), { cache_dir: cacheDir });
-		const { stdout } = await run('checks/pipeline', config);
+	/** A check keeps running only while its output is the one that the agent has. */
+	const untilAgentHas = async (stdout: string) => {
 		const headers = { 'x-consul-token': tokenOf('management', 'root') };
 		await eventually(async () => {
 			const answer = await fetch(`${agentOf('management').http}/v1/agent/checks`, { headers });
 			const checks = (await answer.json()) as Record<string, { readonly Output: string }>;
 			return checks['hostmonitor-pipeline']?.Output === `${stdout}\n` || undefined;
 		});
-		const startedAt = performance.now();
-		let hasExited = false;
-		const result = run('checks/pipeline', config, '--for', '2s').finally(() => {
-			hasExited = true;
-		});
-		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
-		const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
-		const observationTimes = new Set([readObservationTime(cacheDir)]);
-		// Consul ignores a write of the same value, so a space is added every other time.
-		for (let i = 0; !hasExited; i++) {
-			await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
-			observationTimes.add(readObservationTime(cacheDir));
-		}
-		assert.equal((await result).stdout, stdout);
-		assert.ok(performance.now() - startedAt > 2000, 'the check exited early');
-		// Expected: the previous run's cycle, the first, the one after a change, and the last. The
-		// limit is higher because a timer may fire slightly early.
-		assert.ok(observationTimes.size <= 7, `${observationTimes.size} cycles`);
-	});
+	};
+
+	test(
+		'a check with unchanged output runs for its full time, and limits its cycles if a snapshot keeps changing',
+		slow,
+		async () => {
+			const cacheDir = mkdtempSync(join(dir, 'again-'));
+			const config = configure('again.yaml', writeTokenFiles(), { cache_dir: cacheDir });
+			const { stdout } = await run('checks/pipeline', config);
+			await untilAgentHas(stdout);
+			const startedAt = performance.now();
+			let hasExited = false;
+			const result = run('checks/pipeline', config, '--for', '2s').finally(() => {
+				hasExited = true;
+			});
+			const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
+			const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
+			const observationTimes = new Set([readObservationTime(cacheDir)]);
+			// Consul ignores a write of the same value, so a space is added every other time.
+			for (let i = 0; !hasExited; i++) {
+				await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
+				observationTimes.add(readObservationTime(cacheDir));
+			}
+			assert.equal((await result).stdout, stdout);
+			assert.ok(performance.now() - startedAt > 2000, 'the check exited early');
+			// Expected: the previous run's cycle, the first, the one after a change, and the last. The
+			// limit is higher because a timer may fire slightly early.
+			assert.ok(observationTimes.size <= 7, `${observationTimes.size} cycles`);
+		},
+	);
 
 	test('a check with unchanged output runs a cycle as soon as another node becomes critical', async () => {
 		// With a KV prefix of its own, the check is not woken by the handlers' writes.
@@ -223,7 +233,8 @@ describe('an installation by hostmonitor render', () => {
 		const tokenFiles = { ...writeTokenFiles(), ...Object.fromEntries(files) };
 		const config = configure('own.yaml', tokenFiles, { cache_dir: cacheDir, kv_prefix: 'own' });
 		// The writes of the first runs would count as changes, too.
-		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
+		await run('checks/pipeline', config);
+		await untilAgentHas((await run('checks/pipeline', config)).stdout);
 		const before = readObservationTime(cacheDir);
 		const result = run('checks/pipeline', config, '--for', '100s');
 		await eventually(() => readObservationTime(cacheDir) !== before);

@@ -9,6 +9,7 @@ import { openConsul } from '#core/io/consul/consul-client.ts';
 import { type Kv, type KvOperation, openKv } from '#core/io/consul/kv.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { fc } from '#test/support/fast-check.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 let httpAddr = '';
@@ -210,24 +211,28 @@ describe("the simulator's KV", () => {
 			await fc.assert(property, { numRuns: 20 });
 		});
 
-		test('expires sessions as a real agent does: after their TTL, deleting or releasing their keys', async () => {
-			const time = new Timeline(1);
-			const model = await expireSessions(
-				createExpiringKv(time, () => true),
-				() => time.seconds,
-				() => time.runUntil(time.seconds + 0.5),
-			);
-			const real = await expireSessions(
-				openReal('expiry'),
-				() => performance.now() / 1000,
-				() => sleep(500),
-			);
-			assert.deepEqual(model.results, real.results);
-			assert.deepEqual(real.results.renewed, [false, false, true]);
-			for (const seconds of [...model.expirySeconds, ...real.expirySeconds])
-				assert.ok(seconds >= ttlSeconds);
-			for (const seconds of model.expirySeconds) assert.ok(seconds <= 2 * ttlSeconds + 0.5);
-		});
+		test(
+			'expires sessions as a real agent does: after their TTL, deleting or releasing their keys',
+			slow,
+			async () => {
+				const time = new Timeline(1);
+				const model = await expireSessions(
+					createExpiringKv(time, () => true),
+					() => time.seconds,
+					() => time.runUntil(time.seconds + 0.5),
+				);
+				const real = await expireSessions(
+					openReal('expiry'),
+					() => performance.now() / 1000,
+					() => sleep(500),
+				);
+				assert.deepEqual(model.results, real.results);
+				assert.deepEqual(real.results.renewed, [false, false, true]);
+				for (const seconds of [...model.expirySeconds, ...real.expirySeconds])
+					assert.ok(seconds >= ttlSeconds);
+				for (const seconds of model.expirySeconds) assert.ok(seconds <= 2 * ttlSeconds + 0.5);
+			},
+		);
 	});
 
 	test('restores a snapshot as a real agent does: keys, indexes and held locks', async () => {

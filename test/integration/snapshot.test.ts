@@ -1,12 +1,13 @@
 /** Tests the snapshots that `snapshot-network` stores for a real Consul cluster. */
 
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import type { Snapshot } from '#core/model/kv.ts';
 import { expectOneLogLine } from '#test/support/bundle.ts';
 import { startBarrierProxy } from '#test/support/clusters/barrier-proxy.ts';
 import { rejoinUntilAlive } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { hasSerfHealth, openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
 describe('snapshot-network', () => {
@@ -14,8 +15,6 @@ describe('snapshot-network', () => {
 	before(async () => {
 		shared = await openSharedCloud();
 	});
-
-	after(() => agentOf('compute-1').runConsul('maint', '-disable'));
 
 	const args = ['--network', 'storage'];
 	const agentOf = (host: string) => shared.cloud.host(host).agent('storage');
@@ -47,6 +46,28 @@ describe('snapshot-network', () => {
 		assert.deepEqual(await readStored(), before);
 	});
 
+	test('of two concurrent writers one succeeds, and the other reads again', async () => {
+		await shared.kv.clear();
+		const proxy = await startBarrierProxy(shared.hub.http);
+		const networks = Object.fromEntries(
+			shared.controller.agents.map(({ network, http }) => [network, { http_addr: http }]),
+		);
+		const config = shared.writeConfig({
+			networks: { ...networks, [shared.cloud.hub]: { http_addr: proxy.http } },
+		});
+		const writePattern = /^PUT \/v1\/kv\/hostmonitor\/networks\/storage\?cas=/;
+		proxy.holdRequests(writePattern, 2);
+		const runs = [1, 2].map(() => shared.run('handlers/snapshot-network', args, config));
+		for (const result of await Promise.all(runs)) expectOneLogLine(result, 0);
+		await proxy.close();
+		const answers = proxy.exchanges.flatMap(({ requestLine, answer }) =>
+			writePattern.test(requestLine) ? [answer.trim()] : [],
+		);
+		// Only the first two writes count: gossip may cause more a moment later.
+		assert.deepEqual(answers.slice(0, 2).sort(), ['false', 'true']);
+		assert.deepEqual(await takeSnapshot(), { up: bothHosts });
+	});
+
 	test('keeps a host in maintenance if it dies during `consul maint` (I4)', async () => {
 		await agentOf('compute-1').runConsul('maint', '-enable');
 		await shared.untilChecks('storage', 'compute-1', (checks) => checks.length > 1);
@@ -66,27 +87,12 @@ describe('snapshot-network', () => {
 		assert.deepEqual(await takeSnapshot(), { up: 'compute-2', left: 'compute-1' });
 	});
 
-	test('of two concurrent writers one succeeds, and the other reads again', async () => {
+	// The catalog may list such a host again only when its leader next reconciles, after up to a minute.
+	test('lists that host as up once it has joined again', slow, async () => {
 		await agentOf('compute-1').start();
 		await rejoinUntilAlive(agentOf('compute-1'), shared.controller.agent('storage'));
 		await shared.untilChecks('storage', 'compute-1', hasSerfHealth('passing'));
-		const proxy = await startBarrierProxy(shared.hub.http);
-		const networks = Object.fromEntries(
-			shared.controller.agents.map(({ network, http }) => [network, { http_addr: http }]),
-		);
-		const config = shared.writeConfig({
-			networks: { ...networks, [shared.cloud.hub]: { http_addr: proxy.http } },
-		});
-		const writePattern = /^PUT \/v1\/kv\/hostmonitor\/networks\/storage\?cas=/;
-		proxy.holdRequests(writePattern, 2);
-		const runs = [1, 2].map(() => shared.run('handlers/snapshot-network', args, config));
-		for (const result of await Promise.all(runs)) expectOneLogLine(result, 0);
-		await proxy.close();
-		const answers = proxy.exchanges.flatMap(({ requestLine, answer }) =>
-			writePattern.test(requestLine) ? [answer.trim()] : [],
-		);
-		// Only the first two writes count: gossip may cause more a moment later.
-		assert.deepEqual(answers.slice(0, 2).sort(), ['false', 'true']);
 		assert.deepEqual(await takeSnapshot(), { up: bothHosts });
+		await agentOf('compute-1').runConsul('maint', '-disable');
 	});
 });

@@ -10,9 +10,6 @@ export type FencingJob = Omit<shape.TypeOf<typeof jobShape>, 'deadline'> & {
 	readonly commitExpiresAt: number;
 };
 
-/** As `commitExpiresAt`: the process has to observe again before any request. */
-export const alreadyExpired = 0;
-
 const jobShape = shape.object({
 	/**
 	 * `refence`: the host has booted during its evacuation. That round is stored in the annotation

@@ -13,7 +13,6 @@ export async function runTrace(args: readonly string[] = []): Promise<string> {
 		const { stdout } = await execa(process.execPath, ['--max-semi-space-size=32', file, ...args], {
 			stripFinalNewline: false,
 			maxBuffer: 500_000_000,
-			// Beside real clusters it runs at a low priority, and takes several times as long.
 			timeout: 2_400_000,
 		});
 		return stdout;

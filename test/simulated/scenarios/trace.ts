@@ -3,17 +3,15 @@
  * virtual time. `golden-trace.ts` bundles and runs this file.
  *
  * Without an argument it prints the actions of each scenario, which are the content of the golden
- * file. `record-trace.ts` describes the arguments.
+ * file. `record-trace.ts` describes the arguments. It exits with 1 if a run is not as its scenario expects.
  */
 
 import { createHash } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import type { Action } from '#cli/simulator/journal.ts';
+import { judge } from './judge.ts';
 import { runScenario, scenarios } from './scenarios.ts';
-
-/** Run 20 skips no cycle. */
-const runs = [1, 2, 3, 20];
 
 interface TraceEvent {
 	/** Virtual seconds. */
@@ -75,16 +73,24 @@ const actionsOf = (events: readonly TraceEvent[]): string =>
 		.join(', ') || 'no action';
 
 const { values, positionals } = parseArgs({
-	options: { hashes: { type: 'boolean' } },
+	options: {
+		hashes: { type: 'boolean' },
+		// Run 20 skips no cycle.
+		runs: { type: 'string', default: '1,2,3,20' },
+	},
 	allowPositionals: true,
 });
 const [filter] = positionals;
 for (const scenario of scenarios.filter(({ name }) => name.includes(filter ?? ''))) {
 	console.log(scenario.name);
-	for (const run of runs) {
+	for (const run of values.runs.split(',').map(Number)) {
 		const events: TraceEvent[] = [];
-		await runScenario(scenario, run, (cloud) => record(cloud, events));
+		const played = await runScenario(scenario, run, (cloud) => record(cloud, events));
 		console.log(`\trun ${run}: ${values.hashes ? hashOf(events) : actionsOf(events)}`);
+		for (const deviation of judge(scenario, played).deviations) {
+			console.error(`WRONG in run ${run} of "${scenario.name}": ${deviation}`);
+			process.exitCode = 1;
+		}
 		if (filter === undefined || values.hashes) continue;
 		for (const event of events) console.log(`\t\t${lineOf(event)}`);
 	}

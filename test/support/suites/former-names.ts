@@ -29,5 +29,6 @@ export const formerNames: Readonly<Record<string, string>> = {
 	'versions/consul-1.14': 'openstack/consul-1.14',
 	'versions/masakari-22': 'openstack/masakari-22',
 	'versions/masakari-22-consul-1.14': 'openstack/masakari-22-consul-1.14',
-	workflow: 'unit/workflow',
+	'unit/workflow': 'lint',
+	workflow: 'lint',
 };

@@ -2,17 +2,16 @@
 
 import type { Suite } from './suite.ts';
 
-type Demand = Pick<Suite, 'cores' | 'exclusive'>;
+type Demand = Pick<Suite, 'kind' | 'cores' | 'exclusive'>;
 
 /** Whether a suite may start beside those that are running. Any suite may run alone. */
 export function canStart(suite: Demand, running: readonly Demand[], cores: number): boolean {
 	if (running.length === 0) return true;
 	if (suite.exclusive && running.some(({ exclusive }) => exclusive === suite.exclusive))
 		return false;
-	const reserved = running.reduce((sum, one) => sum + (one.cores === 'spare' ? 0 : one.cores), 0);
-	if (suite.cores !== 'spare') return reserved + suite.cores <= cores;
-	const computing = running.filter((one) => one.cores === 'spare').length;
-	return computing < Math.max(1, cores - Math.floor(reserved));
+	// Even at a low priority, a suite that computes delays gossip and timeouts enough to fail tests.
+	if (running.some(({ kind }) => kind !== suite.kind)) return false;
+	return running.reduce((sum, one) => sum + one.cores, suite.cores) <= cores;
 }
 
 /**

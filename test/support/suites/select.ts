@@ -1,8 +1,7 @@
 /** Chooses suites from the table: by tier, by name, or by the files that have changed. */
 
 import { formerNames } from './former-names.ts';
-import type { Tier } from './suite.ts';
-import { tiers } from './suite.ts';
+import { type Tier, tiers } from './suite.ts';
 import { coveredByAll, suites } from './table.ts';
 
 const names = Object.keys(suites);
@@ -21,11 +20,16 @@ export function suitesNamed(wanted: string): string[] {
 	return [...names.filter(matches), ...renamed.map(([, name]) => name)];
 }
 
-/** The suites that cover at least one of these files. Only unit tests read the documents. */
-export function suitesCovering(files: readonly string[]): string[] {
-	const isCovered = (file: string, prefixes: readonly string[]) =>
-		prefixes.some((prefix) => file.startsWith(prefix) && (prefix === '' || !file.endsWith('.md')));
-	return Object.entries(suites)
-		.filter(([, { covers }]) => files.some((file) => isCovered(file, [...covers, ...coveredByAll])))
-		.map(([name]) => name);
+function isCovered(file: string, name: string): boolean {
+	const covers = suites[name]?.covers ?? [];
+	if (covers.includes('') || covers.includes(file)) return true;
+	if (file.endsWith('.md')) return false;
+	if (name === 'lint' && /\.(py|sh)$|\/[^./]+$/.test(file)) return true;
+	const [folder] = name.split('/');
+	const ownFolders = ['', 'simulated/', 'system/'].map((parent) => `test/${parent}${folder}/`);
+	return [...covers, ...ownFolders, ...coveredByAll].some((prefix) => file.startsWith(prefix));
 }
+
+/** The suites that cover at least one of these files. A document selects only those that read it. */
+export const suitesCovering = (files: readonly string[]): string[] =>
+	names.filter((name) => files.some((file) => isCovered(file, name)));

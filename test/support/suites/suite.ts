@@ -31,21 +31,27 @@ export const setups = {
 } as const;
 export type Setup = keyof typeof setups;
 
-export interface Suite {
+export interface Row {
 	readonly proves: string;
 	readonly tier: Tier;
 	readonly setup: readonly Setup[];
 	/** A shell command, run in the repository's root. Arguments after `--` are appended. */
 	readonly command: string;
-	/** Replaces `command` in CI. `QUICK=1` skips the tests that are marked as slow. */
+	/** Replaces `command` in CI. */
 	readonly commandInCi?: string;
-	/** Prefixes of the paths whose change selects the suite for `--changed`. */
-	readonly covers: readonly string[];
 	/**
-	 * A suite on real clusters mostly waits, and this many cores are reserved for it. A suite that
-	 * only computes has `spare`: it runs at a low priority, on what the others leave.
+	 * Prefixes of the paths whose change selects the suite for `--changed`, beside its own folder. They name
+	 * the code that this suite is there to prove, and not all that it runs.
 	 */
-	readonly cores: number | 'spare';
+	readonly covers: readonly string[];
+	/** The cores that are reserved for it, or for each of its shards. A suite that mostly waits needs part of one. */
+	readonly cores: number;
+	/** Its files are divided between this many processes. Its command must use `loadTests`. */
+	readonly shards?: number;
 	/** Suites with the same value never run at the same time. */
 	readonly exclusive?: 'hosts' | 'openstack';
+}
+
+export interface Suite extends Row {
+	readonly kind: 'computing' | 'real-time';
 }

@@ -14,6 +14,7 @@ import {
 	stoppedPosts,
 } from '#test/support/clusters/notifications.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;
@@ -51,7 +52,7 @@ test("every controller's check shows the status of Masakari's recovery", async (
 		await cloud.untilCheckMatches(controller, line, finished);
 });
 
-test('when the host is back, its incident is closed and Masakari gets STARTED', async () => {
+test('when the host is back, its incident is closed and Masakari gets STARTED', slow, async () => {
 	const { masakari, until } = cloud;
 	masakari.clearMaintenance(host);
 	await cloud.host(host).start();

@@ -12,6 +12,7 @@ import { execa } from 'execa';
 import { parse, stringify } from 'yaml';
 import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
+import { providePackages } from '#test/support/package.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-wake-'));
@@ -81,8 +82,7 @@ async function installApprise(): Promise<void> {
 
 before(async () => {
 	await execa(join(root, 'test/support/setup/ansible'));
-	const packageArgs = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
-	await execa(process.execPath, ['--import', 'tsx', ...packageArgs], { cwd: root });
+	await providePackages(workDir);
 	hosts = await startHosts(2, 'bookworm');
 	hosts.startOnBridge('masakari-beside-hosts.ts');
 	await installCurl();

@@ -8,10 +8,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { providePackages } from '#test/support/package.ts';
 import { monitorUser } from '#test/support/stand-in/openstack.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
@@ -83,8 +83,7 @@ const untilChecksPass = (service: string) =>
 const validate = () => sh('hostmonitor validate --online 2>&1 || true');
 
 before(async () => {
-	const build = [fromRoot('scripts/dev/package.ts'), '--fast', '--out', packagesDir];
-	await execa(process.execPath, ['--import', 'tsx', ...build]);
+	await providePackages(packagesDir);
 	hosts = await startHosts(2, 'bookworm');
 	hosts.startOnBridge('../existing-consul/openstack-beside-hosts.ts');
 	await Promise.all([startPlainAgents(controller, 1), startPlainAgents(compute, 2)]);

@@ -13,6 +13,7 @@ import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { bmcPassword } from '#test/support/fence/bmc.ts';
+import { providePackages } from '#test/support/package.ts';
 import { slow } from '#test/support/suites/slow.ts';
 import {
 	type AnsibleRelease,
@@ -95,8 +96,7 @@ describe('day two with fencing, on Debian 13', slow, () => {
 		workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-day-two-'));
 		await installAnsibleReleases();
 		await execa('sh', [join(root, 'test/support/setup/fencing')]);
-		const make = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
-		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+		await providePackages(workDir);
 		hosts = await startHosts(4, 'trixie');
 		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0; dpkg --purge fping');
 		await provideFencePackages(hosts, ['h1'], workDir, ['fence-agents-ipmilan', 'fping']);

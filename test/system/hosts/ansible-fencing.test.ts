@@ -14,6 +14,7 @@ import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { bmcPassword } from '#test/support/fence/bmc.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
+import { providePackages } from '#test/support/package.ts';
 import { slow } from '#test/support/suites/slow.ts';
 import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
@@ -108,8 +109,7 @@ describe('fencing with the playbook', slow, () => {
 		workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-fencing-'));
 		for (const setup of ['ansible', 'fencing'])
 			await execa('sh', [join(root, 'test/support/setup', setup)]);
-		const make = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
-		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+		await providePackages(workDir);
 		hosts = await startHosts(3, 'bookworm');
 		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0');
 		await provideFencePackages(hosts, ['h1'], workDir);

@@ -15,6 +15,7 @@ import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
+import { providePackages } from '#test/support/package.ts';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
 import {
 	type AnsibleRelease,
@@ -183,8 +184,7 @@ const changedHosts = (output: string) =>
 before(async () => {
 	await installAnsibleReleases();
 	for (const version of ['1.0.0', nextVersion]) {
-		const make = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', version];
-		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+		await providePackages(workDir, version);
 	}
 	mkdirSync(join(workDir, 'bin'));
 	for (const name of basicPrograms) symlinkSync(`/usr/bin/${name}`, join(workDir, 'bin', name));
@@ -234,18 +234,6 @@ after(async () => {
 	stopOpenStack();
 	await hosts?.close();
 	rmSync(workDir, { recursive: true, force: true });
-});
-
-test("the playbook and the role pass ansible-lint's production profile", async () => {
-	const args = ['--offline', '--profile', 'production', '--strict'];
-	await execa('ansible-lint', args, { cwd: join(root, 'scripts/ansible'), env, all: true });
-});
-
-test("the role's scripts and filters, and the Python of their tests, pass ruff", async () => {
-	const args =
-		'--no-cache --config scripts/ansible/ruff.toml scripts/ansible test/system/hosts'.split(' ');
-	await execa('ruff', ['check', ...args], { cwd: root, env, all: true });
-	await execa('ruff', ['format', '--diff', ...args], { cwd: root, env, all: true });
 });
 
 test('an inventory without our groups is an error', async () => {

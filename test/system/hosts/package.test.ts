@@ -7,12 +7,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { execa } from 'execa';
-import { fromRoot } from '#cli/repository.ts';
 import { changeText, journalTexts } from '#core/messages/journal.ts';
 import manifest from '#package.json' with { type: 'json' };
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { providePackages } from '#test/support/package.ts';
 import { slowIf } from '#test/support/suites/slow.ts';
 import { type Hosts, listSystemState, startHosts } from './hosts.ts';
 
@@ -20,11 +19,8 @@ const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));
 const nextVersion = '99.0.0';
 
 before(async () => {
-	const script = fromRoot('scripts/dev/package.ts');
-	const buildPackages = (...args: readonly string[]) =>
-		execa(process.execPath, ['--import', 'tsx', script, '--fast', '--out', packagesDir, ...args]);
-	await buildPackages('--version', '1.0.0');
-	await buildPackages('--version', nextVersion);
+	await providePackages(packagesDir, '1.0.0');
+	await providePackages(packagesDir, nextVersion);
 });
 after(() => rmSync(packagesDir, { recursive: true, force: true }));
 

@@ -1,6 +1,6 @@
 /**
  * Damages links on the switches of a cloud with real agents, three controllers and jumbo frames. The time
- * until a link is named is only printed: `unit/checks/links/check.test.ts` asserts it, in virtual time.
+ * until a link is named is only printed: `simulated/features/links.test.ts` asserts it, in virtual time.
  */
 
 import assert from 'node:assert/strict';

@@ -12,6 +12,7 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa, execaSync } from 'execa';
 import { root } from '#cli/repository.ts';
+import { providePackages } from '#test/support/package.ts';
 import { atExit, withParentDeathSignal } from '#test/support/processes.ts';
 import { provideFencePackages } from '../hosts/fence-packages.ts';
 import { openHosts } from '../hosts/hosts.ts';
@@ -41,8 +42,7 @@ async function prepareHosts(): Promise<void> {
 		);
 	}
 	await provideFencePackages(hosts, ['h1', 'h2'], workDir);
-	const make = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
-	await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+	await providePackages(workDir);
 }
 
 if (!keeps) atExit(removeAll);

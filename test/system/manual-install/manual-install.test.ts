@@ -10,11 +10,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
+import { providePackages } from '#test/support/package.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-manual-'));
@@ -106,8 +106,7 @@ const addInterfaces = (host: string) =>
 	);
 
 before(async () => {
-	const packageArgs = ['scripts/dev/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
-	await execa(process.execPath, ['--import', 'tsx', ...packageArgs], { cwd: root });
+	await providePackages(workDir);
 	hosts = await startHosts(allHosts.length, 'bookworm');
 	hosts.startOnBridge('masakari-beside-hosts.ts');
 	const prepare = async (host: string) => {

@@ -11,6 +11,7 @@ import {
 } from '#test/support/memory/fencing.ts';
 import { holdsIn, incidentIn, putInKv, runOneCycle } from '#test/support/memory/sandbox.ts';
 import { overrideOf, powerOffFencing, withSameHealth } from '#test/support/memory/world.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const posts = (sandbox: FencingSandbox) =>
 	sandbox.requests().filter((call) => call.startsWith('POST'));
@@ -301,26 +302,30 @@ test('hosts that failed in a storm and have power are held, and not powered off'
 });
 
 for (const healths of ['down/down/down', 'up/up/down']) {
-	test(`a host that is ${healths} is reported once, whichever effect the process dies after (I2, I3)`, async () => {
-		const completeRun = await sandboxReadyToFence(healths);
-		const firstEffect = completeRun.effects.length;
-		await completeRun.runCycles(3);
-		const count = completeRun.effects.length - firstEffect;
-		assert.ok(count > 40, `${count} effects`);
-		for (let effects = 0; effects < count; effects++) {
-			const sandbox = await sandboxReadyToFence(healths);
-			sandbox.crashAfterEffects = sandbox.effects.length + effects;
-			await sandbox.runCycles(3).catch(() => {});
-			sandbox.crashAfterEffects = Infinity;
-			for (const session of sandbox.kv.sessions()) sandbox.kv.expire(session);
-			for (let i = 0; i < 14 && incidentIn(sandbox)?.state !== 'notified'; i++) {
-				await sandbox.runCycles(1, 'c2');
+	test(
+		`a host that is ${healths} is reported once, whichever effect the process dies after (I2, I3)`,
+		slow,
+		async () => {
+			const completeRun = await sandboxReadyToFence(healths);
+			const firstEffect = completeRun.effects.length;
+			await completeRun.runCycles(3);
+			const count = completeRun.effects.length - firstEffect;
+			assert.ok(count > 40, `${count} effects`);
+			for (let effects = 0; effects < count; effects++) {
+				const sandbox = await sandboxReadyToFence(healths);
+				sandbox.crashAfterEffects = sandbox.effects.length + effects;
+				await sandbox.runCycles(3).catch(() => {});
+				sandbox.crashAfterEffects = Infinity;
+				for (const session of sandbox.kv.sessions()) sandbox.kv.expire(session);
+				for (let i = 0; i < 14 && incidentIn(sandbox)?.state !== 'notified'; i++) {
+					await sandbox.runCycles(1, 'c2');
+				}
+				const diagnosis = `died after ${effects} effects: ${sandbox.requests().join(', ')}`;
+				assert.deepEqual(posts(sandbox), ['POST n1 NORMAL'], diagnosis);
+				assert.equal(incidentIn(sandbox)?.state, 'notified', diagnosis);
+				const proof = ['off n1', 'status n1', 'status n1', 'status n1'].join();
+				assert.ok(sandbox.requests().join().includes(proof), diagnosis);
 			}
-			const diagnosis = `died after ${effects} effects: ${sandbox.requests().join(', ')}`;
-			assert.deepEqual(posts(sandbox), ['POST n1 NORMAL'], diagnosis);
-			assert.equal(incidentIn(sandbox)?.state, 'notified', diagnosis);
-			const proof = ['off n1', 'status n1', 'status n1', 'status n1'].join();
-			assert.ok(sandbox.requests().join().includes(proof), diagnosis);
-		}
-	});
+		},
+	);
 }

@@ -22,6 +22,7 @@ import {
 	runOneCycle,
 } from '#test/support/memory/sandbox.ts';
 import { overrideOf, powerOffFencing, withSameHealth } from '#test/support/memory/world.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const forceDownSettings = { fencing: { ...powerOffFencing, forceDown: true } } as const;
 const [forceDownRequest, notifyRequest] = ['Nova: n1 down', 'POST n1 NORMAL'];
@@ -204,28 +205,32 @@ test('hosts that lost power in a storm are forced down too', async () => {
 	assert.deepEqual(incidentIn(sandbox, 'n2')?.fencing?.offs, 0);
 });
 
-test('the force-down comes first and Masakari is notified once, whichever effect the process dies after (I2, I3, I10)', async () => {
-	const completeRun = await sandboxProvenOff();
-	const firstEffect = completeRun.effects.length;
-	await completeRun.runCycles(2);
-	const count = completeRun.effects.length - firstEffect;
-	assert.ok(count > 30, `${count} effects`);
-	for (let effects = 0; effects < count; effects++) {
-		const sandbox = await sandboxProvenOff();
-		sandbox.crashAfterEffects = sandbox.effects.length + effects;
-		await sandbox.runCycles(2).catch(() => {});
-		sandbox.crashAfterEffects = Infinity;
-		for (const session of sandbox.kv.sessions()) sandbox.kv.expire(session);
-		for (let i = 0; i < 14 && incidentIn(sandbox)?.state !== 'notified'; i++)
-			await sandbox.runCycles(1, 'c2');
-		assert.deepEqual(
-			[...requests(sandbox)].slice(-2),
-			[forceDownRequest, notifyRequest],
-			`died after ${effects} effects`,
-		);
-		assert.equal(requests(sandbox).filter((call) => call === notifyRequest).length, 1);
-	}
-});
+test(
+	'the force-down comes first and Masakari is notified once, whichever effect the process dies after (I2, I3, I10)',
+	slow,
+	async () => {
+		const completeRun = await sandboxProvenOff();
+		const firstEffect = completeRun.effects.length;
+		await completeRun.runCycles(2);
+		const count = completeRun.effects.length - firstEffect;
+		assert.ok(count > 30, `${count} effects`);
+		for (let effects = 0; effects < count; effects++) {
+			const sandbox = await sandboxProvenOff();
+			sandbox.crashAfterEffects = sandbox.effects.length + effects;
+			await sandbox.runCycles(2).catch(() => {});
+			sandbox.crashAfterEffects = Infinity;
+			for (const session of sandbox.kv.sessions()) sandbox.kv.expire(session);
+			for (let i = 0; i < 14 && incidentIn(sandbox)?.state !== 'notified'; i++)
+				await sandbox.runCycles(1, 'c2');
+			assert.deepEqual(
+				[...requests(sandbox)].slice(-2),
+				[forceDownRequest, notifyRequest],
+				`died after ${effects} effects`,
+			);
+			assert.equal(requests(sandbox).filter((call) => call === notifyRequest).length, 1);
+		}
+	},
+);
 
 test('a host with heartbeats whose BMC reports off has the wrong BMC, and is not recovered (I10)', async () => {
 	// The heartbeats travel on a network that is not monitored, so no gate holds the host for them.

@@ -26,7 +26,13 @@ COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
 _hostmonitor ./stub
 printf '%s\\n' "\${COMPREPLY[@]}"`;
 	const args = ['-c', script, 'bash', ...line.split(' ')];
-	return execFileSync('bash', args, { cwd, encoding: 'utf8' }).split('\n').filter(Boolean);
+	return execFileSync('bash', ['--norc', ...args], {
+		cwd,
+		env: { PATH: process.env['PATH'] },
+		encoding: 'utf8',
+	})
+		.split('\n')
+		.filter(Boolean);
 }
 
 const cases: readonly (readonly [line: string, ...words: string[]])[] = [

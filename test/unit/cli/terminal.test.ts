@@ -10,6 +10,7 @@ import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { hostsInRacks, writeInventedCloud } from '#test/support/page/invented-cloud.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-terminal-'));
 after(() => rmSync(dir, { recursive: true }));
@@ -27,17 +28,25 @@ async function onTerminal(command: string): Promise<string> {
 	return (await execa('script', args, { env, stdin: 'ignore' })).stdout.replaceAll('\r\n', '\n');
 }
 
-test('on a terminal, rehearse shows its progress, erases it, and prints a coloured report that fits', async () => {
-	const [, progress, report = ''] = (await onTerminal(rehearse)).split('\r\x1b[K');
-	assert.equal(progress, 'Simulating 1 of 1: a host and its BMC lose power');
-	assert.ok(report.includes('\x1b[1;31mOPERATOR'), report);
-	const lines = stripVTControlCharacters(report).split('\n');
-	assert.ok(lines.includes('    hostmonitor recover r1-n1 --is-off --reason "TEXT"'), report);
-	for (const line of lines) assert.ok(line.length <= 60 || /^ +hostmonitor /.test(line), line);
-});
+test(
+	'on a terminal, rehearse shows its progress, erases it, and prints a coloured report that fits',
+	slow,
+	async () => {
+		const [, progress, report = ''] = (await onTerminal(rehearse)).split('\r\x1b[K');
+		assert.equal(progress, 'Simulating 1 of 1: a host and its BMC lose power');
+		assert.ok(report.includes('\x1b[1;31mOPERATOR'), report);
+		const lines = stripVTControlCharacters(report).split('\n');
+		assert.ok(lines.includes('    hostmonitor recover r1-n1 --is-off --reason "TEXT"'), report);
+		for (const line of lines) assert.ok(line.length <= 60 || /^ +hostmonitor /.test(line), line);
+	},
+);
 
-test('a pipe gets no progress, no colour and no narrower lines, also from a terminal', async () => {
-	const output = await onTerminal(`${rehearse} 2>&1 | cat`);
-	assert.equal(output, stripVTControlCharacters(output));
-	assert.match(output, /^4 hosts in 2 racks.*\n(.*\n)*.{110}/);
-});
+test(
+	'a pipe gets no progress, no colour and no narrower lines, also from a terminal',
+	slow,
+	async () => {
+		const output = await onTerminal(`${rehearse} 2>&1 | cat`);
+		assert.equal(output, stripVTControlCharacters(output));
+		assert.match(output, /^4 hosts in 2 racks.*\n(.*\n)*.{110}/);
+	},
+);

@@ -25,8 +25,9 @@ import {
 	withViews,
 	worldOf,
 } from '#test/support/memory/world.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
-test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)', () => {
+test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)', slow, () => {
 	const names = hostNames(10_000).map((name) => `compute-rack-12-unit-${name}`);
 	const spec = { hosts: withSameHealth(names, 'down/down/down'), index: 987_654_321 };
 	const { view } = plan(worldOf(spec));

@@ -13,6 +13,7 @@ import { ConfigError } from '#core/base/errors.ts';
 import { hasFastGossip } from '#core/decide/host/outage.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-commands-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
@@ -32,44 +33,48 @@ async function hostmonitor(argv: readonly string[], CONSUL_BIN = consulBinary())
 	return (await dispatch(run, undefined, () => {})).text;
 }
 
-test('a single installer script writes the same files as render, for each version of Consul', async () => {
-	const installerScript = await hostmonitor([
-		'installer',
-		'--role',
-		'compute',
-		'--keys',
-		keys,
-		'n1',
-	]);
-	const render = [
-		'render',
-		'--role',
-		'compute',
-		'--certificates',
-		keys,
-		'--host',
-		'n1',
-		'--out',
-		out,
-	];
-	const env = { CHECK: 'yes', PATH: `${dir}:/usr/bin:/bin` };
-	writeFileSync(join(dir, 'systemctl'), '#!/bin/sh\nexit 1', { mode: 0o755 });
-	for (const [version, port] of [
-		['1.8.7', undefined],
-		['1.12.0', undefined],
-		['1.14.11+ent', -1],
-		['2.0.4', -1],
-	]) {
-		writeFileSync(join(dir, 'consul'), `#!/bin/sh\necho Consul v${version}`, { mode: 0o755 });
-		await hostmonitor(render, join(dir, 'consul'));
-		const { ports } = JSON.parse(readFileSync(join(out, 'storage/client.json'), 'utf8'));
-		assert.equal(ports.grpc_tls, port);
-		assert.doesNotMatch(
-			(await execa('sh', { input: installerScript, env })).stdout,
-			/\.json|\.pem/,
-		);
-	}
-});
+test(
+	'a single installer script writes the same files as render, for each version of Consul',
+	slow,
+	async () => {
+		const installerScript = await hostmonitor([
+			'installer',
+			'--role',
+			'compute',
+			'--keys',
+			keys,
+			'n1',
+		]);
+		const render = [
+			'render',
+			'--role',
+			'compute',
+			'--certificates',
+			keys,
+			'--host',
+			'n1',
+			'--out',
+			out,
+		];
+		const env = { CHECK: 'yes', PATH: `${dir}:/usr/bin:/bin` };
+		writeFileSync(join(dir, 'systemctl'), '#!/bin/sh\nexit 1', { mode: 0o755 });
+		for (const [version, port] of [
+			['1.8.7', undefined],
+			['1.12.0', undefined],
+			['1.14.11+ent', -1],
+			['2.0.4', -1],
+		]) {
+			writeFileSync(join(dir, 'consul'), `#!/bin/sh\necho Consul v${version}`, { mode: 0o755 });
+			await hostmonitor(render, join(dir, 'consul'));
+			const { ports } = JSON.parse(readFileSync(join(out, 'storage/client.json'), 'utf8'));
+			assert.equal(ports.grpc_tls, port);
+			assert.doesNotMatch(
+				(await execa('sh', { input: installerScript, env })).stdout,
+				/\.json|\.pem/,
+			);
+		}
+	},
+);
 
 test('a CA rotation step that reached only one network is finished before the next step starts', async () => {
 	await hostmonitor(['render', '--certificates', keys]);

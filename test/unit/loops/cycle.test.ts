@@ -32,6 +32,7 @@ import {
 	settings,
 	viewOf,
 } from '#test/support/memory/world.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const runCheckCycle = (sandbox: Sandbox, self = 'c1') =>
 	runCycle(sandbox.open(self), { isCheck: true });
@@ -74,24 +75,28 @@ for (const { name, setUp, events, reason } of [
 	},
 	{ name: 'close an incident', setUp: withReturnedHost, events: ['STARTED'], reason: 'returned' },
 ]) {
-	test(`wherever a process dies while trying to ${name}, later runs do it exactly once (I2)`, async () => {
-		let effects = 0;
-		for (let isDead = true; isDead; effects++) {
-			const sandbox = await setUp();
-			isDead = await dieAfter(sandbox, effects);
-			await runChecksFor(sandbox, 120);
-			const after = `dead after ${effects} effects`;
-			assert.deepEqual(
-				sandbox.posts.map(({ payload }) => payload.event),
-				events,
-				after,
-			);
-			const closed = Object.values(storedIn(sandbox).history).map(({ value }) => value.reason);
-			assert.deepEqual(closed, reason ? [reason] : [], after);
-			assert.equal(incidentIn(sandbox)?.state, reason ? undefined : 'notified', after);
-		}
-		assert.ok(effects > 8, `${effects} effects`);
-	});
+	test(
+		`wherever a process dies while trying to ${name}, later runs do it exactly once (I2)`,
+		slow,
+		async () => {
+			let effects = 0;
+			for (let isDead = true; isDead; effects++) {
+				const sandbox = await setUp();
+				isDead = await dieAfter(sandbox, effects);
+				await runChecksFor(sandbox, 120);
+				const after = `dead after ${effects} effects`;
+				assert.deepEqual(
+					sandbox.posts.map(({ payload }) => payload.event),
+					events,
+					after,
+				);
+				const closed = Object.values(storedIn(sandbox).history).map(({ value }) => value.reason);
+				assert.deepEqual(closed, reason ? [reason] : [], after);
+				assert.equal(incidentIn(sandbox)?.state, reason ? undefined : 'notified', after);
+			}
+			assert.ok(effects > 8, `${effects} effects`);
+		},
+	);
 }
 
 test('a cycle does not take the lock if another controller took its step during the observation', async () => {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Diagnostics } from '#cli/cli/diagnostics.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
@@ -39,13 +40,22 @@ test('if all other hosts are disabled, explain and status name the one that can 
 		const flags = { isUp: true, isEnabled: false, isForcedDown: false };
 		return { id: host, host, ...flags, disabledReason, updatedAt: null };
 	};
-	const value = [
+	const services = [
 		disabled('n2', 'ann: new disks'),
 		disabled('n3', 'Masakari detected host failed.'),
 	];
-	(sandbox.open().nova ?? assert.fail()).readServices = async () => ({ ok: true, value });
+	const diagnostics: Diagnostics = {
+		readServices: async () => ({ services, findings: [] }),
+		readCapacityReport: () => null,
+		readCapacity: async () => null,
+		readControllerChecks: async () => [],
+		findMissingEventsCheck: async () => [],
+		withoutStoppedControllers: async (world) => world,
+	};
+	const open = async () => ({ ...operatorOf(sandbox), diagnostics });
 	for (const argv of [['explain', 'n1'], ['status']]) {
-		const output = await runOperatorCommand(sandbox, ...argv);
+		const call = { argv, env: {}, signal: new AbortController().signal, log: () => {} };
+		const { text: output } = await dispatch(call, open, () => {});
 		assert.match(output, findingLinePattern('recovery-failed', 2, 'hostmonitor return n3'));
 	}
 });

@@ -21,6 +21,7 @@ import {
 	WriteError,
 } from '#core/base/errors.ts';
 import { exitCodeOf, parseOptions, readStdinJson } from '#core/process/run.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const options = { reason: { type: 'string' }, json: { type: 'boolean' } } as const;
 
@@ -93,18 +94,22 @@ const cases: readonly (readonly [what: string, exit: number, out: RegExp, error:
 	['check hangs', 3, /^.{1,79}\n.* \[check-failed\]\ntimed out after 1 s$/, /^$/],
 	['command error', 78, /^$/, /^x: \/x.yaml:1:1: first\n\/x.yaml:2:1: second$/],
 ];
-test('each kind of executable ends in time, with the exit code and output that its caller expects', async () => {
-	const runs = cases.map(async ([what, exit, out, error]) => {
-		const argv = ['--import', 'tsx', executable, ...what.split(' ')];
-		const result = await execa(process.execPath, argv, { reject: false });
-		assert.equal(result.exitCode, exit, `${what}: ${result.stderr}`);
-		assert.match(result.stdout, out, what);
-		assert.match(result.stderr, error, what);
-	});
-	await Promise.all(runs);
-});
+test(
+	'each kind of executable ends in time, with the exit code and output that its caller expects',
+	slow,
+	async () => {
+		const runs = cases.map(async ([what, exit, out, error]) => {
+			const argv = ['--import', 'tsx', executable, ...what.split(' ')];
+			const result = await execa(process.execPath, argv, { reject: false });
+			assert.equal(result.exitCode, exit, `${what}: ${result.stderr}`);
+			assert.match(result.stdout, out, what);
+			assert.match(result.stderr, error, what);
+		});
+		await Promise.all(runs);
+	},
+);
 
-test('a check writes its metrics to metrics_dir, and reports if it cannot', async (t) => {
+test('a check writes its metrics to metrics_dir, and reports if it cannot', slow, async (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'metrics-'));
 	t.after(() => rmSync(directory, { recursive: true }));
 	const HOSTMONITOR_CONFIG = join(directory, 'hostmonitor.yaml');

@@ -12,10 +12,11 @@ import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
 import { suites } from '#test/support/suites/table.ts';
 
-const files = ['handlers', 'checks', 'scripts', 'consul.d', 'test', '.github'].flatMap((folder) =>
-	readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
-		join(folder, file),
-	),
+const files = ['handlers', 'checks', 'scripts', 'consul.d', 'test', '.github', 'docs'].flatMap(
+	(folder) =>
+		readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
+			join(folder, file),
+		),
 );
 
 test('every path that a suite covers exists', () => {
@@ -88,7 +89,10 @@ test('CI runs the default suites, and one for each real component', () => {
 for (const [changed, selected] of [
 	[[], []],
 	[['docs/development/code.md'], ['unit']],
-	[['.github/workflows/test.yml'], ['unit', 'unit/workflow']],
+	[['.github/workflows/test.yml'], ['lint', 'unit']],
+	[['checks/lib/messages/hosts.ts'], ['unit', 'features', 'integration']],
+	[['checks/lib/links/tcp.ts'], ['unit', 'features', 'links', 'integration']],
+	[['scripts/dev/new.py'], ['lint', 'unit']],
 	[['package-lock.json'], Object.keys(suites)],
 ] as const) {
 	test(`a change of [${changed}] selects ${selected.length} suites`, () => {
@@ -96,23 +100,25 @@ for (const [changed, selected] of [
 	});
 }
 
-const [half, whole, spare] = [{ cores: 0.5 }, { cores: 1 }, { cores: 'spare' }] as const;
-const onHosts = { cores: 0.5, exclusive: 'hosts' } as const;
+const realTime = (cores: number) => ({ kind: 'real-time', cores }) as const;
+const [half, whole] = [realTime(0.5), realTime(1)];
+const computing = { kind: 'computing', cores: 1 } as const;
+const onHosts = { ...half, exclusive: 'hosts' } as const;
 
 for (const [what, suite, running, expected] of [
-	['that needs more than the machine has runs alone', { cores: 4 }, [], true],
-	['starts if its cores are free', half, [whole, half, spare], true],
+	['that needs more than the machine has runs alone', realTime(4), [], true],
+	['starts if its cores are free', half, [whole, half], true],
 	['waits if its cores are reserved', whole, [whole, half], false],
 	['waits for its exclusive resource', onHosts, [onHosts], false],
-	['that computes starts beside any clusters', spare, [whole, whole], true],
-	['that computes waits for another while a core is reserved', spare, [whole, spare], false],
-	['that computes takes a free core', spare, [spare], true],
+	['that computes waits for one that depends on timing', computing, [half], false],
+	['that depends on timing waits for one that computes', half, [computing], false],
+	['that computes takes a free core', computing, [computing], true],
 ] as const) {
 	test(`on two cores, a suite ${what}`, () => assert.equal(canStart(suite, running, 2), expected));
 }
 
 test('every suite runs once, and the cores are never overbooked', async () => {
-	const wanted = [{ cores: 1 }, { cores: 2 }, { cores: 1 }];
+	const wanted = [1, 2, 1].map(realTime);
 	const started: object[] = [];
 	let busy = 0;
 	const loads: number[] = [];

@@ -12,6 +12,7 @@ import {
 	type MasakariOptions,
 	startMasakariApi,
 } from '#test/support/stand-in/masakari/api.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const timeoutMs = 30_000;
 const generated_time = '2026-01-02T03:04:00Z';
@@ -133,7 +134,7 @@ test("the Date header is the clock's time plus the skew", async (t) => {
 	assert.equal((await send(`${api.url}/segments`)).headers.date, 'Fri, 02 Jan 2026 03:03:05 GMT');
 });
 
-test('release 22 delays a POST, and lists the move of each VM', async (t) => {
+test('release 22 delays a POST, and lists the move of each VM', slow, async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const api = await start(t, { release: 22, postDelayMs: 5000, vms: { n1: ['web', 'db'] } });
 	const posting = post(api, stoppedPayload);

@@ -14,6 +14,7 @@ import {
 	verbNames,
 	vocabulary,
 } from '#test/simulated/search/vocabulary.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const healthy: readonly HostTrait[] = ['powered', 'running'];
 const allHealthy = Object.fromEntries(hostsOf({ hosts: 9 }).map((host) => [host, healthy]));
@@ -50,24 +51,28 @@ test('each verb is played alone with fencing, and with the defaults if they allo
 	);
 });
 
-test('any two verbs that a healthy cloud allows have a story, in both orders and both clouds', async () => {
-	const probe: Probe = async () => [moment('a', 120), moment('end of (a)', 125)];
-	const played = new Set<string>();
-	for (const pair of allPairs()) {
-		for (const { setup, steps } of await storiesOf(pair, probe)) {
-			assert.ok(steps.every((step) => isPossibleIn(setup, step.do)));
-			played.add(`${setup.fencing} ${steps.map((step) => step.do)}`);
+test(
+	'any two verbs that a healthy cloud allows have a story, in both orders and both clouds',
+	slow,
+	async () => {
+		const probe: Probe = async () => [moment('a', 120), moment('end of (a)', 125)];
+		const played = new Set<string>();
+		for (const pair of allPairs()) {
+			for (const { setup, steps } of await storiesOf(pair, probe)) {
+				assert.ok(steps.every((step) => isPossibleIn(setup, step.do)));
+				played.add(`${setup.fencing} ${steps.map((step) => step.do)}`);
+			}
 		}
-	}
-	const verbs = verbNames.filter((verb) => healthy.includes(vocabulary[verb].needs ?? 'running'));
-	const wanted = verbs.flatMap((a) =>
-		verbs.flatMap((b) => [
-			`power-off ${a},${b}`,
-			...(vocabulary[a].requires || vocabulary[b].requires ? [] : [`none ${a},${b}`]),
-		]),
-	);
-	assert.deepEqual(played, new Set(wanted));
-});
+		const verbs = verbNames.filter((verb) => healthy.includes(vocabulary[verb].needs ?? 'running'));
+		const wanted = verbs.flatMap((a) =>
+			verbs.flatMap((b) => [
+				`power-off ${a},${b}`,
+				...(vocabulary[a].requires || vocabulary[b].requires ? [] : [`none ${a},${b}`]),
+			]),
+		);
+		assert.deepEqual(played, new Set(wanted));
+	},
+);
 
 test('a fault has a phase after each moment, and in the middle and at the end of each long wait', () => {
 	assert.deepEqual(

@@ -22,6 +22,7 @@ import {
 	withViews,
 	worldOf,
 } from '#test/support/memory/world.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const down = 'down/down/down';
 const [healthy, dead] = [healthyExcept({}), healthyExcept({ n1: down })];
@@ -150,17 +151,21 @@ test('a malformed ledger holds hosts on its own controller (I8)', () => {
 	assert.deepEqual(['outages/c1/', 'outages/c2/'].map(gatesWith), [['unreadable'], []]);
 });
 
-test('a ledger that is full still fits into KV, and holds a host whose date it cannot keep', () => {
-	const many = withSameHealth(hostNames(4000, 'w'.repeat(30)), down);
-	const first = plan(worldOf({ hosts: many }));
-	const stored = changedLedger(first.ledgerToStore, first.world);
-	assert.ok(JSON.stringify(stored).length < 512 * 1024);
-	// All others have their dates, so that no witness seems to fail with it.
-	const late = 'n'.repeat(200);
-	const hosts = withSameHealth([late, ...Object.keys(stored?.hosts ?? {})], down);
-	const full = plan(withLedgerOf(worldOf({ hosts, at: 600 }), first));
-	assert.deepEqual(closedGatesOf(full, late), ['together']);
-});
+test(
+	'a ledger that is full still fits into KV, and holds a host whose date it cannot keep',
+	slow,
+	() => {
+		const many = withSameHealth(hostNames(4000, 'w'.repeat(30)), down);
+		const first = plan(worldOf({ hosts: many }));
+		const stored = changedLedger(first.ledgerToStore, first.world);
+		assert.ok(JSON.stringify(stored).length < 512 * 1024);
+		// All others have their dates, so that no witness seems to fail with it.
+		const late = 'n'.repeat(200);
+		const hosts = withSameHealth([late, ...Object.keys(stored?.hosts ?? {})], down);
+		const full = plan(withLedgerOf(worldOf({ hosts, at: 600 }), first));
+		assert.deepEqual(closedGatesOf(full, late), ['together']);
+	},
+);
 
 test('a ledger is written only when it changes', () => {
 	const writes = [healthy, dead].map((spec) => {

@@ -1,0 +1,190 @@
+/** The suites that only compute: linters, unit tests, and simulations in virtual time. */
+
+import { checks, cli, core, nodeTest, support, tsx } from './commands.ts';
+import type { Row } from './suite.ts';
+
+/** Simulations take about half as long on the Node of our package as on Node 20. */
+const simulated = (command: string) => `sh test/support/setup/node 24 ${command}`;
+const search = simulated(`${tsx} test/simulated/search/run.ts`);
+
+const simulator = [
+	...core(
+		'decide/',
+		'act/',
+		'observe/',
+		'loops/',
+		'kv/',
+		'model/',
+		'codecs/',
+		'schema/kv/',
+		'settings/',
+		'io/fence/',
+	),
+	...cli('simulator/'),
+	...support('memory/', 'simulator/'),
+];
+/** A story also runs the checks and the operator's commands. */
+const stories = [
+	...simulator,
+	...checks('events/', 'fencing/', 'masakari/', 'report/'),
+	...cli('operate/'),
+];
+
+const unitsOnNode = (major: number): Row => ({
+	proves: `The unit tests pass on Node ${major}`,
+	tier: 'nightly',
+	setup: ['consul', 'build', ...(major === 24 ? (['node24'] as const) : [])],
+	command: `sh test/support/setup/node ${major} ${nodeTest('test/unit/all.ts')}`,
+	covers: [...core('io/', 'process/'), 'test/support/setup/node'],
+	cores: 1,
+});
+
+export const computingSuites: Readonly<Record<string, Row>> = {
+	lint: {
+		proves: 'Ansible, Python, shell scripts and the GitHub workflows pass their linters',
+		tier: 'ci',
+		setup: ['ansible', 'actionlint'],
+		command: nodeTest('test/lint/linters.test.ts'),
+		covers: ['scripts/ansible/', '.github/workflows/'],
+		cores: 2,
+	},
+	unit: {
+		proves: 'Each module by itself, the layers, and the data of earlier releases',
+		tier: 'default',
+		setup: ['consul', 'build'],
+		// The larger young heap is for the garbage of many cycles.
+		command: `${tsx} --max-semi-space-size=32 --test-reporter=spec test/unit/all.ts`,
+		// Unit tests read the guides, the playbook and the list of scripts, too.
+		covers: [''],
+		cores: 1,
+		shards: 2,
+	},
+	'scenarios/trace': {
+		proves: 'Each scenario recovers the expected hosts, exactly as the golden trace has recorded',
+		tier: 'ci',
+		setup: ['node24'],
+		command: simulated(nodeTest('test/simulated/scenarios/trace.test.ts')),
+		covers: [...simulator],
+		cores: 1,
+	},
+	features: {
+		proves:
+			'`rehearse`, lists of VMs, links, large outages and others work on whole simulated clouds',
+		tier: 'ci',
+		setup: ['node24', 'build'],
+		command: simulated(nodeTest('test/simulated/features/all.ts')),
+		covers: [...stories, 'checks/lib/', ...cli('rehearse/')],
+		cores: 1,
+	},
+	'search/kept': {
+		proves: 'Each story that the search has found is harmless now, or an open fault',
+		tier: 'ci',
+		setup: ['node24'],
+		command: `${search} --kept`,
+		covers: [...stories],
+		cores: 2,
+	},
+	'search/singles': {
+		proves: 'No single fault does any harm, and no pair of a fixed sample does serious harm',
+		tier: 'ci',
+		setup: ['node24'],
+		command: `${search} --singles --sample 40`,
+		covers: [...stories],
+		cores: 2,
+	},
+	model: {
+		proves: 'The invariants hold in 100 random schedules of faults, or 300 in CI',
+		tier: 'ci',
+		setup: ['node24'],
+		// A second process would take longer to warm up than to run its share.
+		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
+		commandInCi: `SCHEDULES=300 WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
+		covers: [...simulator],
+		cores: 1,
+	},
+	'guests/simulated': {
+		proves: 'The stories of the real guests have the same outcome on the simulator',
+		tier: 'ci',
+		setup: [],
+		command: `LAB=simulated ${nodeTest('test/system/guests/all.ts')}`,
+		covers: [...stories],
+		cores: 1,
+	},
+	'unit/alerts': {
+		proves: 'promtool accepts the alert rules and the dashboard, and the alerts fire',
+		tier: 'ci',
+		setup: ['prometheus'],
+		command: `PATH=$PATH:$PWD/.cache/prometheus/usr/bin ${nodeTest('test/unit/checks/messages/monitoring.test.ts')}`,
+		covers: [...checks('report/metrics/'), 'consul.d/monitoring/'],
+		cores: 1,
+	},
+	scenarios: {
+		proves: 'Each scenario, run once, recovers exactly the expected hosts',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: `RUNS=\${RUNS:-1} ${simulated(`${tsx} test/simulated/scenarios/run.ts`)}`,
+		covers: [...simulator],
+		cores: 1,
+	},
+	mutations: {
+		proves: 'A test fails for each safety rule that is broken on purpose: a fifth of them in CI',
+		tier: 'ci',
+		setup: ['node24'],
+		command: simulated(`${tsx} test/mutations/run.ts`),
+		commandInCi: simulated(`${tsx} test/mutations/run.ts --sample`),
+		covers: [...core('decide/', 'act/', 'kv/')],
+		cores: 2,
+	},
+	'search/mutants': {
+		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
+		tier: 'ci',
+		setup: ['node24'],
+		command: simulated(nodeTest('test/simulated/search/mutants.test.ts')),
+		covers: [...simulator, 'test/mutations/'],
+		cores: 1,
+	},
+	search: {
+		proves: 'Random stories of a fixed seed harm nobody: 1,000, or 100 in CI',
+		tier: 'ci',
+		setup: ['node24'],
+		command: `${search} --seed \${SEED:-1} --stories \${STORIES:-1000}`,
+		commandInCi: `${search} --seed 1 --stories 100`,
+		covers: [...stories],
+		cores: 2,
+	},
+	'search/pairs': {
+		proves: 'No pair of faults does serious harm, or causes a false statement about VMs',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: `${search} --pairs`,
+		covers: [...stories],
+		cores: 2,
+	},
+	'search/variants': {
+		proves: 'The kept stories do no serious harm with other seeds, or with their steps moved',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: `${search} --variants`,
+		covers: [...stories],
+		cores: 2,
+	},
+	'scenarios/long': {
+		proves: 'The scenarios pass with 20 seeds each',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: simulated(`${tsx} test/simulated/scenarios/run.ts`),
+		covers: [...simulator],
+		cores: 1,
+	},
+	'model/long': {
+		proves: 'The invariants hold in 20,000 schedules',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: `SCHEDULES=\${SCHEDULES:-20000} ${simulated(`${tsx} --test --test-reporter=spec test/simulated/model/model.test.ts`)}`,
+		covers: [...simulator],
+		cores: 2,
+	},
+	'unit/node-20': unitsOnNode(20),
+	'unit/node-22': unitsOnNode(22),
+	'unit/node-24': unitsOnNode(24),
+};

@@ -1,0 +1,432 @@
+/** The suites on real programs, which depend on timing. */
+
+import { olderReleases, previousRelease } from '#test/system/releases/upgrade-sources.ts';
+import { below, checks, cli, core, nodeTest, support, tsx } from './commands.ts';
+import type { Row } from './suite.ts';
+
+const inNamespaces = (command: string) => `sh test/support/bin/partition ${command}`;
+const onOpenStack = (file: string) =>
+	`sh test/support/bin/openstack ${nodeTest(`test/system/openstack/${file}`)}`;
+const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
+
+const allConsulTests = nodeTest('test/system/consul/*.test.ts test/integration/all.ts', 2);
+
+const clusters = support('clusters/', 'consul/');
+const namespaces = ['test/system/partition/', 'test/support/bin/partition'];
+const installation = ['scripts/lib/install/', 'consul.d/'];
+const storedForms = core('codecs/', 'schema/kv/', 'kv/', 'model/', 'settings/');
+const hosts = [
+	...installation,
+	...below('scripts/', 'package/', 'dev/package.ts', 'dev/build'),
+	...support('bin/hosts', 'package.ts'),
+	'test/system/hosts/hosts.ts',
+];
+const openstack = [
+	...core('io/openstack/', 'schema/answers/'),
+	...support('openstack/', 'bin/openstack', 'setup/openstack', 'setup/masakari'),
+];
+
+const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Row => {
+	const command = onOpenStack('dead-host.ts');
+	return {
+		proves: `A host is recovered by Masakari ${masakari}, on ${consul === 'new' ? 'Consul 1.14' : 'the default Consul'}`,
+		tier: 'nightly',
+		setup: [
+			'consul',
+			'build',
+			masakari === 22 ? 'masakari22' : 'openstack',
+			...(consul === 'new' ? (['newConsul'] as const) : []),
+		],
+		command: `MASAKARI=${masakari} ${consul === 'new' ? onNewConsul(command) : command}`,
+		covers: openstack,
+		cores: 0.75,
+		exclusive: 'openstack',
+	};
+};
+
+const pausedUpgradeFrom = (version: string): Row => ({
+	proves: `A cloud is upgraded from ${version} under a pause, while hosts fail`,
+	tier: 'nightly',
+	setup: ['consul', 'build'],
+	command: `UPGRADE_FROM=${version} ${nodeTest('test/system/releases/paused-upgrade.test.ts')}`,
+	covers: storedForms,
+	cores: 0.5,
+});
+
+export const realTimeSuites: Readonly<Record<string, Row>> = {
+	hosts: {
+		proves: 'The package and the Ansible play work on Debian hosts with systemd',
+		tier: 'ci',
+		setup: ['consul', 'build', 'ansible', 'ansibleRange', 'openstack', 'fencing'],
+		command: nodeTest('test/system/hosts/*.test.ts'),
+		covers: [
+			...hosts,
+			'scripts/ansible/',
+			...core('process/', 'io/journal.ts'),
+			...cli('configure/'),
+			...support('setup/ansible', 'stand-in/'),
+		],
+		cores: 1,
+		exclusive: 'hosts',
+	},
+	partition: {
+		proves: 'Switches, links and controllers fail in network namespaces',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/system/partition/*.test.ts', 2)),
+		covers: [
+			...clusters,
+			...core(
+				'observe/',
+				'io/consul/',
+				'io/http/',
+				'decide/network/',
+				'decide/host/',
+				'decide/gates/',
+			),
+			...support('bin/partition'),
+		],
+		cores: 1,
+	},
+	links: {
+		proves: 'Links that lose packets or large frames are named, and those with a quirk are not',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fping'],
+		command: inNamespaces(nodeTest('test/system/links/*.test.ts')),
+		// The cloud with real agents waits for minutes, so it is left to the nightly tier.
+		commandInCi: inNamespaces(
+			nodeTest('test/system/links/check.test.ts test/system/links/measurement.test.ts'),
+		),
+		covers: [
+			...namespaces,
+			'checks/links.ts',
+			...checks('links/', 'report/links/'),
+			...support('setup/fping'),
+		],
+		cores: 0.5,
+	},
+	openstack: {
+		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
+		tier: 'ci',
+		setup: ['consul', 'build', 'openstack'],
+		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
+		covers: [
+			...openstack,
+			...core('decide/vms/', 'act/'),
+			...checks('capacity/', 'masakari/'),
+			...cli('operate/vms/', 'operate/restart-vms/'),
+			...support('contract/'),
+		],
+		cores: 1,
+		exclusive: 'openstack',
+	},
+	'openstack/early-return': {
+		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'openstack'],
+		command: onOpenStack('early-return.test.ts'),
+		covers: [
+			...openstack,
+			...core('act/refence.ts', 'decide/refence.ts', 'decide/recovery/early-return.ts'),
+		],
+		cores: 1,
+		exclusive: 'openstack',
+	},
+	guests: {
+		proves:
+			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces', 'guests'],
+		// Each story has a timeout of its own, since together they take longer than a file may.
+		command: inNamespaces(
+			`${tsx} --test --test-reporter=spec test/system/guests/\${GUEST_TESTS:-all.ts}`,
+		),
+		covers: [
+			...namespaces,
+			...core('act/', 'decide/recovery/', 'decide/vms/'),
+			...cli('operate/restart-vms/'),
+			...support('guests/', 'setup/guests'),
+		],
+		cores: 2,
+	},
+	nemesis: {
+		proves: 'Random faults of controllers and Masakari lose or repeat no notification',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: `${tsx} test/system/nemesis/run.ts \${SEED:+--seed $SEED}`,
+		commandInCi: `${tsx} test/system/nemesis/run.ts \${SEED:+--seed $SEED} --rounds 4`,
+		covers: [...clusters, ...core('act/', 'kv/', 'loops/', 'process/')],
+		cores: 0.5,
+	},
+	cloud: {
+		proves: 'The runbook repairs five incidents while Prometheus watches, and watches back off',
+		tier: 'ci',
+		setup: ['consul', 'build', 'prometheus'],
+		command: nodeTest('test/system/cloud/*.test.ts', 2),
+		covers: [
+			...clusters,
+			...checks('report/metrics/', 'pipeline/'),
+			...core('decide/watches.ts'),
+			...cli('operate/'),
+			'consul.d/monitoring/',
+			'scripts/dev/exercise',
+			...support('setup/prometheus'),
+		],
+		cores: 0.5,
+	},
+	fencing: {
+		proves:
+			'Real fence agents match our table and power hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
+		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
+		covers: [
+			...namespaces,
+			'handlers/fence-host.ts',
+			'handlers/listen-kdump.ts',
+			'checks/fencing.ts',
+			...core('io/fence/', 'io/kdump.ts', 'act/fenc', 'act/refence.ts', 'schema/files/'),
+			...checks('fencing/'),
+			...support('fence/', 'setup/fencing'),
+		],
+		cores: 1,
+	},
+	redfish: {
+		proves: "A host's identity selects and verifies its system in OpenStack's Redfish emulator",
+		tier: 'nightly',
+		setup: ['fencing', 'receivers', 'sushy'],
+		command: nodeTest('test/system/redfish/*.test.ts'),
+		covers: [
+			...core('io/fence/', 'model/identity.ts'),
+			...checks('fencing/'),
+			...support('setup/sushy'),
+		],
+		cores: 0.5,
+	},
+	ceph: {
+		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
+		command: inNamespaces(nodeTest('test/system/ceph/*.test.ts')),
+		covers: [
+			...namespaces,
+			'handlers/fence-ceph.ts',
+			...core('io/ceph/', 'schema/ceph.ts', 'act/block.ts', 'decide/recovery/block'),
+			...checks('fencing/check-ceph.ts'),
+			...support('ceph/', 'setup/ceph'),
+		],
+		// Each call of `ceph` starts Python, and runs into its timeout beside other clusters.
+		cores: 2,
+	},
+	'manual-install': {
+		proves: 'The guide for a manual installation works on Debian hosts, key rotation included',
+		tier: 'nightly',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/manual-install/*.test.ts'),
+		covers: [...hosts, 'docs/install-manual.md'],
+		cores: 0.75,
+		exclusive: 'hosts',
+	},
+	machine: {
+		proves: 'A host with its own kernel is installed, reboots, is shut down, panics and hangs',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'ansible', 'fencing', 'machine'],
+		command: `${tsx} test/system/machine/run.ts test/system/machine/machine.test.ts`,
+		covers: [
+			...hosts,
+			'scripts/ansible/',
+			...cli('operate/shutting-down.ts'),
+			...support('setup/machine'),
+		],
+		cores: 2,
+		exclusive: 'hosts',
+	},
+	rehearse: {
+		proves: 'Real clusters behave as `rehearse` predicts',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/system/rehearse/real-clusters.test.ts')),
+		covers: [...namespaces, ...cli('rehearse/', 'simulator/')],
+		cores: 0.5,
+	},
+	'openstack/masakari-22': recoveryOn(22, 'old'),
+	'openstack/consul-1.14': recoveryOn(14, 'new'),
+	'openstack/masakari-22-consul-1.14': recoveryOn(22, 'new'),
+	'events/on-hosts': {
+		proves: "Each event program works from within the agent's systemd unit",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'ansible', 'receivers'],
+		command: nodeTest('test/system/events/on-hosts.ts'),
+		covers: [...hosts, ...checks('events/event-program.ts'), ...cli('receivers/')],
+		cores: 0.75,
+		exclusive: 'hosts',
+	},
+	[`releases/${previousRelease.version}`]: {
+		proves: `A cloud is upgraded from ${previousRelease.version} and rolled back while hosts fail`,
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
+		covers: [...storedForms, ...installation],
+		cores: 0.5,
+	},
+	...Object.fromEntries(
+		olderReleases.map(({ version }) => [`releases/${version}`, pausedUpgradeFrom(version)]),
+	),
+	attacks: {
+		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/system/attacks/attacks.test.ts')),
+		covers: [...installation, ...namespaces, ...core('io/consul/', 'decide/network/')],
+		cores: 0.5,
+	},
+	'attacks/consul-1.14': {
+		proves: 'The same holds on Consul 1.14',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces', 'newConsul'],
+		command: onNewConsul(inNamespaces(nodeTest('test/system/attacks/attacks.test.ts'))),
+		covers: [...installation, 'scripts/setup-consul'],
+		cores: 0.5,
+	},
+	'attacks/defenceless': {
+		proves: 'The same attacks succeed once the defences are removed',
+		tier: 'nightly',
+		setup: ['consul', 'namespaces'],
+		command: inNamespaces(`${tsx} test/system/attacks/defenceless.ts`),
+		covers: [...installation, 'test/mutations/'],
+		cores: 0.5,
+	},
+	'releases/consul-upgrade': {
+		proves: 'Consul is upgraded to 1.14 while a host fails',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'newConsul'],
+		command: nodeTest('test/system/releases/consul-upgrade.test.ts'),
+		covers: [...installation, ...core('io/consul/'), 'scripts/setup-consul'],
+		cores: 0.5,
+	},
+	consul: {
+		proves:
+			'The Consul of `CONSUL_BIN` does all that hostmonitor assumes, with the files of `render`',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: allConsulTests,
+		// CI runs the suite `integration` anyway.
+		commandInCi: nodeTest('test/system/consul/*.test.ts'),
+		covers: [...clusters, ...installation, ...core('io/consul/')],
+		cores: 0.5,
+	},
+	'consul/1.14': {
+		proves: 'The same holds for Consul 1.14',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'newConsul'],
+		command: onNewConsul(allConsulTests),
+		covers: [...installation, ...core('io/consul/'), 'scripts/setup-consul'],
+		cores: 1,
+	},
+	'existing-consul': {
+		proves: "The manual's commands add hostmonitor to agents that already run, and its checks pass",
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/existing-consul/*.test.ts'),
+		covers: [...hosts, 'docs/existing-consul.md'],
+		cores: 0.5,
+		exclusive: 'hosts',
+	},
+	events: {
+		proves: 'After `npm install`, a failed host raises alarms by webhook',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/events/*.test.ts'),
+		covers: ['checks/events.ts', ...checks('events/'), 'scripts/prepare'],
+		cores: 0.5,
+	},
+	'events/receivers': {
+		proves:
+			'An alarm with 300 VMs reaches real ntfy through Apprise, Alertmanager and an SMTP server',
+		tier: 'ci',
+		setup: ['build', 'receivers'],
+		command: nodeTest('test/system/events/receivers/*.test.ts'),
+		covers: [
+			...checks('events/event-program.ts', 'messages/events.ts'),
+			...cli('receivers/'),
+			'consul.d/events/',
+			'scripts/send-event.ts',
+			...support('setup/receivers'),
+		],
+		// An event program has 20 s, in which a test event starts Python twice.
+		cores: 2,
+	},
+	'end-to-end/demo': {
+		proves: '`npm run demo` runs to its end',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: `${tsx} scripts/dev/demo.ts`,
+		covers: [...clusters, 'scripts/dev/demo', 'scripts/dev/exercise', ...support('stand-in/')],
+		cores: 0.5,
+	},
+	'end-to-end': {
+		proves: 'With three controllers a host crashes, is recovered, and comes back',
+		tier: 'default',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/system/end-to-end/recovery.test.ts'),
+		covers: [
+			...clusters,
+			...installation,
+			'handlers/',
+			'checks/pipeline.ts',
+			...checks('pipeline/', 'run-check.ts'),
+		],
+		cores: 0.5,
+	},
+	integration: {
+		proves: "The executables, the agents' files and the command work on real Consul",
+		tier: 'default',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/integration/all.ts'),
+		covers: [
+			'handlers/',
+			'checks/',
+			'scripts/lib/',
+			'scripts/hostmonitor.ts',
+			'scripts/dev/build',
+			'consul.d/',
+			'test/support/',
+		],
+		cores: 0.5,
+		shards: 2,
+	},
+	'rehearse/page': {
+		proves: 'The page of `rehearse` works in Chromium, by mouse and keyboard',
+		tier: 'ci',
+		setup: ['build', 'chromium'],
+		command: nodeTest('test/system/rehearse/page.test.ts'),
+		covers: [...cli('rehearse/', 'page/'), ...support('page/')],
+		cores: 0.5,
+	},
+	'status/page': {
+		proves:
+			'The page of `status` shows simulated clouds in Chromium, follows its file, and goes stale',
+		tier: 'ci',
+		setup: ['chromium'],
+		command: nodeTest('test/system/status/page.test.ts'),
+		covers: [...cli('operate/status', 'page/'), ...checks('report/status/'), ...support('page/')],
+		cores: 0.5,
+	},
+	scale: {
+		proves:
+			'A large cloud in a large outage is counted rightly, recovers a crash, and costs no more than its size',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/system/scale/*.test.ts')),
+		covers: [
+			...core(
+				'base/limits.ts',
+				'observe/',
+				'loops/',
+				'io/local-files.ts',
+				'decide/shared-facts.ts',
+			),
+		],
+		cores: 0.5,
+	},
+};
