@@ -72,28 +72,38 @@ async function readRequest(argv: readonly string[]) {
 	return { ...values, chosen, args };
 }
 
+const finishedSetups = new Set<string>();
+
 /** Installs what the suites need, and returns whether that worked. */
 async function setUp(chosen: readonly ChosenSuite[]): Promise<boolean> {
 	const needed = new Set<string>(chosen.flatMap(({ setup }) => setup));
 	for (const [name, command] of Object.entries(setups)) {
-		if (!needed.has(name) || (await runVisibly(command)) === 0) continue;
-		console.error(`The set-up "${name}" failed: ${command}`);
-		return false;
+		if (!needed.has(name) || finishedSetups.has(name)) continue;
+		if ((await runVisibly(command)) !== 0) {
+			console.error(`The set-up "${name}" failed: ${command}`);
+			return false;
+		}
+		finishedSetups.add(name);
 	}
 	return true;
 }
 
-/** The linters run before anything else is installed, and their failure ends the run. */
+/**
+ * The linters run first, and their failure ends the run. The suites that compute follow, while the real
+ * programs are installed. Those that depend on timing come last, and have the machine to themselves.
+ */
 async function runAll(chosen: readonly ChosenSuite[]): Promise<number> {
-	const linters = chosen.filter(({ name }) => name === 'lint');
-	const others = chosen.filter((suite) => !linters.includes(suite));
-	if (!(await setUp(linters)) || (await runSuites(linters)).length > 0) return 1;
 	const startMs = performance.now();
-	console.log(`Setting up: ${others.map(({ name }) => name).join(', ') || 'no suite'}`);
-	if (!(await setUp(others))) return 1;
-	const setUpTime = secondsSince(startMs);
-	const failed = await runSuites(others);
-	console.log(`That took ${secondsSince(startMs)}, of which ${setUpTime} for the set-up.`);
+	const linters = chosen.filter(({ name }) => name === 'lint');
+	const computing = chosen.filter(({ kind, name }) => kind === 'computing' && name !== 'lint');
+	const realTime = chosen.filter(({ kind }) => kind === 'real-time');
+	console.log(`Suites: ${chosen.map(({ name }) => name).join(', ') || 'none'}`);
+	if (!(await setUp(linters)) || (await runSuites(linters, startMs)).length > 0) return 1;
+	if (!(await setUp(computing))) return 1;
+	const [failed, isSetUp] = await Promise.all([runSuites(computing, startMs), setUp(realTime)]);
+	if (!isSetUp) return 1;
+	failed.push(...(await runSuites(realTime, startMs)));
+	console.log(`The suites and their set-up took ${secondsSince(startMs)}.`);
 	if (failed.length > 0) console.log(`Failed: ${failed.map(({ name }) => name).join(', ')}`);
 	console.log(`suites: ${chosen.length - failed.length} passed, ${failed.length} failed`);
 	return failed.length > 0 ? 1 : 0;

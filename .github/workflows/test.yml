@@ -1,4 +1,4 @@
-# Runs .ci/run on each push and pull request, and every suite each night, one job for each.
+# Runs the suites of .ci/run on each push and pull request, and every suite each night, one job for each.
 name: test
 
 on:
@@ -34,7 +34,7 @@ jobs:
         env:
           ALL_SUITES: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
         run: |
-          commands='[".ci/run"]'
+          commands=$(npm test -s -- --ci --list --json | jq -c 'map(".ci/run " + .)')
           if [ "$ALL_SUITES" = true ]; then
             commands=$(npm test -s -- --list --json | jq -c 'map("npm test -- " + .)')
           fi

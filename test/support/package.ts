@@ -18,16 +18,20 @@ async function hashTree(): Promise<string> {
 	return hash.digest('hex').slice(0, 12);
 }
 
-/** Puts the .deb, the .rpm and the collection of this version into `outDir`. */
-export async function providePackages(outDir: string, version = '1.0.0'): Promise<void> {
+/** Returns the folder with the .deb, the .rpm and the collection of this version. */
+export async function buildPackages(version = '1.0.0'): Promise<string> {
 	const prefix = `test-packages-${await hashTree()}`;
 	const folder = await ensureCachedFolder(`${prefix}-${version}`, async (out) => {
 		const args = ['scripts/dev/package.ts', '--fast', '--out', out, '--version', version];
 		await execa(process.execPath, ['--import', 'tsx', ...args], { cwd: root });
 	});
-	cpSync(folder, outDir, { recursive: true });
 	for (const name of readdirSync(cacheDirectory)) {
 		if (name.startsWith('test-packages-') && !name.startsWith(prefix))
 			rmSync(join(cacheDirectory, name), { recursive: true });
 	}
+	return folder;
+}
+
+export async function providePackages(outDir: string, version?: string): Promise<void> {
+	cpSync(await buildPackages(version), outDir, { recursive: true });
 }

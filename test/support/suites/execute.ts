@@ -80,11 +80,14 @@ function shardsOf(suite: ChosenSuite): ChosenSuite[] {
 }
 
 /** Runs the suites side by side, and returns those that failed. */
-export async function runSuites(chosen: readonly ChosenSuite[]): Promise<ChosenSuite[]> {
+export async function runSuites(
+	chosen: readonly ChosenSuite[],
+	startMs: number,
+): Promise<ChosenSuite[]> {
 	const [running, failed] = [new Set<string>(), new Set<ChosenSuite>()];
 	const jobs = chosen.flatMap((suite) => shardsOf(suite).map((shard) => ({ ...shard, suite })));
 	mkdirSync(logs, { recursive: true });
-	const timer = setInterval(printProgress, progressMs, running, performance.now());
+	const timer = setInterval(printProgress, progressMs, running, startMs);
 	await runSideBySide(jobs, availableParallelism(), async (job) => {
 		running.add(job.name);
 		if (!(await runLogged(job))) failed.add(job.suite);

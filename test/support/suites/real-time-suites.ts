@@ -4,6 +4,8 @@ import { olderReleases, previousRelease } from '#test/system/releases/upgrade-so
 import { below, checks, cli, core, nodeTest, support, tsx } from './commands.ts';
 import type { Row } from './suite.ts';
 
+const filesOf = (folder: string, ...names: string[]) =>
+	names.map((name) => `test/system/${folder}/${name}.test.ts`).join(' ');
 const inNamespaces = (command: string) => `sh test/support/bin/partition ${command}`;
 const onOpenStack = (file: string) =>
 	`sh test/support/bin/openstack ${nodeTest(`test/system/openstack/${file}`)}`;
@@ -57,8 +59,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	hosts: {
 		proves: 'The package and the Ansible play work on Debian hosts with systemd',
 		tier: 'ci',
-		setup: ['consul', 'build', 'ansible', 'ansibleRange', 'openstack', 'fencing'],
+		setup: ['consul', 'build', 'ansible', 'openstack', 'fencing', 'hosts'],
 		command: nodeTest('test/system/hosts/*.test.ts'),
+		commandInCi: nodeTest(filesOf('hosts', 'ansible')),
 		covers: [
 			...hosts,
 			'scripts/ansible/',
@@ -69,11 +72,20 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 1,
 		exclusive: 'hosts',
 	},
+	[`releases/${previousRelease.version}`]: {
+		proves: `A cloud is upgraded from ${previousRelease.version} and rolled back while hosts fail`,
+		tier: 'ci',
+		setup: ['consul', 'build', 'previousRelease'],
+		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
+		covers: [...storedForms, ...installation],
+		cores: 0.5,
+	},
 	partition: {
 		proves: 'Switches, links and controllers fail in network namespaces',
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/partition/*.test.ts', 2)),
+		commandInCi: inNamespaces(nodeTest(filesOf('partition', 'hosts', 'reset'))),
 		covers: [
 			...clusters,
 			...core(
@@ -93,10 +105,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fping'],
 		command: inNamespaces(nodeTest('test/system/links/*.test.ts')),
-		// The cloud with real agents waits for minutes, so it is left to the nightly tier.
-		commandInCi: inNamespaces(
-			nodeTest('test/system/links/check.test.ts test/system/links/measurement.test.ts'),
-		),
+		commandInCi: inNamespaces(nodeTest(filesOf('links', 'measurement'))),
 		covers: [
 			...namespaces,
 			'checks/links.ts',
@@ -110,6 +119,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'openstack'],
 		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
+		commandInCi: onOpenStack('dead-host.ts'),
 		covers: [
 			...openstack,
 			...core('decide/vms/', 'act/'),
@@ -151,10 +161,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	nemesis: {
 		proves: 'Random faults of controllers and Masakari lose or repeat no notification',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build'],
 		command: `${tsx} test/system/nemesis/run.ts \${SEED:+--seed $SEED}`,
-		commandInCi: `${tsx} test/system/nemesis/run.ts \${SEED:+--seed $SEED} --rounds 4`,
 		covers: [...clusters, ...core('act/', 'kv/', 'loops/', 'process/')],
 		cores: 0.5,
 	},
@@ -163,6 +172,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'prometheus'],
 		command: nodeTest('test/system/cloud/*.test.ts', 2),
+		commandInCi: nodeTest(filesOf('cloud', 'nights')),
 		covers: [
 			...clusters,
 			...checks('report/metrics/', 'pipeline/'),
@@ -180,6 +190,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
 		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
+		commandInCi: inNamespaces(nodeTest(filesOf('fencing', 'cloud', 'agent', 'redfish'), 2)),
 		covers: [
 			...namespaces,
 			'handlers/fence-host.ts',
@@ -261,20 +272,12 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 0.75,
 		exclusive: 'hosts',
 	},
-	[`releases/${previousRelease.version}`]: {
-		proves: `A cloud is upgraded from ${previousRelease.version} and rolled back while hosts fail`,
-		tier: 'ci',
-		setup: ['consul', 'build'],
-		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
-		covers: [...storedForms, ...installation],
-		cores: 0.5,
-	},
 	...Object.fromEntries(
 		olderReleases.map(({ version }) => [`releases/${version}`, pausedUpgradeFrom(version)]),
 	),
 	attacks: {
 		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/attacks/attacks.test.ts')),
 		covers: [...installation, ...namespaces, ...core('io/consul/', 'decide/network/')],
@@ -325,7 +328,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'existing-consul': {
 		proves: "The manual's commands add hostmonitor to agents that already run, and its checks pass",
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/existing-consul/*.test.ts'),
 		covers: [...hosts, 'docs/existing-consul.md'],
@@ -334,7 +337,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	events: {
 		proves: 'After `npm install`, a failed host raises alarms by webhook',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/events/*.test.ts'),
 		covers: ['checks/events.ts', ...checks('events/'), 'scripts/prepare'],
@@ -362,7 +365,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		setup: ['consul', 'build'],
 		command: `${tsx} scripts/dev/demo.ts`,
 		covers: [...clusters, 'scripts/dev/demo', 'scripts/dev/exercise', ...support('stand-in/')],
-		cores: 0.5,
+		cores: 1,
 	},
 	'end-to-end': {
 		proves: 'With three controllers a host crashes, is recovered, and comes back',
@@ -397,7 +400,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'rehearse/page': {
 		proves: 'The page of `rehearse` works in Chromium, by mouse and keyboard',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['build', 'chromium'],
 		command: nodeTest('test/system/rehearse/page.test.ts'),
 		covers: [...cli('rehearse/', 'page/'), ...support('page/')],
@@ -415,7 +418,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	scale: {
 		proves:
 			'A large cloud in a large outage is counted rightly, recovers a crash, and costs no more than its size',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/scale/*.test.ts')),
 		covers: [

@@ -2,15 +2,13 @@
 
 import type { Suite } from './suite.ts';
 
-type Demand = Pick<Suite, 'kind' | 'cores' | 'exclusive'>;
+type Demand = Pick<Suite, 'cores' | 'exclusive'>;
 
 /** Whether a suite may start beside those that are running. Any suite may run alone. */
 export function canStart(suite: Demand, running: readonly Demand[], cores: number): boolean {
 	if (running.length === 0) return true;
 	if (suite.exclusive && running.some(({ exclusive }) => exclusive === suite.exclusive))
 		return false;
-	// Even at a low priority, a suite that computes delays gossip and timeouts enough to fail tests.
-	if (running.some(({ kind }) => kind !== suite.kind)) return false;
 	return running.reduce((sum, one) => sum + one.cores, suite.cores) <= cores;
 }
 

@@ -20,7 +20,9 @@ export const setups = {
 	sushy: 'sh test/support/setup/sushy',
 	ceph: 'sh test/support/setup/ceph',
 	ansible: 'sh test/support/setup/ansible',
-	ansibleRange: 'sh test/support/setup/ansible-range',
+	hosts:
+		'test/support/bin/hosts prepare && node --import tsx test/support/setup/builds.ts packages',
+	previousRelease: 'node --import tsx test/support/setup/builds.ts previous-release',
 	machine: 'sh test/support/setup/machine',
 	namespaces: 'sh test/support/bin/partition true',
 	openstack: 'sh test/support/bin/openstack true',
@@ -53,5 +55,6 @@ export interface Row {
 }
 
 export interface Suite extends Row {
+	/** The two never share the machine: even at a low priority, computing delays gossip enough to fail tests. */
 	readonly kind: 'computing' | 'real-time';
 }

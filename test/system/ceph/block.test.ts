@@ -21,6 +21,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
 import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { makeNets } from '../partition/nets.ts';
 
 const computes = ['compute-1', 'compute-2', 'compute-3'] as const;
@@ -169,26 +170,30 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 	assert.equal(stoppedPostTimes(openstack.masakari, silentHost).length, 1);
 });
 
-test('behind NAT nothing is blocked or reported, and the check says so beforehand', async () => {
-	const { ceph, nets, openstack, startVm } = testbed;
-	const [enter, natAddress] = [nets.enter(testbed.numberOf(hostBehindNat)), nets.address(2, 200)];
-	const onHost = (...argv: string[]) => execa(enter[0] ?? '', [...enter.slice(1), ...argv]);
-	await onHost('ip', 'address', 'add', `${natAddress}/24`, 'dev', 'net2');
-	await onHost(
-		'nft',
-		`add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; };
+test(
+	'behind NAT nothing is blocked or reported, and the check says so beforehand',
+	slow,
+	async () => {
+		const { ceph, nets, openstack, startVm } = testbed;
+		const [enter, natAddress] = [nets.enter(testbed.numberOf(hostBehindNat)), nets.address(2, 200)];
+		const onHost = (...argv: string[]) => execa(enter[0] ?? '', [...enter.slice(1), ...argv]);
+		await onHost('ip', 'address', 'add', `${natAddress}/24`, 'dev', 'net2');
+		await onHost(
+			'nft',
+			`add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; };
 		add rule ip nat out ip daddr ${nets.address(2, 254)} snat to ${natAddress}`,
-	);
-	await ceph.createDisk('second');
-	assert.equal((await startVm(hostBehindNat, 'second').writeAfter()).errno, 0);
-	await untilFencingCheckMatches(findingLinePattern('block-unsafe', 2));
+		);
+		await ceph.createDisk('second');
+		assert.equal((await startVm(hostBehindNat, 'second').writeAfter()).errno, 0);
+		await untilFencingCheckMatches(findingLinePattern('block-unsafe', 2));
 
-	await testbed.isolate(hostBehindNat);
-	await testbed.until(
-		'the block is refused',
-		({ incidents }) =>
-			incidents[hostBehindNat]?.value.fencing?.error === reasons.unknownCephClient(natAddress),
-	);
-	assert.deepEqual(await ceph.blocked(), []);
-	assert.deepEqual(stoppedPostTimes(openstack.masakari, hostBehindNat), []);
-});
+		await testbed.isolate(hostBehindNat);
+		await testbed.until(
+			'the block is refused',
+			({ incidents }) =>
+				incidents[hostBehindNat]?.value.fencing?.error === reasons.unknownCephClient(natAddress),
+		);
+		assert.deepEqual(await ceph.blocked(), []);
+		assert.deepEqual(stoppedPostTimes(openstack.masakari, hostBehindNat), []);
+	},
+);

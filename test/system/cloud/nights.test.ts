@@ -29,6 +29,7 @@ import {
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern, healthyPipelineText } from '#test/support/findings.ts';
 import { escapeRegExp } from '#test/support/regexp.ts';
+import { slowIf } from '#test/support/suites/slow.ts';
 
 const runbook = readFileSync(join(root, 'docs/runbook.md'), 'utf8').replaceAll(/\n */g, ' ');
 const waitOptions = { timeoutMs: 120_000, everyMs: 500 };
@@ -256,28 +257,32 @@ async function resetCloud(): Promise<void> {
 }
 
 for (const [name, night] of Object.entries(nights)) {
-	test(`${name}: one alert fires, and ends once the suggested commands have been run`, async () => {
-		const expectedAlert = `Hostmonitor${night.alert}`;
-		await resetCloud();
-		await eventually(async () => (await firingAlertNames()).length === 0, {
-			...waitOptions,
-			what: 'no alert',
-		});
-		await night.breakCloud(testbed);
-		// Runs the checks now, as each agent would within a minute.
-		await testbed.findProblems();
-		const pager = pagerText(night.alert, 'compute-1');
-		// Masakari may have begun the recovery before it failed. Then another alert fires first. An
-		// alert's text can change, too: it has the count of hosts, or a measured clock offset.
-		await untilEqual(readFiringAlerts, [[expectedAlert, ...pager.split('\n').slice(0, 2)]]);
+	test(
+		`${name}: one alert fires, and ends once the suggested commands have been run`,
+		slowIf(name !== 'storage-switch'),
+		async () => {
+			const expectedAlert = `Hostmonitor${night.alert}`;
+			await resetCloud();
+			await eventually(async () => (await firingAlertNames()).length === 0, {
+				...waitOptions,
+				what: 'no alert',
+			});
+			await night.breakCloud(testbed);
+			// Runs the checks now, as each agent would within a minute.
+			await testbed.findProblems();
+			const pager = pagerText(night.alert, 'compute-1');
+			// Masakari may have begun the recovery before it failed. Then another alert fires first. An
+			// alert's text can change, too: it has the count of hosts, or a measured clock offset.
+			await untilEqual(readFiringAlerts, [[expectedAlert, ...pager.split('\n').slice(0, 2)]]);
 
-		textReadSoFar = `${pager}\n${runbook}`;
-		await (repairs[name] ?? assert.fail(`no repair is defined for ${name}`))();
+			textReadSoFar = `${pager}\n${runbook}`;
+			await (repairs[name] ?? assert.fail(`no repair is defined for ${name}`))();
 
-		const isRepaired = async () => (await testbed.findProblems()).length === 0;
-		await eventually(isRepaired, { ...waitOptions, what: 'a repaired cloud' });
-		const isQuiet = async () =>
-			(await firingAlertNames()).every((name) => name === 'HostRecovered');
-		await eventually(isQuiet, { ...waitOptions, what: 'the end of the alert' });
-	});
+			const isRepaired = async () => (await testbed.findProblems()).length === 0;
+			await eventually(isRepaired, { ...waitOptions, what: 'a repaired cloud' });
+			const isQuiet = async () =>
+				(await firingAlertNames()).every((name) => name === 'HostRecovered');
+			await eventually(isQuiet, { ...waitOptions, what: 'the end of the alert' });
+		},
+	);
 }

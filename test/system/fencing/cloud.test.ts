@@ -27,6 +27,7 @@ import { consulGet } from '#test/support/consul/api.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type Bmc, bmcPassword, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import { codesIn, findingLinePattern } from '#test/support/findings.ts';
+import { slow } from '#test/support/suites/slow.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const [normalHost, wrongPasswordHost, switchedOnHost, stuckOnHost] = hosts;
@@ -88,56 +89,64 @@ test('a dead host is powered off, proven off, and reported once (I2)', async () 
 	);
 });
 
-test('with a wrong password, or a host that stays on, no host is reported and the check says why', async () => {
-	bmcOf(stuckOnHost).setIgnoresPowerCommands(true);
-	await Promise.all([cloud.host(wrongPasswordHost).kill(), cloud.host(stuckOnHost).kill()]);
-	const [controller = assert.fail()] = cloud.controllers;
-	await cloud.untilCheckMatches(
-		controller,
-		findingLinePattern('not-reported-yet', 2, wrongPasswordHost),
-		findingLinePattern('not-reported-yet', 2, 'exited with 1'),
-		findingLinePattern('not-reported-yet', 2, stuckOnHost),
-	);
-	assert.deepEqual(
-		[bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).powerOffCount()],
-		['on', 0],
-	);
-	for (const host of [wrongPasswordHost, stuckOnHost])
-		assert.deepEqual(stoppedPostTimes(cloud.masakari, host), [], host);
-	bmcOf(stuckOnHost).setIgnoresPowerCommands(false);
-	const incident = await cloud.until(
-		`${stuckOnHost} reported in the end`,
-		notifiedIncident(stuckOnHost),
-	);
-	assertNotifiedOnce(cloud.masakari, stuckOnHost, incident);
-	assert.equal(bmcOf(stuckOnHost).power(), 'off');
-	assert.deepEqual(stoppedPostTimes(cloud.masakari, wrongPasswordHost), []);
-});
+test(
+	'with a wrong password, or a host that stays on, no host is reported and the check says why',
+	slow,
+	async () => {
+		bmcOf(stuckOnHost).setIgnoresPowerCommands(true);
+		await Promise.all([cloud.host(wrongPasswordHost).kill(), cloud.host(stuckOnHost).kill()]);
+		const [controller = assert.fail()] = cloud.controllers;
+		await cloud.untilCheckMatches(
+			controller,
+			findingLinePattern('not-reported-yet', 2, wrongPasswordHost),
+			findingLinePattern('not-reported-yet', 2, 'exited with 1'),
+			findingLinePattern('not-reported-yet', 2, stuckOnHost),
+		);
+		assert.deepEqual(
+			[bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).powerOffCount()],
+			['on', 0],
+		);
+		for (const host of [wrongPasswordHost, stuckOnHost])
+			assert.deepEqual(stoppedPostTimes(cloud.masakari, host), [], host);
+		bmcOf(stuckOnHost).setIgnoresPowerCommands(false);
+		const incident = await cloud.until(
+			`${stuckOnHost} reported in the end`,
+			notifiedIncident(stuckOnHost),
+		);
+		assertNotifiedOnce(cloud.masakari, stuckOnHost, incident);
+		assert.equal(bmcOf(stuckOnHost).power(), 'off');
+		assert.deepEqual(stoppedPostTimes(cloud.masakari, wrongPasswordHost), []);
+	},
+);
 
-test('a fenced host that is switched on while Masakari is away is not reported, and keeps its power (I1)', async () => {
-	const { masakari } = cloud;
-	await cloud.host(switchedOnHost).kill();
-	// On a busy machine KV may show the power-off only after the notification.
-	await eventually(() => bmcOf(switchedOnHost).powerOffCount() > 0, { timeoutMs: 240_000 });
-	await masakari.stopListening();
-	await cloud.until('proven off a while ago', ({ incidents }) => {
-		const fencing = incidents[switchedOnHost]?.value.fencing;
-		return fencing?.proven_at && Date.now() - (lastReadingAt(fencing) ?? Infinity) > 10_000;
-	});
-	bmcOf(switchedOnHost).setPower('on');
-	await masakari.listenAgain();
-	await cloud.until('its BMC reads on again', ({ incidents }) => {
-		// `doubt` is the reason why the power-off is no longer a proof.
-		return incidents[switchedOnHost]?.value.fencing?.doubt;
-	});
-	await cloud.host(switchedOnHost).start();
-	await cloud.until('closed', ({ incidents }) => incidents[switchedOnHost] === undefined);
-	assert.deepEqual(stoppedPostTimes(masakari, switchedOnHost), []);
-	assert.deepEqual(
-		[bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).powerOffCount()],
-		['on', 1],
-	);
-});
+test(
+	'a fenced host that is switched on while Masakari is away is not reported, and keeps its power (I1)',
+	slow,
+	async () => {
+		const { masakari } = cloud;
+		await cloud.host(switchedOnHost).kill();
+		// On a busy machine KV may show the power-off only after the notification.
+		await eventually(() => bmcOf(switchedOnHost).powerOffCount() > 0, { timeoutMs: 240_000 });
+		await masakari.stopListening();
+		await cloud.until('proven off a while ago', ({ incidents }) => {
+			const fencing = incidents[switchedOnHost]?.value.fencing;
+			return fencing?.proven_at && Date.now() - (lastReadingAt(fencing) ?? Infinity) > 10_000;
+		});
+		bmcOf(switchedOnHost).setPower('on');
+		await masakari.listenAgain();
+		await cloud.until('its BMC reads on again', ({ incidents }) => {
+			// `doubt` is the reason why the power-off is no longer a proof.
+			return incidents[switchedOnHost]?.value.fencing?.doubt;
+		});
+		await cloud.host(switchedOnHost).start();
+		await cloud.until('closed', ({ incidents }) => incidents[switchedOnHost] === undefined);
+		assert.deepEqual(stoppedPostTimes(masakari, switchedOnHost), []);
+		assert.deepEqual(
+			[bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).powerOffCount()],
+			['on', 1],
+		);
+	},
+);
 
 test('no value of a fence agent option is in KV (I7)', async () => {
 	const readKv = () => consulGet(runningHubUrl(cloud), '/v1/kv/?recurse');

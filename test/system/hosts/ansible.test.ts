@@ -173,6 +173,7 @@ async function runPlaybookWith(release: AnsibleRelease, ...args: readonly string
 }
 
 async function installCollection(version: string): Promise<void> {
+	await providePackages(workDir, version);
 	const args = ['collection', 'install', `hostmonitor-deploy-${version}.tar.gz`];
 	await execa('ansible-galaxy', args, { cwd: workDir, env: { ...env, PATH: operatorPath() } });
 }
@@ -182,10 +183,7 @@ const changedHosts = (output: string) =>
 	[...output.matchAll(/^(\w+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
 
 before(async () => {
-	await installAnsibleReleases();
-	for (const version of ['1.0.0', nextVersion]) {
-		await providePackages(workDir, version);
-	}
+	if (!slow.skip) await installAnsibleReleases();
 	mkdirSync(join(workDir, 'bin'));
 	for (const name of basicPrograms) symlinkSync(`/usr/bin/${name}`, join(workDir, 'bin', name));
 	await installCollection('1.0.0');
@@ -270,8 +268,8 @@ const invalidVariables = [
 	],
 ] as const;
 for (const [index, [variable, expectedError]] of invalidVariables.entries()) {
-	// The first rows stop it within seconds.
-	test(`${variable} stops the playbook before it changes anything`, slowIf(index > 2), async () => {
+	// The first row stops it within seconds.
+	test(`${variable} stops the playbook before it changes anything`, slowIf(index > 0), async () => {
 		writeInventory();
 		const { exitCode, all } = await runPlaybook('-e', variable);
 		assert.equal(exitCode, 2, all);
@@ -294,7 +292,7 @@ test('an input that only tasks with no_log read is named with the cause', slow, 
 	assert.match(all, /hostmonitor_keys: \S+ cannot be evaluated: it is encrypted/);
 });
 
-test('a rotation without a host stops the playbook before it changes anything', async () => {
+test('a rotation without a host stops the playbook before it changes anything', slow, async () => {
 	const { exitCode, all } = await runPlaybook('--limit', 'all:!h4', '-e', 'hostmonitor_rotate=ca');
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /--limit excludes h4, .*key-rotation\.md#hosts-that-are-off/);
@@ -313,14 +311,18 @@ async function assertRefused(foreignHosts: readonly string[], ...args: readonly 
 	assert.deepEqual(changedHosts(all), []);
 }
 
-test('agents that were configured by hand stop the playbook before it changes anything', async (t) => {
-	t.after(() => hosts.sh('h5', 'rm -r /etc/consul.d'));
-	await hosts.sh(
-		'h5',
-		'mkdir -p /etc/consul.d/storage; echo {} >/etc/consul.d/storage/client.json',
-	);
-	await assertRefused(['h5']);
-});
+test(
+	'agents that were configured by hand stop the playbook before it changes anything',
+	slow,
+	async (t) => {
+		t.after(() => hosts.sh('h5', 'rm -r /etc/consul.d'));
+		await hosts.sh(
+			'h5',
+			'mkdir -p /etc/consul.d/storage; echo {} >/etc/consul.d/storage/client.json',
+		);
+		await assertRefused(['h5']);
+	},
+);
 
 /** Runs the playbook, asserts success, and returns its output. */
 async function runPlaybookOkWith(release: AnsibleRelease, ...args: readonly string[]) {
@@ -348,15 +350,25 @@ const assertProtected = async (output: string, count: number) => {
 	);
 };
 
-test('the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys', async () => {
-	const withoutVault = ['-e', '_hostmonitor_vault_file='];
-	const output = await runPlaybookOkWith('oldest', '--tags', 'preflight', '-vvv', ...withoutVault);
-	// Without pipelining, Ansible uploads each module with its arguments under this name.
-	assert.ok(!output.includes('AnsiballZ_'), 'pipelining is off');
-	assert.ok(output.includes('ServerAliveInterval=5'), 'ssh has no keepalives');
-	assert.match(output, /WARNING: The keys in \S+ are stored unencrypted/);
-	assert.deepEqual(changedHosts(output), []);
-});
+test(
+	'the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys',
+	slow,
+	async () => {
+		const withoutVault = ['-e', '_hostmonitor_vault_file='];
+		const output = await runPlaybookOkWith(
+			'oldest',
+			'--tags',
+			'preflight',
+			'-vvv',
+			...withoutVault,
+		);
+		// Without pipelining, Ansible uploads each module with its arguments under this name.
+		assert.ok(!output.includes('AnsiballZ_'), 'pipelining is off');
+		assert.ok(output.includes('ServerAliveInterval=5'), 'ssh has no keepalives');
+		assert.match(output, /WARNING: The keys in \S+ are stored unencrypted/);
+		assert.deepEqual(changedHosts(output), []);
+	},
+);
 
 test('one command brings bare hosts to a protected cloud, and says what it found', async () => {
 	writeInventory();
@@ -423,16 +435,20 @@ test('a cloud that was installed with other keys is left alone', slow, async () 
 	await assertRefused([...controllers, ...computes], '-e', `hostmonitor_keys=${keys}`);
 });
 
-test("a second run changes nothing, even with openstack-ansible's files and a host in Masakari's maintenance", async (t) => {
-	setMaintenance('set', 'h6');
-	t.after(() => setMaintenance('clear', 'h6'));
-	writeInventory(openstackAnsibleInventory(computes));
-	const output = await runPlaybookOkWith('newest', '--tags', 'install');
-	assert.match(output, /WARNING: nova_nova_conf_overrides cannot be evaluated: .* kolla_url\./);
-	assert.match(output, /WARNING: \S+group_vars was not read, .* -i \S+_deploy\/inventory\.ini/);
-	assert.deepEqual(changedHosts(output), []);
-	assert.match(output, /2 of 3 hosts are protected/);
-});
+test(
+	"a second run changes nothing, even with openstack-ansible's files and a host in Masakari's maintenance",
+	slow,
+	async (t) => {
+		setMaintenance('set', 'h6');
+		t.after(() => setMaintenance('clear', 'h6'));
+		writeInventory(openstackAnsibleInventory(computes));
+		const output = await runPlaybookOkWith('newest', '--tags', 'install');
+		assert.match(output, /WARNING: nova_nova_conf_overrides cannot be evaluated: .* kolla_url\./);
+		assert.match(output, /WARNING: \S+group_vars was not read, .* -i \S+_deploy\/inventory\.ini/);
+		assert.deepEqual(changedHosts(output), []);
+		assert.match(output, /2 of 3 hosts are protected/);
+	},
+);
 
 test('the same playbook adds a compute host, and changes no other compute host', slow, async () => {
 	writeInventory(kollaInventory([...computes, addedHost]));
@@ -516,16 +532,15 @@ test('the same playbook rolls back to the earlier package', slow, async () => {
 	assert.equal(await installed(), '1.0.0');
 });
 
-/** The slow tests leave a second dead host, and the sender for kdump. */
-const deadHosts = slow.skip ? ['h4'] : ['h4', 'h5'];
+const deadHosts = ['h4', 'h5'];
 const removal = ['--limit', ['all', ...deadHosts].join(':!'), '-e', 'hostmonitor_state=absent'];
 
-test('without a confirmation, the removal only lists what it would remove', async () => {
+test('without a confirmation, the removal only lists what it would remove', slow, async () => {
 	writeInventory();
 	const { exitCode, all } = await runPlaybook(...removal);
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /On (h5, )?h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
-	if (!slow.skip) assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
+	assert.match(all, /On h6: .*\/hostmonitor-kdump-send\.service/);
 	assert.match(all, /Nothing was removed/);
 	assert.deepEqual(changedHosts(all), []);
 });
@@ -540,21 +555,28 @@ const installRecordedPackage = (name: string) => `set -e
 	touch /etc/${name}.conf
 	echo 'package ${name}' >>/var/lib/hostmonitor-ansible`;
 
-test('after the removal the hosts are as before, the credential is gone, and no host was reported', async () => {
-	for (const name of ['ceph-common', 'ipmitool'])
-		await hosts.sh('h3', installRecordedPackage(name));
-	await runPlaybookOk(...removal, '-e', 'hostmonitor_delete_kv=true');
-	for (const [host, initialState] of initialStates) {
-		assert.deepEqual((await hosts.sh(host, listSystemState)).split('\n'), initialState.split('\n'));
-		assert.equal(await hosts.sh(host, "systemctl list-units --plain --no-legend 'consul*'"), '');
-	}
-	assert.deepEqual(openStackLog.slice(2), [
-		...deadHosts.map((host) => `STOPPED ${host}`),
-		'credential deleted',
-	]);
-});
+test(
+	'after the removal the hosts are as before, the credential is gone, and no host was reported',
+	slow,
+	async () => {
+		for (const name of ['ceph-common', 'ipmitool'])
+			await hosts.sh('h3', installRecordedPackage(name));
+		await runPlaybookOk(...removal, '-e', 'hostmonitor_delete_kv=true');
+		for (const [host, initialState] of initialStates) {
+			assert.deepEqual(
+				(await hosts.sh(host, listSystemState)).split('\n'),
+				initialState.split('\n'),
+			);
+			assert.equal(await hosts.sh(host, "systemctl list-units --plain --no-legend 'consul*'"), '');
+		}
+		assert.deepEqual(openStackLog.slice(2), [
+			...deadHosts.map((host) => `STOPPED ${host}`),
+			'credential deleted',
+		]);
+	},
+);
 
-test("the removal keeps ceph-common, and purges no other project's package", async () => {
+test("the removal keeps ceph-common, and purges no other project's package", slow, async () => {
 	const states = await hosts.sh('h3', 'dpkg --get-selections ceph-common ipmitool');
 	assert.match(states, /^ceph-common\s+install\nipmitool\s+deinstall$/);
 	await hosts.sh('h3', 'ls /etc/ceph-common.conf /etc/ipmitool.conf');

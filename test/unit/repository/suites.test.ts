@@ -79,8 +79,18 @@ test('each suite is named after a folder', () => {
 });
 
 test('CI runs the default suites, and one for each real component', () => {
-	const components = ['openstack', 'fencing', 'hosts', 'partition', 'cloud', 'rehearse/page'];
-	const missing = [...suitesUpTo('default'), ...components, 'scenarios/trace', 'mutations'].filter(
+	const components = [
+		'openstack',
+		'fencing',
+		'hosts',
+		'partition',
+		'cloud',
+		'status/page',
+		'ceph',
+		'links',
+		'events/receivers',
+	];
+	const missing = [...suitesUpTo('default'), ...components, 'scenarios/trace'].filter(
 		(name) => !suitesUpTo('ci').includes(name),
 	);
 	assert.deepEqual(missing, []);
@@ -100,25 +110,20 @@ for (const [changed, selected] of [
 	});
 }
 
-const realTime = (cores: number) => ({ kind: 'real-time', cores }) as const;
-const [half, whole] = [realTime(0.5), realTime(1)];
-const computing = { kind: 'computing', cores: 1 } as const;
+const [half, whole] = [{ cores: 0.5 }, { cores: 1 }];
 const onHosts = { ...half, exclusive: 'hosts' } as const;
 
 for (const [what, suite, running, expected] of [
-	['that needs more than the machine has runs alone', realTime(4), [], true],
+	['that needs more than the machine has runs alone', { cores: 4 }, [], true],
 	['starts if its cores are free', half, [whole, half], true],
 	['waits if its cores are reserved', whole, [whole, half], false],
 	['waits for its exclusive resource', onHosts, [onHosts], false],
-	['that computes waits for one that depends on timing', computing, [half], false],
-	['that depends on timing waits for one that computes', half, [computing], false],
-	['that computes takes a free core', computing, [computing], true],
 ] as const) {
 	test(`on two cores, a suite ${what}`, () => assert.equal(canStart(suite, running, 2), expected));
 }
 
 test('every suite runs once, and the cores are never overbooked', async () => {
-	const wanted = [1, 2, 1].map(realTime);
+	const wanted = [{ cores: 1 }, { cores: 2 }, { cores: 1 }];
 	const started: object[] = [];
 	let busy = 0;
 	const loads: number[] = [];
