@@ -31,6 +31,9 @@ async function changedFiles(ref: string): Promise<string[]> {
 async function suitesForChangesSince(ref: string): Promise<string[]> {
 	const covering = suitesCovering(await changedFiles(ref));
 	const nightly = covering.filter((name) => suites[name]?.tier === 'nightly');
+	const partial = covering.filter((name) => suites[name]?.commandInCi);
+	if (partial.length > 0)
+		console.error(`CI has only a part of these. For the rest: npm test -- ${partial.join(' ')}`);
 	if (nightly.length > 0)
 		console.error(`The change also touches nightly suites: npm test -- ${nightly.join(' ')}`);
 	return covering.filter((name) => !nightly.includes(name));
@@ -116,7 +119,10 @@ async function main(): Promise<number> {
 	if (!request) return 64;
 	const { chosen, args } = request;
 	if (request.list) {
-		const lines = chosen.map(({ name, tier, proves }) => name.padEnd(36) + tier.padEnd(9) + proves);
+		const lines = chosen.map(
+			({ name, tier, commandInCi, proves }) =>
+				name.padEnd(36) + `${tier}${commandInCi ? ' (part)' : ''}`.padEnd(11) + proves,
+		);
 		console.log(request.json ? JSON.stringify(chosen.map(({ name }) => name)) : lines.join('\n'));
 		return 0;
 	}

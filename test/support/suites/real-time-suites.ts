@@ -180,6 +180,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...cli('operate/'),
 			'consul.d/monitoring/',
 			'scripts/dev/exercise',
+			'scripts/dev/testbed/',
 			...support('setup/prometheus'),
 		],
 		cores: 0.5,
@@ -190,7 +191,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
 		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
-		commandInCi: inNamespaces(nodeTest(filesOf('fencing', 'cloud', 'agent', 'redfish'), 2)),
+		commandInCi: inNamespaces(
+			nodeTest(filesOf('fencing', 'cloud', 'agent', 'kdump', 'redfish'), 2),
+		),
 		covers: [
 			...namespaces,
 			'handlers/fence-host.ts',
@@ -364,7 +367,13 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build'],
 		command: `${tsx} scripts/dev/demo.ts`,
-		covers: [...clusters, 'scripts/dev/demo', 'scripts/dev/exercise', ...support('stand-in/')],
+		covers: [
+			...clusters,
+			'scripts/dev/demo',
+			'scripts/dev/exercise',
+			'scripts/dev/testbed/',
+			...support('stand-in/'),
+		],
 		cores: 1,
 	},
 	'end-to-end': {
