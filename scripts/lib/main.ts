@@ -126,7 +126,7 @@ function helpOrVersion(argv: readonly string[], columns?: number): string {
 	if (first !== undefined && first !== 'version') throw unknownCommandError(first);
 	const { values } = parseOptions(argv, { version: { type: 'boolean', short: 'V' } });
 	if (first === 'version' || values.version) return manifest.version;
-	throw new UsageError('a command is missing');
+	throw new UsageError(`a command is missing. There are: ${Object.keys(commands).join(', ')}`);
 }
 
 /** Logs the command line to the journal, with the name of its user. */

@@ -13,6 +13,7 @@ import type {
 	NonPowerProof,
 	NotificationStatus,
 	VmCount,
+	WithheldRecovery,
 } from '#core/model/incident.ts';
 import type { Override } from '#core/model/kv.ts';
 import type { LinkFault } from '#core/model/links.ts';
@@ -227,6 +228,8 @@ export interface ControllerFindingFacts {
 	'check-late': { check: string };
 	/** For commands: Consul has this check critical, with this `error`, which the command does not meet. */
 	'check-critical': { controller: string; check: string; error: string };
+	/** Only a check finds the cause of `code`. `error` and `step` are from its output. */
+	'check-warning': { controller: string; check: string; code: string; error: string; step: string };
 	'no-metrics': { error: string };
 	'disk-full': { controller?: string; directory: string };
 	/** The cycle has left out `count` hosts, because of this limit. */
@@ -348,6 +351,10 @@ export interface Situation {
 	/** `fencing.mode` is `power-off`. */
 	readonly powersOff?: boolean;
 	readonly hasSharedDisks?: boolean;
+	/** The management network, if neither the VMs' traffic nor their disks share it. */
+	readonly networkWithoutVms?: string | undefined;
+	/** With `mode: observe`: what would have been done about the host by now. */
+	readonly withheld?: WithheldRecovery | undefined;
 	/** Evacuated hosts on which the old copies of their VMs may still run. */
 	readonly unfencedHosts?: readonly string[];
 	/** Set if all other hosts that are up in Nova are disabled. `return` accepts those in `returnable`. */

@@ -13,6 +13,7 @@ import {
 	type HeldOutage,
 	type Incident,
 	statusShape,
+	withheldRecoveryShape,
 } from '../model/incident.ts';
 import { type Codec, keepingUnknown, restoringUnknown, withKeyRenamed } from './codec.ts';
 import { storedNameOf } from './holds.ts';
@@ -112,6 +113,7 @@ const heldOutageShape = shape.kvValue({
 	name: shape.name,
 	reason: shape.exactly('held'),
 	held: shape.recordOf(shape.text),
+	withheld: shape.optional(withheldRecoveryShape),
 	fell_at: shape.time,
 	closed_at: shape.time,
 });
@@ -166,15 +168,22 @@ export const closedIncidentCodec: Codec<StoredClosedIncident, ClosedIncident> = 
 export const heldOutageCodec: Codec<StoredHeldOutage, HeldOutage> = {
 	shape: heldOutageShape,
 	decode: (stored) => {
-		const { name, reason, held, fell_at, closed_at } = stored;
+		const { name, reason, held, fell_at, closed_at, withheld } = stored;
 		const holds = Object.entries(held).map(([gate, text]) => ({ gate, text }));
-		const outage = { name, reason, holds, failed_at: fell_at, closed_at };
+		const outage = {
+			name,
+			reason,
+			holds,
+			failed_at: fell_at,
+			closed_at,
+			...(withheld && { withheld }),
+		};
 		return keepingUnknown(stored, heldOutageShape, outage);
 	},
 	encode: (outage) => {
-		const { name, reason, holds, failed_at, closed_at } = outage;
+		const { name, reason, holds, failed_at, closed_at, withheld } = outage;
 		const held = Object.fromEntries(holds.map(({ gate, text }) => [storedNameOf(gate), text]));
 		const stored = { version: 1, name, reason, held, fell_at: failed_at, closed_at } as const;
-		return restoringUnknown(outage, stored);
+		return restoringUnknown(outage, { ...stored, ...(withheld && { withheld }) });
 	},
 };

@@ -1,6 +1,7 @@
 /** The stored form of a view, in KV `controllers/<name>`. `status --json` prints it, too. */
 
 import * as shape from '../base/shape.ts';
+import { withheldRecoveryShape } from '../model/incident.ts';
 import type {
 	FlapSeries,
 	HostState,
@@ -35,6 +36,7 @@ const stateShape = shape.object({
 	outage: shape.recordOf(shape.count),
 	held: shape.recordOf(shape.text),
 	gates: shape.optional(shape.recordOf(shape.name)),
+	withheld: shape.optional(withheldRecoveryShape),
 });
 
 type StoredWatch = shape.TypeOf<typeof watchShape>;
@@ -56,13 +58,20 @@ const viewShape = shape.kvValue({
 // A host's state
 
 /** The status has no field. It follows from which is later: the last failure, or the last return. */
-function decodeStatus({ fell, began, first, fell_at, seen_at, back }: StoredState): Status {
+function decodeStatus(stored: StoredState): Status {
+	const { fell, began, first, fell_at, seen_at, back, withheld } = stored;
 	if (fell === null) return back === null ? { kind: 'unseen' } : { kind: 'alive', since: back };
 	const starts = began === null ? null : { first: first ?? began, latest: began };
 	const failure = { since: fell, starts };
 	if (back !== null && back >= fell) return { kind: 'cooldown', since: back, failure };
 	const wallTimes = { failedAtMs: fell_at, lastSeenAtMs: seen_at };
-	return { kind: 'failed', ...failure, ...wallTimes, previousReturn: back };
+	return {
+		kind: 'failed',
+		...failure,
+		...wallTimes,
+		previousReturn: back,
+		...(withheld && { withheld }),
+	};
 }
 
 /** Compat 0.2.0: these are stored as the indexes 0 and 1, which no check of a host has. */
@@ -114,6 +123,7 @@ function encodeState(state: HostState): StoredState {
 		outage: mapValues(state.outages, encodeOutage),
 		held: encodeHolds(state.holds),
 		...(gates && { gates }),
+		...(failed?.withheld && { withheld: failed.withheld }),
 	});
 }
 

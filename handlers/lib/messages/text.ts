@@ -3,6 +3,7 @@
 import type { Vector } from '../model/health.ts';
 import type { VmCount } from '../model/incident.ts';
 import type { Override } from '../model/kv.ts';
+import { inDisplayOrder } from '../model/names.ts';
 
 /** A rendered message: its text, and the suggested command if there is one. */
 export interface Message {
@@ -70,7 +71,7 @@ const andListText = (items: readonly string[]): string =>
 
 /** `the storage network`, `the tenant and storage networks` */
 export const networksText = (networks: readonly string[]): string =>
-	`the ${andListText(networks)} network${networks.length === 1 ? '' : 's'}`;
+	`the ${andListText(inDisplayOrder(networks))} network${networks.length === 1 ? '' : 's'}`;
 
 /** Names the systemd units of the Consul agents on these networks. */
 export const agentUnitsText = (networks: readonly string[]): string =>
@@ -167,7 +168,7 @@ export const pauseText = ({ pause, said }: { pause: string; said: Override }): s
 export function healthText(vector: Vector, upDespiteConsul: readonly string[] = []): string {
 	const textOf = (network: string) =>
 		`${network} ${upDespiteConsul.includes(network) ? 'up (but Consul has lost its agent)' : vector[network]}`;
-	return Object.keys(vector).map(textOf).join(', ');
+	return inDisplayOrder(Object.keys(vector)).map(textOf).join(', ');
 }
 
 /**

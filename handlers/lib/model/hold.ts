@@ -122,3 +122,11 @@ export type Hold = Cause & { readonly gate: GateName };
 export type ShownHold = Cause & { readonly gate: GateCode };
 
 export const shownHold = (hold: Hold): ShownHold => ({ ...hold, gate: codeOfGate(hold.gate) });
+
+/**
+ * Whether these holds would all end with `mode: act`. While hostmonitor observes, Masakari's own monitor
+ * usually runs, and may report a host first.
+ */
+export const isOnlyObserved = (holds: readonly Hold[]): boolean =>
+	holds.some(({ gate }) => gate === 'mode') &&
+	holds.every(({ gate, kind }) => gate === 'mode' || kind === 'told-by-others');

@@ -236,6 +236,14 @@ export interface ClosedIncident extends Incident {
 	};
 }
 
+/** What a controller with `mode: observe` would have begun, and when. No decision depends on it. */
+export type WithheldRecovery = shape.TypeOf<typeof withheldRecoveryShape>;
+export const withheldRecoveryShape = shape.object({
+	/** `verify`: to wait for the BMC's "off". A report follows that, and a `power-off`. */
+	action: shape.oneOf('report', 'verify', 'power-off'),
+	after_seconds: shape.count,
+});
+
 /**
  * An outage in the history, in which gates held the host until it came back. It is only shown to
  * operators, and no recovery depends on it.
@@ -245,6 +253,7 @@ export interface HeldOutage {
 	readonly reason: 'held';
 	/** The closed gates, each with its message. Release 0.1.0 had other gates. */
 	readonly holds: readonly { readonly gate: string; readonly text: string }[];
+	readonly withheld?: WithheldRecovery;
 	readonly failed_at: number;
 	readonly closed_at: number;
 }

@@ -49,3 +49,17 @@ export const pauseNameOf = (user: string): string =>
 /** Whether two lower-cased names are equal, or one only adds domain labels to the other. */
 export const mayBeOneHost = (a: string, b: string): boolean =>
 	a === b || (a[b.length] === '.' && a.startsWith(b)) || (b[a.length] === '.' && b.startsWith(a));
+
+/** Whether this is one of the usual names of the management network. */
+export const isManagementName = (network: string): boolean =>
+	/^(manage|management|mgmt|api)$/i.test(network);
+
+const displayRankOf = (network: string): number =>
+	isManagementName(network) ? 0 : /^storage$/i.test(network) ? 2 : 1;
+
+/**
+ * Sorts networks for people: management first, and storage last. The order of the configuration decides
+ * the default ports and the digest, so it cannot be changed for that.
+ */
+export const inDisplayOrder = (networks: readonly string[]): string[] =>
+	networks.toSorted((a, b) => displayRankOf(a) - displayRankOf(b));

@@ -7,6 +7,7 @@
  */
 
 import type { Hold } from './hold.ts';
+import type { WithheldRecovery } from './incident.ts';
 
 export interface View {
 	/** The kernel's boot id. Times since boot are meaningless if it has changed. */
@@ -74,6 +75,8 @@ export interface Failed {
 	readonly lastSeenAtMs: number | null;
 	/** When the host came back from the outage before this one. */
 	readonly previousReturn: number | null;
+	/** Set once only `mode: observe` has kept this controller from recovering the host. */
+	readonly withheld?: WithheldRecovery;
 }
 
 /**

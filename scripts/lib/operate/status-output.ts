@@ -5,29 +5,32 @@
 
 import { levelNames } from '#checks/messages/findings.ts';
 import { groupNamesText } from '#checks/messages/groups.ts';
+import { goLiveStep } from '#checks/messages/holds.ts';
 import { type Finding, type GroupFacts, levels } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/host-groups.ts';
 import { type Note, powerOffNotes, shortPowerOffNote } from '#checks/report/status/notes.ts';
 import {
 	decideOverview,
+	decideShownOverview,
 	type FindingGroup,
 	groupFindings,
+	type ShownOverview,
 } from '#checks/report/status/overview.ts';
-import { decideProtection, type UnprotectedFinding } from '#checks/report/status/protection.ts';
-import { inModeAct } from '#checks/report/status/what-if.ts';
+import type { UnprotectedFinding } from '#checks/report/status/protection.ts';
 import { encodeHolds, type StoredHolds } from '#core/codecs/holds.ts';
 import { incidentCodec, type StoredIncident } from '#core/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/codecs/view.ts';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
 import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
-import { type Plan, plan } from '#core/decide/plan.ts';
+import type { Plan } from '#core/decide/plan.ts';
 import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
 import type { Vector } from '#core/model/health.ts';
 import type { Override } from '#core/model/kv.ts';
 import { decideVerdict, type Verdict } from '#core/model/matrix.ts';
+import { inDisplayOrder } from '#core/model/names.ts';
 import type { Stored } from '#core/model/world.ts';
-import { type ControllerCheck, unexplainedCheckLines } from '../cli/controller-checks.ts';
+import { type ControllerCheck, pendingCheckLines } from '../cli/controller-checks.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { findingBlock, type Output, table } from '../cli/output.ts';
 import { hostTable } from './affected.ts';
@@ -171,7 +174,7 @@ function problemBlocks(problems: readonly FindingGroup[], showAll: boolean): Out
 }
 
 function networksTable({ settings, snapshots }: Plan['world']): Output {
-	const rows = settings.networks.map((network) => {
+	const rows = inDisplayOrder(settings.networks).map((network) => {
 		const snapshot = snapshots[network] ?? emptySnapshot;
 		const counts = snapshotLists.map((state) => `${Object.keys(snapshot[state]).length}`);
 		return [network, ...counts];
@@ -206,19 +209,14 @@ function lastOutageLines({ history, held }: Stored): string[] {
 }
 
 /** Says how many hosts are protected. */
-export function headlineOf(
-	protection: ReadonlyMap<string, UnprotectedFinding | null>,
-	world: Plan['world'],
-): string {
+export function headlineOf({ protection, ifActing }: ShownOverview, world: Plan['world']): string {
 	const total = protection.size;
 	const countProtected = (all: typeof protection) => [...all.values()].filter((one) => !one).length;
 	const protectedCount = countProtected(protection);
 	if (protectedCount === 0 && hasLessAccessThanChecks(world))
 		return 'Cannot tell which hosts are protected: this command has less access than the checks.';
-	if (protectedCount === 0 && [...protection.values()].some((one) => one?.reason === 'mode')) {
-		const count = countProtected(decideProtection(plan(inModeAct(world)), []));
-		return `No host is protected in mode observe. In mode act, ${count} of ${total} would be.`;
-	}
+	if (ifActing)
+		return `No host is protected in mode observe. In mode act, ${countProtected(ifActing)} of ${total} would be.`;
 	return `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`;
 }
 
@@ -241,17 +239,19 @@ export function statusOutput(
 ): StatusOutput {
 	const { world } = currentPlan;
 	const { stored } = world;
-	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
+	const overview = decideShownOverview(currentPlan, extraFindings, kvPrefix);
+	const { findings, ifActing } = overview;
 	const controllers = Object.keys(stored.views).sort();
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	return [
-		headlineOf(protection, world),
+		headlineOf(overview, world),
 		problemBlocks(problemsOf(findings, currentPlan), showAll),
 		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',
 		networksTable(world),
 		`controllers: ${controllers.join(', ') || 'none'}`,
-		...unexplainedCheckLines(checks, findings),
+		...pendingCheckLines(checks),
+		...(ifActing ? [`to go live: ${goLiveStep}`] : []),
 		...(unmonitored > 0
 			? [`not monitored, and not counted above: ${countText(unmonitored, 'compute host')}`]
 			: []),

@@ -200,16 +200,17 @@ for (const [what, refreshSeconds] of [
 	['live page', 10],
 	['snapshot', null],
 ] as const) {
-	test(`the stale file of a ${what} says so at the top of the screen, and in its title`, async (t) => {
+	test(`an old ${what} says its age at the top of the screen, and in its title`, async (t) => {
 		const now = write(failedEvacuation, { refreshSeconds }) + 3 * hourMs;
 		const page = await openCheckedPage(t, browser, pathToFileURL(file).href, {
 			now,
 			viewport: { width: 1400, height: 500 },
 		});
 		await page.evaluate('scrollTo(0, 300)');
-		assert.match(await alarmOf(page), /^STALE\s.* 3 h\b/s);
+		const title = refreshSeconds === null ? 'Snapshot' : 'STALE';
+		assert.match(await alarmOf(page), new RegExp(`^${title}\\s.* 3 h\\b`, 's'));
 		assert.equal((await page.getByRole('alert').boundingBox())?.y, 0);
-		assert.match(await page.title(), /^STALE/);
+		assert.ok((await page.title()).startsWith(title));
 	});
 }
 

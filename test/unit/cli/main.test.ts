@@ -15,7 +15,7 @@ const run = (...argv: string[]) => {
 };
 
 const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
-	['', /^a command is missing\n.*run: hostmonitor --help$/],
+	['', /^a command is missing\. There are: status, .*\n.*run: hostmonitor --help$/],
 	['evacuate', /^there is no command "evacuate": did you mean recover\?\n/],
 	['staus', /did you mean status/],
 	['STATUS', /did you mean status/],

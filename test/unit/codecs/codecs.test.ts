@@ -61,7 +61,7 @@ for (const [name, codec] of Object.entries(inPlace)) {
 }
 
 /** Clears the times that no release stores together with the others. Random `gates` name no gate. */
-function withCoherentTimes({ gates: _, ...state }: StoredView['hosts'][string]) {
+function withCoherentTimes({ gates: _, withheld, ...state }: StoredView['hosts'][string]) {
 	const { fell, back, began, first } = state;
 	const isDated = fell !== null && began !== null && first !== null;
 	const isFailed = fell !== null && (back === null || back < fell);
@@ -69,6 +69,7 @@ function withCoherentTimes({ gates: _, ...state }: StoredView['hosts'][string]) 
 		...state,
 		...(!isDated && { began: null, first: null }),
 		...(!isFailed && { fell_at: null, seen_at: null }),
+		...(isFailed && withheld && { withheld }),
 	};
 }
 

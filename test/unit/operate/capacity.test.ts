@@ -17,7 +17,7 @@ const readingOf = (cloud: Cloud) => ({ ok: true, cloud }) as const;
 
 for (const [cloud, line] of [
 	[cloudWithFreeGb(8, 8), 'enough for the failure of any one host, or any two'],
-	[cloudWithFreeGb(8, 0), 'enough for the failure of any one host, but not n1 with n2'],
+	[cloudWithFreeGb(8, 0), 'enough for the failure of any one host, but not for n1 and n2 at once'],
 	[
 		cloudWithFreeGb(4),
 		'if n1 failed now, 1 of its 3 VMs would not fit on other hosts (1 to 2 VMs, depending on the order of their moves); enough for the failure of any other host',

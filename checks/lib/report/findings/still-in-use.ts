@@ -7,6 +7,7 @@
 import { recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { isUpNowhere, type Vector } from '#core/model/health.ts';
 import { finalStatuses } from '#core/model/incident.ts';
+import { inDisplayOrder } from '#core/model/names.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
@@ -26,9 +27,10 @@ export function keepsHeartbeats(vector: Vector, { heartbeatNetwork = '' }: Setti
  */
 export function rowsThatNeedPowerOff({ matrix, heartbeatNetwork = '' }: Settings): string[] {
 	const column = matrix.sequence.indexOf(heartbeatNetwork);
-	return Object.keys(matrix.actions).filter(
-		(row) => matrix.actions[row] === 'recovery' && row.split('/')[column] !== 'down',
-	);
+	const columns = inDisplayOrder(matrix.sequence).map((name) => matrix.sequence.indexOf(name));
+	return Object.keys(matrix.actions)
+		.filter((row) => matrix.actions[row] === 'recovery' && row.split('/')[column] !== 'down')
+		.map((row) => columns.map((i) => row.split('/')[i]).join('/'));
 }
 
 /**

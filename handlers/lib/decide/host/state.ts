@@ -4,6 +4,7 @@
  */
 
 import { codeOfGate, type GateName } from '../../model/hold.ts';
+import type { WithheldRecovery } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState, OutageStarts, Status, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
@@ -65,6 +66,9 @@ export const lastOutageStart = (state: HostState | undefined): number | null =>
 /** When a failed host's outage began, in wall ms; null for any other host. */
 export const failedAtMs = (state: HostState | undefined): number | null =>
 	state?.status.kind === 'failed' ? state.status.failedAtMs : null;
+
+export const withheldRecoveryOf = (state: HostState | undefined): WithheldRecovery | undefined =>
+	state?.status.kind === 'failed' ? state.status.withheld : undefined;
 
 /** When the controller last saw the host come back; null if it has not. */
 export function returnedAt(state: HostState | undefined): number | null {

@@ -21,7 +21,7 @@ import {
 	zeroIfFarAhead,
 } from '../../model/world.ts';
 import { isInServiceInNova, shouldBeSilent } from '../host/heartbeats.ts';
-import { failedAtMs, graceStartOf, returnedAt } from '../host/state.ts';
+import { failedAtMs, graceStartOf, returnedAt, withheldRecoveryOf } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { stillSendsHeartbeats } from './compute-service.ts';
@@ -98,7 +98,9 @@ export function heldOutageToRecord(
 	if (!isLongEnough || last.holds.length === 0) return null;
 	if (shared.recordedReturns().has(name)) return null;
 	const holds = last.holds.map(describeHold);
-	return { name, reason: 'held', holds, failed_at: failedAtMs(last) ?? now, closed_at: now };
+	const times = { failed_at: failedAtMs(last) ?? now, closed_at: now };
+	const withheld = withheldRecoveryOf(last);
+	return { name, reason: 'held', holds, ...times, ...(withheld && { withheld }) };
 }
 
 /** Returns the names of the hosts whose return from a held outage has just been recorded. */

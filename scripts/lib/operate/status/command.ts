@@ -8,7 +8,11 @@ import { plan } from '#core/decide/plan.ts';
 import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
-import { criticalCheckFindings } from '../../cli/controller-checks.ts';
+import {
+	checkWarningFindings,
+	criticalCheckFindings,
+	partialBmcFindings,
+} from '../../cli/controller-checks.ts';
 import { masakariFindings, type OperatorContext, observeAsCommand } from '../../cli/operator.ts';
 import type { Arguments, Options, Values } from '../../cli/options.ts';
 import { jsonText } from '../../cli/tables.ts';
@@ -37,7 +41,12 @@ async function observeWithFindings(operator: OperatorContext) {
 			...nova.findings,
 		);
 	}
-	return { world, checks, findings: [...findings, ...criticalCheckFindings(checks, findings)] };
+	const ofChecks = [
+		...criticalCheckFindings(checks, findings),
+		...checkWarningFindings(checks, findings),
+		...partialBmcFindings(world),
+	];
+	return { world, checks, findings: [...findings, ...ofChecks] };
 }
 
 async function readStatusJson(operator: OperatorContext): Promise<Result> {

@@ -55,7 +55,7 @@ export function gapsOf(hosts: readonly HostVms[], world: World): string[] {
 		first?.error ? ` (${printable(first.error)})` : '';
 	return [
 		unlisted.length > 0 &&
-			`Nova has not listed the VMs of ${namesOf(unlisted)} yet${errorOf(unlisted)}, so they may be down.`,
+			`There is no list from Nova of the VMs of ${namesOf(unlisted)}${errorOf(unlisted)}, so they may be down.`,
 		stale.length > 0 &&
 			`The VMs of ${namesOf(stale)} cannot be read${errorOf(stale)}. This is their stored list, which may be out of date.`,
 		liveViews(world).length === 0

@@ -15,7 +15,7 @@ const symbols: Readonly<Record<string, string>> = {
 	unproven: '!',
 	suspect: '?',
 	fencing: '↓',
-	disconnected: '×',
+	disconnected: '▽',
 	excluded: '–',
 	notice: '△',
 	unprotected: '◇',

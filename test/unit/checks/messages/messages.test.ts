@@ -99,7 +99,7 @@ for (const [caveat, pattern, applies, appliesNot] of [
 	['a power-off by hand', /you have powered off n1/, {}, { powersOff: true }],
 	[
 		'an evacuated host that may run',
-		/^before repairs, power off evacuated n7/,
+		/^power off evacuated n7.* Then /,
 		{ unfencedHosts: ['n7'] },
 		{},
 	],

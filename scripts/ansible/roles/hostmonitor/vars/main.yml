@@ -215,6 +215,7 @@ _hostmonitor_leftover_codes:
     nova-unlisted,
     link-degraded,
     check-critical,
+    check-warning,
   ]
 # Reasons for an unprotected host that the installation has not caused, and their findings: a
 # maintenance, in Masakari or in hostmonitor, compute services that Nova has down, and the mode observe.

@@ -1,14 +1,15 @@
 /** Turns one reading of the cloud into the data of the status page. It asks no other program. */
 
 import { groupNamesText } from '#checks/messages/groups.ts';
+import { goLiveStep } from '#checks/messages/holds.ts';
 import type { Finding } from '#checks/model/finding.ts';
 import { powerOffNotes } from '#checks/report/status/notes.ts';
-import { decideOverview, type FindingGroup } from '#checks/report/status/overview.ts';
+import { decideShownOverview, type FindingGroup } from '#checks/report/status/overview.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { timeText, vmRecoveryText } from '#core/messages/text.ts';
-import { hostIdOf } from '#core/model/names.ts';
+import { hostIdOf, inDisplayOrder } from '#core/model/names.ts';
 import type { World } from '#core/model/world.ts';
 import type { ControllerCheck } from '../../../cli/controller-checks.ts';
 import { plainText } from '../../../cli/output.ts';
@@ -59,7 +60,7 @@ function pageRacksOf(hosts: Hosts): PageRack[] {
 }
 
 function controllerTilesOf(world: World): PageTile[] {
-	const { networks } = world.settings;
+	const networks = inDisplayOrder(world.settings.networks);
 	const views = new Map(liveViews(world));
 	const names = new Set([...Object.keys(world.stored.views), ...controllersWithoutView(world)]);
 	return [...names].sort(compareNaturally).map((name): PageTile => {
@@ -132,19 +133,21 @@ function pageOutageOf(outage: Outage): PageOutage {
 
 export function pageCloudOf({ plan, extraFindings, kvPrefix, capacity }: StatusReading): PageCloud {
 	const { world } = plan;
-	const { protection, findings } = decideOverview(plan, extraFindings, kvPrefix);
+	const overview = decideShownOverview(plan, extraFindings, kvPrefix);
 	// The findings already describe a hold that is in force.
 	const outages = outagesIn(world.stored, world.now)
-		.filter(({ outcome, end }) => outcome !== 'held' || end !== null)
+		.filter(({ outcome, end, withheld }) => outcome !== 'held' || end !== null || withheld)
 		.map(pageOutageOf);
-	const hosts = pageHostsOf({ plan, protection, findings, outages });
-	const problems = problemsOf(findings, plan).map((problem) => pageProblemOf(problem, hosts));
+	const hosts = pageHostsOf({ ...overview, plan, outages });
+	const problems = problemsOf(overview.findings, plan).map((problem) =>
+		pageProblemOf(problem, hosts),
+	);
 	const { downVms, vmGaps, notes: vmNotes } = vmsOf(world);
 	return {
 		readAt: timeText(world.now),
 		readBy: world.self,
-		headline: headlineOf(protection, world),
-		networks: world.settings.networks,
+		headline: headlineOf(overview, world),
+		networks: inDisplayOrder(world.settings.networks),
 		controllers: controllerTilesOf(world),
 		racks: pageRacksOf(hosts),
 		problems,
@@ -152,6 +155,7 @@ export function pageCloudOf({ plan, extraFindings, kvPrefix, capacity }: StatusR
 		vmGaps,
 		outages: outages.slice(0, maxListedOutages).map(({ timeline, advice, ...row }) => row),
 		notes: [
+			...(overview.ifActing ? [`To go live, ${goLiveStep}`] : []),
 			...vmNotes,
 			...blockedAddresses(world.stored).map(
 				([host, address]) => `Blocked in Ceph: ${host} (${address})`,

@@ -54,6 +54,7 @@ export type TileKind =
 	| 'notice'
 	| 'excluded'
 	| 'unprotected'
+	| 'observed'
 	| 'healthy';
 
 export interface PageTile {

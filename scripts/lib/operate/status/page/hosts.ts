@@ -5,7 +5,7 @@
 
 import { type Finding, levels } from '#checks/model/finding.ts';
 import { cloudSituation, vmCountOf } from '#checks/report/findings/situation.ts';
-import type { UnprotectedFinding } from '#checks/report/status/protection.ts';
+import type { ShownOverview } from '#checks/report/status/overview.ts';
 import { gates } from '#core/decide/gates/gates.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { contextOf, holdsOn, type Plan } from '#core/decide/plan.ts';
@@ -13,18 +13,17 @@ import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { causeText } from '#core/messages/hold-causes.ts';
 import { countText, networksText } from '#core/messages/text.ts';
 import { isUpNowhere } from '#core/model/health.ts';
+import { isOnlyObserved } from '#core/model/hold.ts';
 import { type Incident, isEvacuationOver } from '#core/model/incident.ts';
 import type { HostFacts } from '#core/model/world.ts';
 import { compactDurationText } from '../../../cli/tables.ts';
 import { healthsOf, outageSecondsOf, powerOf, whatHappensNext } from '../../affected.ts';
-import { gateStatesOf } from '../../explanation.ts';
+import { gateStatesOf, sameHoldText } from '../../explanation.ts';
 import type { PageFinding, PageHost, PageOutage, TileKind } from './content.ts';
 
 /** What is known about the whole cloud. `outages` has the newest first. */
-interface CloudFacts {
+interface CloudFacts extends ShownOverview {
 	readonly plan: Plan;
-	readonly protection: ReadonlyMap<string, UnprotectedFinding | null>;
-	readonly findings: readonly Finding[];
 	readonly outages: readonly PageOutage[];
 }
 
@@ -35,6 +34,9 @@ export function pageFindingOf(found: Finding): PageFinding {
 	const { code, level, summary, evidence, outlook, next, more, details, fix } = found;
 	return { code, level, summary, evidence, outlook, next, more, details, fix };
 }
+
+/** The kind of tile of a host without any trouble. */
+type Cover = Extract<TileKind, 'healthy' | 'observed' | 'unprotected'>;
 
 type State = readonly [kind: TileKind, label: string];
 
@@ -53,7 +55,7 @@ function incidentState(
 }
 
 /** `level` is that of the host's worst finding, or 0. */
-function stateOf(facts: HostFacts, level: number, isProtected: boolean, plan: Plan): State {
+function stateOf(facts: HostFacts, level: number, cover: Cover, plan: Plan): State {
 	const { host, incident, vector, verdict, maintenance, left } = facts;
 	const isCritical = level === levels.critical;
 	if (incident) return incidentState(host, incident, isCritical, plan);
@@ -62,35 +64,36 @@ function stateOf(facts: HostFacts, level: number, isProtected: boolean, plan: Pl
 	// The first controller to detect a failure is outvoted for a moment, which is no real hold.
 	const holds = holdsOn(host, plan).filter(({ gate }) => gate !== 'outvoted' || isCritical);
 	if (verdict === 'recovery' && holds.length > 0) {
+		if (isOnlyObserved(holds)) return ['suspect', 'failed'];
 		const isWanted = holds.some(({ gate }) => gates[gate].isIntentional);
 		return [isCritical && isUpNowhere(vector) && !isWanted ? 'waits' : 'held', 'held'];
 	}
 	if (isCritical) return ['waits', 'needs you'];
 	if (verdict === 'recovery') return ['suspect', 'failed'];
-	if (Object.values(vector).includes('down')) return ['disconnected', 'cut off'];
+	if (Object.values(vector).includes('down')) return ['disconnected', 'link down'];
 	if (level > 0) return ['notice', 'warning'];
-	return isProtected ? ['healthy', ''] : ['unprotected', ''];
+	return [cover, ''];
 }
 
 function outageLines(facts: HostFacts, plan: Plan): string[] {
 	const seconds = outageSecondsOf(facts.host, plan);
 	const vms = vmCountOf(facts.host, plan.world);
-	const since = seconds === null ? '' : ` ${compactDurationText(Math.round(seconds))} ago`;
+	const since = seconds === null ? '' : ` ${compactDurationText(seconds)} ago`;
 	return [
 		`It failed${since}${vms === null ? '' : `, with ${countText(vms, 'running VM')}`}.`,
 		`What happens next: ${whatHappensNext(facts, plan)}.`,
 	];
 }
 
-function protectionLines(facts: HostFacts, isProtected: boolean, { world }: Plan): string[] {
+function protectionLines(facts: HostFacts, cover: Cover, { world }: Plan): string[] {
 	const { maintenance, upDespiteConsul } = facts;
 	const approval = world.settings.holdsForDisks
 		? ', after your approval if a VM has a local disk'
 		: '';
 	return [
-		isProtected
-			? `Protected: if it alone failed now, Masakari would be notified${approval}.`
-			: 'Not protected.',
+		cover === 'unprotected'
+			? 'Not protected.'
+			: `${cover === 'healthy' ? 'Protected:' : 'Only observed. In mode act,'} if it alone failed now, Masakari would be notified${approval}.`,
 		maintenance && `Note that ${causeText(maintenance)}.`,
 		upDespiteConsul.length > 0 && `Consul has lost its agent on ${networksText(upDespiteConsul)}.`,
 	].filter((line) => typeof line === 'string');
@@ -110,6 +113,7 @@ function byHost<T extends { readonly host: string | null }>(items: readonly T[])
 export function pageHostsOf({
 	plan,
 	protection,
+	ifActing,
 	findings,
 	outages,
 }: CloudFacts): Map<string, PageHost> {
@@ -119,10 +123,10 @@ export function pageHostsOf({
 	const describe = (id: string): PageHost => {
 		const facts = plan.hosts.get(id) ?? evaluateHost(id, world);
 		const own = findingsByHost.get(id) ?? [];
-		const unprotected = protection.get(id);
-		const isProtected = unprotected === null;
+		const unprotected = (ifActing ?? protection).get(id);
+		const cover = unprotected !== null ? 'unprotected' : ifActing ? 'observed' : 'healthy';
 		const hasFailed = facts.verdict === 'recovery' || facts.incident !== undefined;
-		const [kind, label] = stateOf(facts, own[0]?.level ?? 0, isProtected, plan);
+		const [kind, label] = stateOf(facts, own[0]?.level ?? 0, cover, plan);
 		const isReasonMissing =
 			unprotected && !hasFailed && own.every(({ code }) => code !== unprotected.code);
 		const holds = hasFailed && facts.incident?.state !== 'notified' ? holdsOn(id, plan) : [];
@@ -135,14 +139,14 @@ export function pageHostsOf({
 			label,
 			healths: healthsOf(facts, own, plan),
 			power: powerOf(facts, plan),
-			explanation: hasFailed ? outageLines(facts, plan) : protectionLines(facts, isProtected, plan),
+			explanation: hasFailed ? outageLines(facts, plan) : protectionLines(facts, cover, plan),
 			findings: [...own, ...(isReasonMissing ? [unprotected] : [])].map((found) => {
 				// The details of a hold stand beside its gate.
 				const isHeld = holds.length > 0 && 'holds' in found.why && found.why.holds.length > 0;
 				return pageFindingOf({ ...found, ...(isHeld && { details: '' }) });
 			}),
 			holds: gateStates.flatMap(({ holds: isClosed, gate, text, advice }) =>
-				isClosed ? [{ gate, text, advice }] : [],
+				isClosed && text !== sameHoldText ? [{ gate, text, advice }] : [],
 			),
 			outages: outagesByHost.get(id)?.slice(0, maxTimelines) ?? [],
 		};

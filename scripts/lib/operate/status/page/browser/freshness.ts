@@ -50,8 +50,8 @@ function alarmOf(page: StatusPage, sighting: Sighting, now: number): Alarm | nul
 	const age = seconds < 120 ? '1 min' : ageText(seconds);
 	const shown = cloud ? `Below is the cloud as it was at ${timeText(cloud.readAt)}.` : '';
 	if (isStale && refreshSeconds === null) {
-		const text = `This snapshot is ${age} old, and does not update. ${shown}`;
-		return { title: 'STALE', text, isGreyedOut: false };
+		const text = `Written ${age} ago. ${shown}`;
+		return { title: 'Snapshot', text, isGreyedOut: false };
 	}
 	if (isStale) {
 		const basis = sighting.writtenAfter === null ? ", by this browser's clock" : '';
@@ -76,6 +76,7 @@ export function drawFreshness(page: StatusPage, sighting: Sighting, now: number)
 		? [element('b', {}, alarm.title), element('p', {}, alarm.text)]
 		: [];
 	fillIfChanged('alarm', content);
+	byId('alarm').classList.toggle('calm', alarm?.title === 'Snapshot');
 	byId('page').classList.toggle('outdated', alarm?.isGreyedOut === true);
 	const kind = page.refreshSeconds === null ? 'Snapshot, written' : 'Updated';
 	fill('age', alarm ? '' : `${kind} ${ageText(ageSecondsOf(sighting, now))} ago.`);

@@ -47,7 +47,7 @@ const offsetText = (seconds: number): string =>
 function timeline({ beganAt, outcome, timeline: events, advice }: PageOutage): HTMLElement {
 	let total = 0;
 	const steps = events.map((event, i) => {
-		const wait = event.seconds - (events[i - 1]?.seconds ?? 0);
+		const wait = event.seconds - (events[i - 1] ?? event).seconds;
 		const start = total;
 		total += Math.min(wait, maxBarSeconds);
 		return { ...event, start, end: total, isCut: wait > maxBarSeconds };
@@ -58,7 +58,11 @@ function timeline({ beganAt, outcome, timeline: events, advice }: PageOutage): H
 		return element(
 			'li',
 			{},
-			element('time', { dateTime: at, title: timeText(at) }, `+${offsetText(seconds)}`),
+			element(
+				'time',
+				{ dateTime: at, title: timeText(at) },
+				`${seconds < 0 ? '−' : '+'}${offsetText(Math.abs(seconds))}`,
+			),
 			element('div', { className: 'bar' }, element('i', { className: isCut ? 'cut' : '', style })),
 			element('span', {}, text),
 		);

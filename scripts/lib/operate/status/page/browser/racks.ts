@@ -24,6 +24,7 @@ export const tileTexts: Readonly<Record<TileKind, string>> = {
 	notice: 'has a warning',
 	excluded: 'in maintenance, or shut down',
 	unprotected: 'not protected',
+	observed: 'would be protected in mode act',
 	healthy: 'protected',
 };
 const kinds = Object.keys(tileTexts);
@@ -38,7 +39,8 @@ const maxHostsInColumn = 20;
 export const hostsOf = ({ racks }: PageCloud): PageHost[] => racks.flatMap(({ hosts }) => hosts);
 
 /** A reason that leaves a healthy host unprotected usually applies to all, and singles out no rack. */
-const isInTrouble = ({ kind }: PageHost): boolean => kind !== 'healthy' && kind !== 'unprotected';
+const isInTrouble = ({ kind }: PageHost): boolean =>
+	!['healthy', 'observed', 'unprotected'].includes(kind);
 
 const healthsText = ({ healths }: PageTile, { networks }: PageCloud): string =>
 	networks.map((network, i) => `${network} ${healths[i]}`).join(', ');
