@@ -1,18 +1,17 @@
 #!/usr/bin/env tsx
 /**
- * `npm run demo` starts real Consul clusters on loopback addresses, with the plugin set of `dist/`
- * and an embedded Masakari API. One host crashes, one loses a network, and two crash at the same
- * time.
+ * `npm run demo` starts real Consul clusters on loopback addresses, with the executables of `dist/` and
+ * a simulated OpenStack, and tells the stories of `demo/scenario.ts`.
  *
- * Exits with 0 only if Masakari received exactly the expected notifications. Cleans up after
- * itself, also on Ctrl-C, and leaves only a status page in `.cache/`.
+ * Exits with 0 only if each ends as it should. Cleans up after itself, also on Ctrl-C, and leaves only
+ * a status page in `.cache/`.
  */
 
 import { parseArgs } from 'node:util';
-import { interactiveSettings, runInteractively } from './demo/interactive.ts';
+import { runInteractively } from './demo/interactive.ts';
 import { runScenario } from './demo/scenario.ts';
+import { setUpDemo } from './demo/setup.ts';
 import { openPrinter, runMainAndExit } from './demo/terminal.ts';
-import { setUpDemo } from './demo/testbed.ts';
 
 const usage = `usage: npm run demo -- [--json] [--keep]
 
@@ -27,12 +26,12 @@ async function main(): Promise<number> {
 		return 0;
 	}
 	const printer = openPrinter({ isJson: values.json ?? false });
-	printer.heading(`hostmonitor detects failed compute hosts and notifies Masakari, which evacuates their VMs.
-This demo starts a small cloud on this machine, which takes about half a minute.`);
-	const demo = await setUpDemo(printer, values.keep ? interactiveSettings : {});
+	printer.heading(`hostmonitor detects failed OpenStack hosts, powers them off ("fencing"), and tells Masakari to
+restart their VMs elsewhere ("evacuation"). This demo shows four failures, in two minutes.`);
+	const demo = await setUpDemo(printer);
 	const exitCode = (await runScenario(demo)) ? 0 : 1;
 	if (values.keep) await runInteractively(demo, exitCode);
-	await demo.close();
+	await demo.testbed.close();
 	return exitCode;
 }
 

@@ -10,8 +10,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runMainAndExit } from './demo/terminal.ts';
 import { nights, pagerText } from './exercise/nights.ts';
-import { installShellCommands, switchName } from './exercise/shell.ts';
-import { controllerPaths, openTestbed, type Testbed } from './exercise/testbed.ts';
+import { controllerPaths } from './testbed/controller-files.ts';
+import { installShellCommands, switchName } from './testbed/shell.ts';
+import { openHealthyTestbed, type Testbed } from './testbed/testbed.ts';
 
 /** How long a recovery in progress may take until its VMs run again. */
 const recoveryTimeoutMs = 60_000;
@@ -36,7 +37,7 @@ async function main(): Promise<number> {
 	console.log(
 		'On-call exercise: starting a test cloud and breaking it. This takes a minute or two.',
 	);
-	const testbed = await openTestbed();
+	const testbed = await openHealthyTestbed();
 	const shell = await installShellCommands(testbed);
 	await night.breakCloud(testbed);
 	const [controller, ...otherHosts] = [...testbed.cloud.controllers, ...testbed.cloud.computes];

@@ -1,6 +1,6 @@
 /**
- * `npm run picture`: makes the manual's screenshots anew, from simulated clouds. It also updates the
- * manual's excerpt of the text report of `rehearse`.
+ * `npm run picture`: makes the manual's screenshots anew, from the demo and from simulated clouds. It
+ * also updates the excerpts of the demo's output, and of the text report of `rehearse`.
  */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { plainText } from '#cli/cli/output.ts';
 import { statusPageOf } from '#cli/operate/status/page/html.ts';
 import type { Report } from '#cli/rehearse/report.ts';
 import { resultTable } from '#cli/rehearse/text-report.ts';
-import { root } from '#cli/repository.ts';
+import { fromRoot, root } from '#cli/repository.ts';
 import { openBrowser, stopClock } from '#test/support/page/browser.ts';
 import { writeInventedCloud } from '#test/support/page/invented-cloud.ts';
 import {
@@ -22,6 +22,7 @@ import {
 	placeVms,
 	statusAt,
 } from '#test/support/page/simulated-status.ts';
+import { statusPageFile } from './demo/scenario.ts';
 
 const failuresInExcerpt = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const width = 1320;
@@ -50,8 +51,25 @@ async function pictureRehearsal(page: Page, dir: string): Promise<void> {
 	);
 }
 
+async function pictureDemo(page: Page): Promise<void> {
+	const { stdout } = await execa(process.execPath, [
+		'--import',
+		'tsx',
+		fromRoot('scripts/dev/demo.ts'),
+	]);
+	const paragraphs = stdout.split('\n\n').filter((text) => /^(1\. |What happened)/.test(text));
+	const readme = fromRoot('README.md');
+	const text = await readFile(readme, 'utf8');
+	await writeFile(
+		readme,
+		text.replace(/^1\. A host crashes[^`]*/m, `${paragraphs.join('\n…\n')}\n`),
+	);
+	await page.goto(pathToFileURL(statusPageFile).href);
+	await saveDownTo(page, page.locator('main'), 'status.png');
+}
+
 /** A host hangs and is evacuated, with fencing and no wait in Masakari. Later a switch fails. */
-async function pictureStatus(page: Page, dir: string): Promise<void> {
+async function pictureTimeline(page: Page, dir: string): Promise<void> {
 	const cloud = healthyCloud();
 	const names = ['billing-db', 'shop-web', 'ci-runner', 'wiki', 'ldap'];
 	for (const [i, host] of cloud.hosts.entries())
@@ -64,7 +82,6 @@ async function pictureStatus(page: Page, dir: string): Promise<void> {
 	await writeFile(html, statusPageOf({ ...status, refreshSeconds: 10 }));
 	await stopClock(page, status.writtenAt + 3000);
 	await page.goto(`${pathToFileURL(html)}`);
-	await saveDownTo(page, page.locator('#outages'), 'status.png');
 	await page.locator('#racks').getByRole('link', { name: 'r3-n4' }).click();
 	await page.addStyleTag({ content: '.outage { padding: 0.1rem 1rem 0.6rem }' });
 	await page.locator('.outage').screenshot({ path: join(root, 'docs/timeline.png') });
@@ -73,7 +90,7 @@ async function pictureStatus(page: Page, dir: string): Promise<void> {
 const browser = await openBrowser();
 const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
 try {
-	for (const picture of [pictureStatus, pictureRehearsal])
+	for (const picture of [pictureDemo, pictureTimeline, pictureRehearsal])
 		await picture(await browser.newPage({ viewport: { width, height: 1110 } }), dir);
 } finally {
 	await browser.close();

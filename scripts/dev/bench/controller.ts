@@ -12,8 +12,8 @@ import { type NodeCheck, untilConsulResponse, untilSerfHealth } from '#test/supp
 import { type Cloud, startCloud } from '#test/support/consul/cloud.ts';
 import { childrenCpuSeconds } from '#test/support/processes.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
+import { untilControllersReady } from '../demo/observer.ts';
 import type { Printer } from '../demo/terminal.ts';
-import { untilControllersReady } from '../demo/testbed.ts';
 
 /** Short, but still longer than a handler's pause between two cycles. */
 const confirmSeconds = 2;

@@ -6,56 +6,34 @@
  * lasts, not for an event that it could miss.
  */
 
+import type { GracePeriods } from '#cli/rehearse/grace-periods.ts';
+import { healthText } from '#core/messages/text.ts';
 import type { Vector } from '#core/model/health.ts';
 import { decideVerdict, type Matrix } from '#core/model/matrix.ts';
-import { eventually } from '#test/support/eventually.ts';
 import type { MasakariApi } from '#test/support/stand-in/masakari/api.ts';
 import {
 	awaitDetection,
 	awaitFailedInAllViews,
 	awaitNotification,
-	hasFailedIn,
 	type ObservedCloud,
 } from './milestones.ts';
 import type { Timeline } from './terminal.ts';
-import { waitTimeoutMs } from './testbed.ts';
 
 /** What the story needs of a demo. */
 export interface CrashContext extends ObservedCloud {
-	readonly masakari: Pick<MasakariApi, 'calls' | 'notifications'>;
+	readonly masakari: Pick<MasakariApi, 'calls'>;
 	readonly matrix: Matrix;
-	/** The grace period of a host that is down on all networks. */
-	readonly graceSeconds: number;
+	readonly gracePeriods: GracePeriods;
 }
-
-type Step = (context: CrashContext, timeline: Timeline) => unknown;
-
-const steps: readonly Step[] = [
-	awaitDetection,
-	awaitSnapshots,
-	awaitVerdict,
-	awaitGracePeriod,
-	awaitFailedInAllViews,
-	awaitNotification,
-	printRequest,
-	awaitRecovery,
-];
 
 /** Prints all steps for the crashed host of this timeline. */
 export async function tellCrashStory(context: CrashContext, timeline: Timeline): Promise<void> {
-	// Each line has the time at which it is printed. A controller's own record of a step can be older
-	// than the previous line.
-	const log: Timeline['log'] = (event, text, fields) => timeline.log(event, text, fields);
-	for (const step of steps) await step(context, { ...timeline, log });
+	await awaitDetection(context, timeline);
+	await awaitSnapshots(context, timeline);
+	printVerdict(context, timeline, context.consul.networks);
+	await awaitFencedReport(context, timeline, context.gracePeriods.unreachableSeconds);
+	printRequest(context, timeline);
 }
-
-/** Returns a line such as `management down, storage up -> none`. */
-export function matrixRowText(matrix: Matrix, vector: Vector): string {
-	const healths = Object.entries(vector).map(([network, health]) => `${network} ${health}`);
-	return `${healths.join(', ')} -> ${decideVerdict(matrix, vector)}`;
-}
-
-const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);
 
 async function awaitSnapshots({ consul }: CrashContext, { host, log }: Timeline): Promise<void> {
 	const network = consul.networks.at(-1) ?? '';
@@ -65,35 +43,47 @@ async function awaitSnapshots({ consul }: CrashContext, { host, log }: Timeline)
 			: undefined,
 	);
 	const key = `hostmonitor/networks/${network}`;
-	const text = `In each cluster a watch runs the handler snapshot-network, which writes that network's state to Consul KV. The key ${key} now has:`;
-	log('snapshots', `${text}\n${jsonText(value)}`, { key, value });
+	const text = "A watch on each network writes a snapshot to Consul's key-value store (KV):";
+	log('snapshots', `${text}\n${key} = {"down":${JSON.stringify(value.down)}, …}`, { key, value });
 }
 
-async function awaitVerdict(
+/** Prints the row of the matrix for a host that has lost these networks. */
+export function printVerdict(
 	{ consul, matrix }: CrashContext,
-	{ host, log }: Timeline,
-): Promise<void> {
-	await consul.untilStored(
-		`${host} failed in a view`,
-		(stored) => consul.controllers.some((name) => hasFailedIn(stored, name, host)) || undefined,
+	{ log }: Timeline,
+	lost: readonly string[],
+): void {
+	const vector: Vector = Object.fromEntries(
+		consul.networks.map((name) => [name, lost.includes(name) ? 'down' : 'up']),
 	);
-	const vector = Object.fromEntries(consul.networks.map((name) => [name, 'down' as const]));
-	const text = 'A watch on those keys runs aggregate-hosts, which applies the matrix:';
 	const verdict = decideVerdict(matrix, vector);
-	log('verdict', `${text}\n${matrixRowText(matrix, vector)}`, { vector, verdict });
+	log('verdict', `The decision matrix: ${healthText(vector)} -> ${verdict}`, { vector, verdict });
 }
 
-/** An incident is opened only after the grace period, so it proves that the period is over. */
-async function awaitGracePeriod(
-	{ consul, graceSeconds }: CrashContext,
-	{ host, log }: Timeline,
+/** Prints the vote, the grace period, the power-off and the notification. */
+export async function awaitFencedReport(
+	context: CrashContext,
+	timeline: Timeline,
+	seconds: number,
 ): Promise<void> {
+	const { consul } = context;
+	const { host } = timeline;
+	// Each line has the time at which it is printed. A controller's own record of a step can be older
+	// than the previous line.
+	const log: Timeline['log'] = (event, text, fields) => timeline.log(event, text, fields);
+	await awaitFailedInAllViews(context, timeline);
+	// An incident is opened only after the grace period, so it proves that the period is over.
 	await consul.untilStored(`an incident of ${host}`, ({ incidents }) => incidents[host]);
-	const text = `The grace period of ${graceSeconds} s has passed, and the host is still down.`;
-	log('grace_period', text, { seconds: graceSeconds });
+	log('grace_period', `It has not come back within its grace period of ${seconds} s.`, { seconds });
+	await consul.untilStored(
+		`a proof that ${host} is off`,
+		({ incidents }) => incidents[host]?.value.fencing?.proven_at,
+	);
+	log('proven_off', 'It is powered off through its BMC, so no VM can run twice on one disk.');
+	await awaitNotification(context, { ...timeline, log });
 }
 
-/** Prints the body of the POST as Masakari received it. */
+/** Prints the POST that Masakari has received. */
 function printRequest({ masakari }: CrashContext, { host, log }: Timeline): void {
 	const request = masakari.calls.find(({ method, status, body }) => {
 		const { notification } = (body ?? {}) as { notification?: { hostname?: string } };
@@ -101,13 +91,5 @@ function printRequest({ masakari }: CrashContext, { host, log }: Timeline): void
 	});
 	if (!request) throw new Error(`Masakari has no notification for ${host}`);
 	const { target, body } = request;
-	log('request', `Masakari received POST ${target}\n${jsonText(body)}`, { target, body });
-}
-
-/** Waits until Masakari has finished the host's recovery. */
-async function awaitRecovery({ masakari }: CrashContext, { host, log }: Timeline): Promise<void> {
-	const isFinished = () =>
-		masakari.notifications.some((row) => row.host.name === host && row.status === 'finished');
-	await eventually(isFinished, { timeoutMs: waitTimeoutMs, what: `the recovery of ${host}` });
-	log('recovered', 'The mock has set it to "finished". A real Masakari evacuates the VMs first.');
+	log('request', `That was POST ${target}, with the event STOPPED for ${host}.`, { target, body });
 }

@@ -9,8 +9,8 @@ import { fromRoot } from '#cli/repository.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { computeHosts } from '#test/support/openstack/with-consul.ts';
+import { hostmonitorCommand } from './observer.ts';
 import type { OpenStackDemo } from './openstack-testbed.ts';
-import { hostmonitorCommand } from './testbed.ts';
 
 const [, , emptyHost] = computeHosts;
 const timeoutMs = 900_000;

@@ -8,7 +8,6 @@ import { isLastKnownFailed, isSeenAlive } from '#core/decide/host/state.ts';
 import type { Stored } from '#core/model/world.ts';
 import type { Cloud } from '#test/support/consul/cloud.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
-import type { Fields, Printer, Timeline } from './terminal.ts';
 import {
 	type ConsulObserver,
 	readPipelineCheck,
@@ -17,7 +16,8 @@ import {
 	untilSerfStatus,
 	untilStored,
 	wallTimeToUptime,
-} from './testbed.ts';
+} from './observer.ts';
+import type { Fields, Printer, Timeline } from './terminal.ts';
 
 /** What the milestones of a failure need of a demo. */
 export interface ObservedCloud {
@@ -39,7 +39,7 @@ export async function cutHubNetwork(
 	host: string,
 ): Promise<Timeline> {
 	const { hub: network } = cloud;
-	const text = `Its Consul agent on the ${network} network is killed.`;
+	const text = `Its ${network} cable is pulled.`;
 	const timeline = printer.startTimeline(host, 'cut', text, { network });
 	await cloud.host(host).agent(network).kill();
 	await awaitDetection({ consul }, timeline, [network]);
@@ -63,7 +63,7 @@ export async function awaitDetection(
 	await Promise.all(
 		networks.map((network) => consul.untilSerfStatus(network, timeline.host, 'critical')),
 	);
-	const text = `Gossip has detected the failure: serfHealth is critical on ${networks.join(', ')}.`;
+	const text = `Consul detects it: serfHealth is critical on ${networks.join(', ')}.`;
 	timeline.log('detected', text, { networks });
 }
 
@@ -83,7 +83,7 @@ export async function awaitFailedInAllViews(
 		`${host} failed in every view`,
 		(stored) => controllers.every((name) => hasFailedIn(stored, name, host)) || undefined,
 	);
-	const text = `All ${controllers.length} controllers agree that it has failed. A majority is enough.`;
+	const text = `All ${controllers.length} controllers vote that it has failed. A majority is enough.`;
 	log('agreed', text, { controllers });
 }
 
@@ -104,7 +104,7 @@ export async function awaitNotification(
 			return attempt && attempt.number > 0 ? attempt : undefined;
 		},
 	);
-	const committedText = `${controller} has taken the lock, and recorded the notification in KV before sending it.`;
+	const committedText = `${controller} records the notification in KV, so that it is sent only once.`;
 	timeline.log('committed', committedText, { controller }, wallTimeToUptime(committed_at));
 	const { uuid, notified_at } = await consul.untilStored(
 		`a notification in the incident of ${host}`,

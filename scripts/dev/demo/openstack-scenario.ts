@@ -20,15 +20,15 @@ import {
 	cutHubNetwork,
 	printDemoFailure,
 } from './milestones.ts';
-import type { OpenStackDemo } from './openstack-testbed.ts';
-import type { Timeline } from './terminal.ts';
 import {
 	runHostmonitor,
 	untilSerfStatus,
 	untilStored,
 	waitTimeoutMs,
 	wallTimeToUptime,
-} from './testbed.ts';
+} from './observer.ts';
+import type { OpenStackDemo } from './openstack-testbed.ts';
+import type { Timeline } from './terminal.ts';
 import {
 	type FailureKind,
 	failureLabels,

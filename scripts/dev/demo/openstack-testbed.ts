@@ -12,13 +12,13 @@ import {
 } from '#test/support/openstack/with-consul.ts';
 import { fillBacklog } from './full-backlog.ts';
 import type { DemoContext } from './milestones.ts';
-import type { Printer } from './terminal.ts';
 import {
 	firstControllerConfigFile,
 	observerOf,
 	untilControllersReady,
 	untilStored,
-} from './testbed.ts';
+} from './observer.ts';
+import type { Printer } from './terminal.ts';
 import type { FailureKind, MilestoneTimes } from './timings.ts';
 
 /** The testbed of the OpenStack demo, and the hosts and VMs that its scenario uses. */

@@ -1,148 +1,171 @@
-/**
- * The scenario of `npm run demo`: a crash that is reported, then two cases that are not: the loss
- * of one network, and two crashes at the same time.
- */
+/** The four stories of `npm run demo`. Each checks what has become of its hosts and VMs. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
+import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
+import { tableText } from '#cli/cli/tables.ts';
 import { fromRoot } from '#cli/repository.ts';
-import { graceStartOf, isHeldByStormGates } from '#core/decide/host/state.ts';
 import { systemClock } from '#core/io/clock.ts';
-import { decideVerdict } from '#core/model/matrix.ts';
-import { findingLinePattern } from '#test/support/findings.ts';
-import { matrixRowText, tellCrashStory } from './crash-story.ts';
+import { eventually } from '#test/support/eventually.ts';
+import { hostsRunning } from '../testbed/testbed.ts';
+import { awaitFencedReport, printVerdict, tellCrashStory } from './crash-story.ts';
 import { notificationText } from './expected-notifications.ts';
-import {
-	awaitDetection,
-	awaitNotification,
-	cutHubNetwork,
-	printDemoFailure,
-} from './milestones.ts';
-import {
-	type Demo,
-	runHostmonitor,
-	untilCheckMatches,
-	untilControllersReady,
-	untilStored,
-} from './testbed.ts';
+import { awaitDetection, cutHubNetwork, printDemoFailure } from './milestones.ts';
+import { runHostmonitor, waitTimeoutMs } from './observer.ts';
+import { type Demo, vmsByHost } from './setup.ts';
+import type { Timeline } from './terminal.ts';
 
 /** It is outside the cloud's directory, which the demo removes. */
-const statusPageFile = fromRoot('.cache/demo-status.html');
+export const statusPageFile = fromRoot('.cache/demo-status.html');
 
-const killText = 'Its three Consul agents are killed.';
+/** A row of the final table. */
+interface Outcome {
+	readonly failure: string;
+	readonly hosts: readonly string[];
+	readonly isEvacuated: boolean;
+	readonly result: string;
+}
 
-/** Runs the scenario. Returns whether Masakari received exactly the expected notifications. */
+const vmsOf = (...hosts: readonly string[]) => hosts.flatMap((host) => vmsByHost[host] ?? []);
+
+/** Returns the hosts on which a copy of each of these VMs runs. */
+const placesOf = ({ testbed }: Demo, vms: readonly string[]) =>
+	vms.map((name) => hostsRunning(testbed, name));
+
+const pagesOf = ({ testbed }: Demo) => testbed.alerts().filter(({ level }) => level === 'critical');
+
+/** Tells the stories, and returns whether each has ended as it should. */
 export async function runScenario(demo: Demo): Promise<boolean> {
 	const { expectations, masakari } = demo;
-	const run = async () => {
-		await untilControllersReady(demo);
-		const startUptime = systemClock.uptime();
-		await showCrash(demo);
-		await showNetworkLoss(demo);
-		await showCorrelatedFailures(demo);
-		return systemClock.uptime() - startUptime;
+	const startUptime = systemClock.uptime();
+	const tellAll = async () => {
+		const outcomes: Outcome[] = [];
+		for (const tell of [tellCrash, tellManagementLoss, tellStorageLoss, tellSwitchFailure]) {
+			outcomes.push(await tell(demo));
+			for (const outcome of outcomes) assertOutcome(demo, outcome);
+		}
+		return outcomes;
 	};
 	try {
-		const seconds = await Promise.race([run(), expectations.rejectsOnUnexpected]);
-		const problems = expectations.problems();
-		if (problems.length > 0) throw new Error(problems.join('; '));
-		printSuccess(demo, seconds);
+		const outcomes = await Promise.race([tellAll(), expectations.rejectsOnUnexpected]);
+		assert.deepEqual(expectations.problems(), []);
+		printResult(demo, outcomes, systemClock.uptime() - startUptime);
 		return true;
 	} catch (error) {
 		return await printDemoFailure(demo, error, masakari.notifications.map(notificationText));
 	}
 }
 
-function printSuccess({ printer, masakari, cutOffHost }: Demo, seconds: number): void {
-	const notifications = masakari.notifications.map(notificationText);
-	printer.heading('Masakari received exactly these notifications:');
-	const lines = [
-		...notifications.map((text) => `  ${text}`),
-		`It received none for ${cutOffHost}, which lost only one network.`,
-		`The status page of the moment before the operator acted: ${pathToFileURL(statusPageFile)}`,
-		`The scenario passed in ${seconds.toFixed(0)} s. To cause failures yourself, run: npm run demo -- --keep`,
+function assertOutcome(demo: Demo, { hosts, isEvacuated }: Outcome): void {
+	for (const host of hosts) {
+		assert.equal(demo.testbed.bmcs.isOn(host), !isEvacuated, `${host} has the wrong power state`);
+		for (const places of placesOf(demo, vmsOf(host))) {
+			const isRight = places.length === 1 && places.includes(host) !== isEvacuated;
+			assert.ok(isRight, `a VM of ${host} runs on [${places.join(', ')}]`);
+		}
+	}
+}
+
+/** Waits until the VMs of a host run elsewhere. */
+async function awaitEvacuation(demo: Demo, { host, log, startUptime }: Timeline) {
+	const vms = vmsOf(host);
+	const haveMoved = () => placesOf(demo, vms).every((all) => all.some((one) => one !== host));
+	await eventually(haveMoved, { timeoutMs: waitTimeoutMs, what: `the evacuation of ${host}` });
+	const on = [...new Set(placesOf(demo, vms).flat())];
+	log('recovered', `${vms.join(' and ')} run again, on ${on.join(', ')}.`, { vms, on });
+	const seconds = (systemClock.uptime() - startUptime).toFixed(0);
+	const result = `restarted on ${on.join(', ')} after ${seconds} s`;
+	return { hosts: [host], isEvacuated: true, result };
+}
+
+async function tellCrash(demo: Demo): Promise<Outcome> {
+	const { cloud, printer, expectations } = demo;
+	const host = 'rack1-n2';
+	printer.heading('1. A host crashes');
+	expectations.expect(`STOPPED ${host}`);
+	const text = `It hangs, and its VMs ${vmsOf(host).join(' and ')} are down.`;
+	const timeline = printer.startTimeline(host, 'kill', text);
+	await cloud.host(host).kill();
+	await tellCrashStory(demo, timeline);
+	return { failure: 'a host crashed', ...(await awaitEvacuation(demo, timeline)) };
+}
+
+/** The host stays without that network, so the later stories show that it is left alone for good. */
+async function tellManagementLoss(demo: Demo): Promise<Outcome> {
+	const host = 'rack1-n3';
+	demo.printer.heading('2. A host loses only its management network');
+	const timeline = await cutHubNetwork(demo, host);
+	printVerdict(demo, timeline, [demo.cloud.hub]);
+	const text = `${vmsOf(host).join(' and ')} still reach their disks and clients, so they are left alone.`;
+	timeline.log('untouched', text);
+	const result = 'kept running';
+	return { failure: 'a host lost management', hosts: [host], isEvacuated: false, result };
+}
+
+async function tellStorageLoss(demo: Demo): Promise<Outcome> {
+	const { cloud, printer, expectations, gracePeriods } = demo;
+	const [host, network] = ['rack1-n4', 'storage'];
+	printer.heading('3. A host loses only its storage network');
+	expectations.expect(`STOPPED ${host}`);
+	const text = `It still runs, but ${vmsOf(host).join(' and ')} cannot reach their disks.\nA host that runs gets the longer grace period: its link may come back.`;
+	const timeline = printer.startTimeline(host, 'cut', text, { network });
+	await cloud.host(host).agent(network).kill();
+	await awaitDetection(demo, timeline, [network]);
+	printVerdict(demo, timeline, [network]);
+	await awaitFencedReport(demo, timeline, gracePeriods.partlyReachableSeconds);
+	return { failure: 'a host lost storage', ...(await awaitEvacuation(demo, timeline)) };
+}
+
+async function tellSwitchFailure(demo: Demo): Promise<Outcome> {
+	const { cloud, consul, printer, testbed } = demo;
+	const hosts = testbed.rackHosts.map(({ name }) => name);
+	printer.heading("4. A rack's storage switch fails");
+	const { log } = printer.startTimeline(
+		'rack2',
+		'cut',
+		`${hosts.join(', ')} lose storage at once.`,
+	);
+	testbed.setSwitchForwarding(false);
+	await Promise.all(hosts.map((host) => consul.untilSerfStatus('storage', host, 'critical')));
+	const why =
+		'Each alone would be evacuated. Together they point to a switch, whose repair brings all VMs back without a restart. So a person is to decide.';
+	log('detected', why, { networks: ['storage'] });
+	// The page comes after the grace period, by when a single host would have lost its power.
+	const page = await eventually(() => pagesOf(demo)[0], {
+		timeoutMs: waitTimeoutMs,
+		what: 'a page',
+	});
+	assert.deepEqual([page.code, page.hosts], ['held-by-together', hosts], page.text);
+	assert.ok(page.summary?.includes(`${vmsOf(...hosts).length} VMs`), page.text);
+	const lines = [page.summary, page.outlook, `Next: ${page.next}`].map((line) => `\n| ${line}`);
+	const fields = { controller: page.controller, line: page.text };
+	log('held', `The operator is paged once:${lines.join('')}`, fields);
+	await runHostmonitor(cloud, 'status', '--html', statusPageFile);
+	testbed.setSwitchForwarding(true);
+	await Promise.all(hosts.map((host) => consul.untilSerfStatus('storage', host, 'passing')));
+	log('repaired', 'The operator has restarted the switch. The VMs have their disks again.');
+	assert.deepEqual(new Set(pagesOf(demo).map(({ id }) => id)), new Set([page.id]));
+	const result = 'waited for the switch, never restarted';
+	return { failure: "a rack's switch failed", hosts, isEvacuated: false, result };
+}
+
+function printResult({ printer, masakari }: Demo, outcomes: readonly Outcome[], seconds: number) {
+	const rows = outcomes.map(({ failure, hosts, result }) => [
+		failure,
+		vmsOf(...hosts).join(', '),
+		result,
+	]);
+	const next = [
+		['see the status page of story 4', pathToFileURL(statusPageFile).href],
+		['break this cloud yourself', 'npm run demo -- --keep'],
+		['practise being on call', 'npm run exercise -- storage-switch'],
 	];
-	const fields = {
+	printer.heading('What happened to the VMs');
+	const text = `${tableText(rows)}\n\nAll four stories ended as they should. To try next:\n${tableText(next)}`;
+	printer.logUntimed('result', text, {
 		passed: true,
-		notifications,
+		notifications: masakari.notifications.map(notificationText),
+		vms: rows.map(([failure, names, result]) => ({ failure, names, result })),
 		seconds: Math.round(seconds),
 		page: statusPageFile,
-	};
-	printer.logUntimed('result', lines.join('\n'), fields);
-}
-
-async function showCrash(demo: Demo): Promise<void> {
-	const { cloud, printer, expectations, crashedHost } = demo;
-	printer.heading(`1. ${crashedHost} crashes, and is reported to Masakari`);
-	expectations.expect(`STOPPED ${crashedHost}`);
-	const timeline = printer.startTimeline(crashedHost, 'kill', killText);
-	await cloud.host(crashedHost).kill();
-	await tellCrashStory(demo, timeline);
-}
-
-/** A host loses a network that its VMs do not need. It stays so until the demo ends. */
-async function showNetworkLoss(demo: Demo): Promise<void> {
-	const { cloud, printer, cutOffHost, matrix } = demo;
-	printer.heading(`2. ${cutOffHost} loses only its ${cloud.hub} network, and is NOT evacuated`);
-	const timeline = await cutHubNetwork(demo, cutOffHost);
-	const vector = Object.fromEntries(
-		cloud.networks.map((network) => [network, network === cloud.hub ? 'down' : 'up'] as const),
-	);
-	const why = 'Its VMs still reach their storage, so an evacuation would only interrupt them.';
-	const text = `The matrix has no action for this case:\n${matrixRowText(matrix, vector)}\n${why}`;
-	timeline.log('verdict', text, { vector, verdict: decideVerdict(matrix, vector) });
-}
-
-/** A failed host that no gate holds is reported within this time after its grace period. */
-const reportMarginSeconds = 3;
-
-/**
- * Two hosts fail at the same time. The cause may be their switch, so they are held until an
- * operator runs `recover`.
- */
-async function showCorrelatedFailures(demo: Demo): Promise<void> {
-	const { cloud, printer, expectations, correlatedHosts, graceSeconds } = demo;
-	const names = correlatedHosts.join(' and ');
-	printer.heading(`3. ${names} fail at the same time, and are NOT evacuated automatically`);
-	const timelines = correlatedHosts.map((host) => printer.startTimeline(host, 'kill', killText));
-	await Promise.all(correlatedHosts.map((host) => cloud.host(host).kill()));
-	await Promise.all(timelines.map((timeline) => awaitDetection(demo, timeline)));
-	const failureUptimes = await Promise.all(
-		correlatedHosts.map((host) => awaitStormHold(demo, host)),
-	);
-	// One finding names all of these hosts.
-	const heldPattern = findingLinePattern('held-by-together', undefined, correlatedHosts.join(', '));
-	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
-	const report = `The health check on ${controller} reports:\n${line}`;
-	timelines.at(-1)?.log('held', report, { controller, line });
-	const waitUntilUptime = Math.max(...failureUptimes) + graceSeconds + reportMarginSeconds;
-	// Nothing should happen, so there is no event to wait for.
-	await sleep(Math.max(0, waitUntilUptime - systemClock.uptime()) * 1000);
-	printer.heading(`The grace period has passed, and Masakari has not been notified. A failed switch looks the same, and
-then the VMs would still be running. This is what the operator sees:`);
-	await showStatus(demo);
-	printer.heading('The operator confirms that both hosts are off, and releases them:');
-	expectations.expect(...correlatedHosts.map((host) => `STOPPED ${host}`));
-	const reason = 'no power in their rack';
-	const output = await runHostmonitor(cloud, 'recover', ...correlatedHosts, '--reason', reason);
-	const text = `$ hostmonitor recover ${correlatedHosts.join(' ')} --reason "${reason}"\n${output}`;
-	printer.logUntimed('recover', text, { hosts: correlatedHosts, said: output });
-	await Promise.all(timelines.map((timeline) => awaitNotification(demo, timeline)));
-}
-
-/** Prints `hostmonitor status`, and writes the same moment as a page. */
-async function showStatus({ cloud, printer }: Demo): Promise<void> {
-	const [output] = await Promise.all([
-		runHostmonitor(cloud, 'status'),
-		runHostmonitor(cloud, 'status', '--html', statusPageFile),
-	]);
-	printer.logUntimed('status', `$ hostmonitor status\n${output}`, { said: output });
-}
-
-/** Waits until the storm gate holds the host. Returns the uptime at which the host failed. */
-function awaitStormHold({ cloud }: Demo, host: string): Promise<number> {
-	return untilStored(cloud, `${host} held in a view`, ({ views }) => {
-		const states = Object.values(views).map(({ value }) => value.hosts.get(host));
-		return graceStartOf(states.find(isHeldByStormGates)) ?? undefined;
 	});
 }

@@ -12,7 +12,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { masakariDisabledReason, monitorUser } from '#test/support/stand-in/openstack.ts';
 import { anchorOf } from '../docs/markdown.ts';
-import { type Testbed, untilOnAllNetworks } from './testbed.ts';
+import { type Testbed, untilOnAllNetworks } from '../testbed/testbed.ts';
 
 /** One on-call exercise. */
 interface Night {
@@ -76,14 +76,14 @@ export const nights: Readonly<Record<string, Night>> = {
 			nova.service(second ?? '').disabledReason = masakariDisabledReason;
 			nova.service(third ?? '').disabledReason = 'ann: new disks on Monday, no VMs until then';
 			masakari.setRecoveryOutcome(first ?? '', 'failed');
-			await testbed.cloud.computes[0]?.kill();
+			await testbed.powerOff(testbed.cloud.host(first ?? ''));
 			await untilCritical(testbed, 'pipeline', 'recovery-failed');
 		},
 	},
 	'neighbour-fell': {
 		alert: 'HostNotRecovered',
 		breakCloud: async (testbed) => {
-			await Promise.all(testbed.rackHosts.map((host) => host.kill()));
+			await Promise.all(testbed.rackHosts.map(testbed.powerOff));
 			// The hold needs only storage to be down. `recover` refuses a host that is up elsewhere.
 			await untilOnAllNetworks(testbed.cloud, testbed.rackHosts, 'critical');
 			await untilCritical(testbed, 'pipeline', 'held-by-together');

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fromRoot } from '#cli/repository.ts';
-import { waitTimeoutMs } from '#dev/demo/testbed.ts';
+import { waitTimeoutMs } from '#dev/demo/observer.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { CLOUD_MARK_VARIABLE } from '#test/support/processes.ts';
 
@@ -57,6 +57,6 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 		assert.deepEqual(cloudDirs(), []);
 		const lines = stdout.trim().split('\n');
 		const [first] = lines.map((line) => JSON.parse(line).event);
-		assert.equal(first, 'masakari_ready');
+		assert.equal(first, 'starting');
 	});
 }

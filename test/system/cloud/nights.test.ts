@@ -12,14 +12,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { nights, pagerText } from '#dev/exercise/nights.ts';
-import { installShellCommands, type ShellCommands } from '#dev/exercise/shell.ts';
+import { controllerPaths } from '#dev/testbed/controller-files.ts';
+import { installShellCommands, type ShellCommands } from '#dev/testbed/shell.ts';
 import {
-	controllerPaths,
-	hasPower,
-	openTestbed,
+	isRunning,
+	openHealthyTestbed,
 	type Testbed,
 	untilOnAllNetworks,
-} from '#dev/exercise/testbed.ts';
+} from '#dev/testbed/testbed.ts';
 import { resetHistory } from '#test/support/clusters/installed-cloud.ts';
 import {
 	type Prometheus,
@@ -41,7 +41,7 @@ let shell: ShellCommands;
 let prometheus: Prometheus;
 
 before(async () => {
-	testbed = await openTestbed();
+	testbed = await openHealthyTestbed();
 	shell = await installShellCommands(testbed);
 	const controllers = testbed.cloud.controllers.map((controller) => {
 		return { name: controller.name, metrics: controllerPaths(controller).metrics };
@@ -239,7 +239,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 /** Makes every host healthy again, and removes all records of the previous exercise. */
 async function resetCloud(): Promise<void> {
 	const { cloud, openstack } = testbed;
-	for (const host of cloud.computes) if (!hasPower(host)) await testbed.powerOn(host);
+	for (const host of cloud.computes) if (!isRunning(host)) await testbed.powerOn(host);
 	for (const { name } of cloud.controllers) testbed.setClockOffset(name, 0);
 	testbed.setSwitchForwarding(true);
 	// A host that is still down when its records are removed would be reported anew.

@@ -24,7 +24,8 @@ import { root } from '#cli/repository.ts';
 import { isHeldBy } from '#core/decide/host/state.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import { decodeValue, type KvEntry } from '#core/schema/kv/entry.ts';
-import { controllerPaths, openTestbed, type Testbed } from '#dev/exercise/testbed.ts';
+import { controllerPaths } from '#dev/testbed/controller-files.ts';
+import { openHealthyTestbed, type Testbed } from '#dev/testbed/testbed.ts';
 import manifest from '#package.json' with { type: 'json' };
 import { openHubKv } from '#test/support/clusters/hub-kv.ts';
 import { observeCloud, runningHubUrl } from '#test/support/clusters/installed-cloud.ts';
@@ -53,7 +54,6 @@ const save = (file: string, ...lines: readonly string[]) =>
 const saveJson = (file: string, value: unknown) => save(file, JSON.stringify(value, null, '\t'));
 const kvLine = (key: string, text: string) =>
 	JSON.stringify({ key: `hostmonitor/${key}`, value: text && JSON.parse(text) });
-const setFakePowerOn = (host: string) => writeFileSync(join(workDir, host), '');
 
 async function runCli({ cloud }: Testbed, ...args: readonly string[]): Promise<string> {
 	const { node } = controllerPaths(cloud.host('controller-1'));
@@ -72,7 +72,6 @@ async function runFailures(testbed: Testbed): Promise<void> {
 	await runCli(testbed, 'maintenance', 'compute-3', '--for', '2h', '--reason', 'new disks');
 	await Promise.all(['compute-1', 'compute-3'].map((host) => cloud.host(host).kill()));
 	await until('a recovery', notifiedIncident('compute-1', 'finished'));
-	setFakePowerOn('compute-1');
 	await Promise.all(['compute-1', 'compute-3'].map((host) => testbed.powerOn(cloud.host(host))));
 	await until('the incident to close', ({ incidents }) => !incidents['compute-1']);
 	await runCli(testbed, 'return', 'compute-1');
@@ -100,14 +99,10 @@ function oneOfEachShape(entries: readonly KvEntry[]): string[] {
 }
 
 async function captureCloud(): Promise<void> {
-	const names = ['compute-1', 'compute-2', 'compute-3'];
-	names.forEach(setFakePowerOn);
-	const agent = join(root, 'test/fixtures/fence/by-file');
-	const hosts = names.map((host) => [host, { agent, options: { file: join(workDir, host) } }]);
-	const file = join(workDir, 'fencing.yaml');
-	writeFileSync(file, JSON.stringify({ hosts: Object.fromEntries(hosts) }), { mode: 0o600 });
-	// The mode `off` powers hosts off. It does not disable fencing.
-	const testbed = await openTestbed({ fencing: { mode: 'off', file }, storm: { at_once: 2 } });
+	const testbed = await openHealthyTestbed({
+		hasFencing: true,
+		settings: { storm: { at_once: 2 } },
+	});
 	const stopRecording = recordKv(runningHubUrl(testbed.cloud));
 	try {
 		await runFailures(testbed);

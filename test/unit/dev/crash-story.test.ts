@@ -5,15 +5,16 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { incidentCodec } from '#core/codecs/incident.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { powerLossProof } from '#core/decide/recovery/fencing.ts';
 import { buildNotification, generatedTimeAt } from '#core/decide/recovery/notification.ts';
 import type { Stored } from '#core/model/world.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { tellCrashStory } from '#dev/demo/crash-story.ts';
+import type { ConsulObserver } from '#dev/demo/observer.ts';
 import type { Timeline } from '#dev/demo/terminal.ts';
-import type { ConsulObserver } from '#dev/demo/testbed.ts';
 import { loadConfigFrom, minimalConfig } from '#test/fixtures/samples/config.ts';
 import { incident } from '#test/fixtures/samples/values.ts';
-import { failedHostState, viewOf, withHosts } from '#test/support/memory/world.ts';
+import { failedHostState, powerOffFencing, viewOf, withHosts } from '#test/support/memory/world.ts';
 import { startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
 
 const host = 'compute-2';
@@ -45,6 +46,11 @@ test('the steps are printed in order, even if gossip on one network is the last 
 			...incidentCodec.decode(incident),
 			uuid: 'uuid',
 			notified_at: 1,
+			fencing: powerLossProof(powerOffFencing, {
+				controller: 'controller-1',
+				now: 1,
+				generatedTime: '',
+			}),
 		}),
 	};
 	let detectOnFirstNetwork = () => {};
@@ -57,13 +63,18 @@ test('the steps are printed in order, even if gossip on one network is the last 
 		untilStored: async (what, find) => find(stored) ?? assert.fail(what),
 		untilSerfStatus: (network) => (network === networks[0] ? lateDetection : Promise.resolve()),
 	};
-	const printed = new Map<string, string>();
-	const log: Timeline['log'] = (event, text, _, at) => {
+	const printed = new Map<string, unknown>();
+	const log: Timeline['log'] = (event, _, fields, at) => {
 		assert.equal(at, undefined, 'a recorded time could be earlier than the previous line');
-		printed.set(event, text);
+		printed.set(event, fields);
 	};
 
-	const context = { consul, masakari, matrix, graceSeconds: 10 };
+	const context = {
+		consul,
+		masakari,
+		matrix,
+		gracePeriods: { unreachableSeconds: 3, partlyReachableSeconds: 12 },
+	};
 	const story = tellCrashStory(context, { host, startUptime: 0, log });
 	await nextTurn();
 	assert.equal(printed.size, 0);
@@ -72,9 +83,11 @@ test('the steps are printed in order, even if gossip on one network is the last 
 
 	assert.equal(
 		[...printed.keys()].join(' '),
-		'detected snapshots verdict grace_period agreed committed accepted request recovered',
+		'detected snapshots verdict agreed grace_period proven_off committed accepted request',
 	);
-	const jsonIn = (event: string) => JSON.parse(printed.get(event)?.replace(/^.*\n/, '') ?? '');
-	assert.deepEqual(jsonIn('snapshots'), snapshot);
-	assert.deepEqual(jsonIn('request'), notification);
+	assert.deepEqual(printed.get('snapshots'), {
+		key: 'hostmonitor/networks/storage',
+		value: snapshot,
+	});
+	assert.deepEqual(printed.get('request'), { target: '/v1/notifications', body: notification });
 });

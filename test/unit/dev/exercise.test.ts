@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { nights, pagerText } from '#dev/exercise/nights.ts';
-import { runOpenstackCommand } from '#dev/exercise/openstack-command.ts';
+import { runOpenstackCommand } from '#dev/testbed/openstack-command.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
 
 const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);

@@ -1,19 +1,53 @@
 /**
- * The testbed of the on-call exercises: real Consul clusters and controllers, with a fake
- * OpenStack, switch, clocks and journals that an exercise can break.
+ * The test bed of the demo and the exercises: real Consul clusters and controllers, with a simulated
+ * OpenStack, BMCs, switch, clocks and journals that can be broken.
  */
 
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import type { Parts } from '#checks/model/finding.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { untilSerfHealth } from '#test/support/consul/api.ts';
-import { type Cloud, type Host, startCloud } from '#test/support/consul/cloud.ts';
+import {
+	type Cloud,
+	type CloudOptions,
+	type Host,
+	startCloud,
+} from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { newServer } from '#test/support/stand-in/nova/state.ts';
 import { monitorUser, type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
+import { type Bmcs, openBmcs } from './bmcs.ts';
+import {
+	controllerPaths,
+	writeEnvironmentAndClouds,
+	writeNodeWrapper,
+} from './controller-files.ts';
 import { type Journal, openJournal } from './fake-journal.ts';
 
-/** A cloud with one rack, and the controls that break and repair it. */
+export interface TestbedOptions extends Pick<CloudOptions, 'gossip'> {
+	/** The compute hosts, with the names of their VMs. */
+	readonly vmsByHost?: Readonly<Record<string, readonly string[]>>;
+	/** The hosts behind the storage switch. */
+	readonly rack?: readonly string[];
+	readonly hasFencing?: boolean;
+	readonly hasAlerts?: boolean;
+	/** Nova's `resume_guests_state_on_host_boot`. Without it, a boot leaves the host's VMs stopped. */
+	readonly resumesGuests?: boolean;
+	/** These go into hostmonitor.yaml. */
+	readonly settings?: Readonly<Record<string, unknown>>;
+}
+
+/** The fields of an event that the demo reads. */
+export interface Alert
+	extends Partial<Parts>,
+		Readonly<Record<'id' | 'level' | 'text' | 'controller', string>> {
+	readonly code: string | null;
+	readonly hosts?: readonly string[] | null;
+}
+
+/** A cloud, and the controls that break and repair it. */
 export interface Testbed {
 	readonly cloud: Cloud;
 	readonly openstack: StandIn;
@@ -22,6 +56,10 @@ export interface Testbed {
 	/** Whether the rack's storage switch forwards traffic. */
 	readonly isSwitchForwarding: () => boolean;
 	setSwitchForwarding(isForwarding: boolean): void;
+	readonly bmcs: Bmcs;
+	/** Returns the events that were sent, oldest first. */
+	alerts(): Alert[];
+	powerOff(host: Host): Promise<void>;
 	/** Starts a compute host and its services. */
 	powerOn(host: Host): Promise<void>;
 	restartAgents(host: Host, networks: readonly string[]): Promise<void>;
@@ -39,8 +77,18 @@ export interface Testbed {
 
 const dist = fromRoot('dist');
 
-/** Whether a host has power, which here means that any of its agents runs. */
-export const hasPower = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
+export const adminUser = { name: 'admin', password: 'admin', role: 'admin' } as const;
+
+/** Whether any of a host's agents runs. One that has crashed still has power. */
+export const isRunning = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
+
+/** Returns the hosts on which a copy of this VM runs. */
+export function hostsRunning({ cloud, openstack }: Testbed, vm: string): string[] {
+	const server = openstack.nova.servers.find(
+		({ name, status }) => name === vm && status !== 'SHUTOFF',
+	);
+	return server?.hostsWithCopy.filter((host) => isRunning(cloud.host(host))) ?? [];
+}
 
 /** Waits until the serfHealth of all these hosts has this status, on every network. */
 export async function untilOnAllNetworks(
@@ -57,43 +105,36 @@ export async function untilOnAllNetworks(
 	}
 }
 
-/** Returns the paths of a controller's own files. */
-export const controllerPaths = ({ dir }: Host) => {
-	return {
-		/** A wrapper for `node` that applies this controller's environment, clock and journal. */
-		node: join(dir, 'node'),
-		/** A shell that sources this file behaves like one on this controller. */
-		environment: join(dir, 'environment'),
-		config: join(dir, 'hostmonitor.yaml'),
-		clouds: join(dir, 'clouds.yaml'),
-		metrics: join(dir, 'metrics'),
-		journal: join(dir, 'journal'),
-	};
-};
-
-/** Returns the directory of the commands for the operator's shell. */
-export const shellCommandsDir = ({ dir }: Cloud): string => join(dir, 'bin');
-
-/** Reads the password of hostmonitor's user from a controller's clouds.yaml. */
-export const readMonitorPassword = (controller: Host): string =>
-	/password: (\S+)/.exec(readFileSync(controllerPaths(controller).clouds, 'utf8'))?.[1] ?? '';
-
-/**
- * Starts a healthy cloud of three controllers and three compute hosts. `settings` go into
- * hostmonitor.yaml.
- */
-export async function openTestbed(
-	settings: Readonly<Record<string, unknown>> = {},
-): Promise<Testbed> {
-	const cloud = await startCloud({ computes: 3, gossip: 'fast' });
-	const { controllers, computes } = cloud;
+/** Starts three controllers and the compute hosts, and installs hostmonitor. */
+export async function openTestbed({
+	vmsByHost = { 'compute-1': ['vm-1'], 'compute-2': ['vm-2'], 'compute-3': ['vm-3'] },
+	rack = ['compute-1', 'compute-2'],
+	gossip = 'fast',
+	hasFencing,
+	hasAlerts,
+	resumesGuests,
+	settings,
+}: TestbedOptions): Promise<Testbed> {
+	const hosts = Object.keys(vmsByHost);
+	const cloud = await startCloud({ computes: hosts, gossip, args: ['-ui'] });
+	const { controllers } = cloud;
+	const vms = Object.entries(vmsByHost).flatMap(([host, names]) =>
+		names.map((name) => ({ host, name })),
+	);
 	const openstack = await startStandIn({
-		hosts: computes.map(({ name }) => name),
-		sendsHeartbeats: (name) => hasPower(cloud.host(name)),
+		hosts,
+		servers: vms.map(({ host, name }, i) => newServer(i + 1, host, 1024, { name, imageId: null })),
+		users: [monitorUser, adminUser],
+		sendsHeartbeats: (name) => cloud.host(name).agent(cloud.hub).pid !== undefined,
 	});
+	const bmcs = openBmcs(cloud.dir, hosts, (name, isOn) => {
+		void (isOn ? testbed.powerOn(cloud.host(name)) : cloud.host(name).kill());
+	});
+	const alertsFile = join(cloud.dir, 'alerts.jsonl');
+	writeFileSync(alertsFile, '');
 	const clockOffsets = new Map<string, number>();
 	const journals = new Map<string, Journal>();
-	const rackHosts = computes.slice(0, 2);
+	const rackHosts = rack.map(cloud.host);
 	let isSwitchForwarding = true;
 
 	const setClockOffset = (name: string, seconds: number) => {
@@ -121,10 +162,22 @@ export async function openTestbed(
 			isSwitchForwarding = next;
 			rackHosts.forEach(applySwitchState);
 		},
+		bmcs,
+		alerts: () =>
+			readFileSync(alertsFile, 'utf8')
+				.split('\n')
+				.slice(0, -1)
+				.map((line) => JSON.parse(line)),
+		powerOff: (host) => {
+			bmcs.set(host.name, false);
+			return host.kill();
+		},
 		powerOn: async (host) => {
+			bmcs.set(host.name, true);
 			await host.start();
 			applySwitchState(host);
-			openstack.nova.removeEvacuatedVms(host.name);
+			if (resumesGuests) openstack.nova.removeEvacuatedVms(host.name);
+			else openstack.nova.bootHost(host.name);
 		},
 		restartAgents: async (host, networks) => {
 			for (const network of networks) {
@@ -139,6 +192,7 @@ export async function openTestbed(
 		runCheck,
 		findProblems: () => findProblems(testbed),
 		close: async () => {
+			bmcs.close();
 			await cloud.close();
 			for (const journal of journals.values()) journal.close();
 			await openstack.close();
@@ -156,65 +210,30 @@ export async function openTestbed(
 			cache_dir: join(controller.dir, 'cache'),
 			metrics_dir: metrics,
 			confirm: '5s',
+			...(hasFencing && { fencing: { mode: 'power-off', file: bmcs.file } }),
+			...(hasAlerts && {
+				events: { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', alertsFile] },
+			}),
 		};
 		const allSettings = { ...baseSettings, masakari: { cloud: 'monitor' }, ...settings };
 		await cloud.install(controller, { node, settings: allSettings });
 	}
+	return testbed;
+}
+
+/** Starts the cloud of the exercises, and waits until no check is critical. */
+export async function openHealthyTestbed(options: TestbedOptions = {}): Promise<Testbed> {
+	const testbed = await openTestbed({ resumesGuests: true, ...options });
 	const isHealthy = async () => (await testbed.findProblems()).length === 0;
 	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a healthy cloud' });
 	return testbed;
 }
 
-function writeEnvironmentAndClouds(controller: Host, cloud: Cloud, keystoneUrl: string): void {
-	const { environment, config, clouds, metrics } = controllerPaths(controller);
-	mkdirSync(metrics);
-	const agents = controller.agents.map(({ network, http }) => [`AGENT_${network}`, http] as const);
-	const variables = {
-		HOSTMONITOR_CONFIG: config,
-		CONSUL_HTTP_ADDR: controller.agents[0]?.http,
-		...Object.fromEntries(agents),
-		OS_CLIENT_CONFIG_FILE: clouds,
-		NIGHT_HOST: controller.name,
-		PS1: `${controller.name}$ `,
-	};
-	const lines = Object.entries(variables).map(([name, value]) => `export ${name}='${value}'`);
-	const path = `export PATH='${shellCommandsDir(cloud)}':"$PATH"`;
-	writeFileSync(environment, `${[...lines, path].join('\n')}\n`);
-	const text = `clouds:
-  monitor:
-    auth:
-      auth_url: ${keystoneUrl}
-      username: ${monitorUser.name}
-      password: ${monitorUser.password}
-      project_name: service
-      user_domain_name: Default
-      project_domain_name: Default
-`;
-	writeFileSync(clouds, text, { mode: 0o640 });
-}
-
-/**
- * Writes the `node` wrapper that gives a controller its own clock and journal. Those of this
- * machine are not touched.
- */
-function writeNodeWrapper(controller: Host, offsetSeconds: number): void {
-	const { node, environment, journal } = controllerPaths(controller);
-	const script = `import net from "node:net";
-const [now, connect] = [Date.now, net.connect];
-Date.now = () => now() + ${offsetSeconds * 1000};
-net.connect = (to, ...rest) =>
-	connect(/journal/.test(to.path) ? { ...to, path: "${journal}" } : to, ...rest);`;
-	const importOption = `--import "data:text/javascript;base64,${Buffer.from(script).toString('base64')}"`;
-	const text = `#!/bin/sh\n. '${environment}'\nexec '${process.execPath}' ${importOption} "$@"\n`;
-	// The agents run it at any time, and Linux refuses to open a file for writing while it starts it.
-	writeFileSync(`${node}.new`, text, { mode: 0o755 });
-	renameSync(`${node}.new`, node);
-}
-
 /** The cloud is repaired when each VM runs exactly once, and no check is critical. */
-async function findProblems({ cloud, openstack, runCheck }: Testbed): Promise<string[]> {
-	const vmProblems = openstack.nova.servers.flatMap(({ name, hostsWithCopy }) => {
-		const running = hostsWithCopy.filter((host) => hasPower(cloud.host(host)));
+async function findProblems(testbed: Testbed): Promise<string[]> {
+	const { cloud, openstack, runCheck } = testbed;
+	const vmProblems = openstack.nova.servers.flatMap(({ name }) => {
+		const running = hostsRunning(testbed, name);
 		if (running.length === 1) return [];
 		return running.length === 0
 			? [`${name} is not running`]

@@ -1,5 +1,5 @@
 /**
- * The commands that an operator can type in an on-call exercise, as if logged in to the first
+ * The commands that an operator can type in an exercise or in the demo, as if logged in to the first
  * controller.
  */
 
@@ -11,14 +11,9 @@ import { tableText } from '#cli/cli/tables.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import type { Host } from '#test/support/consul/cloud.ts';
+import { controllerPaths, readMonitorPassword, shellCommandsDir } from './controller-files.ts';
 import { runOpenstackCommand } from './openstack-command.ts';
-import {
-	controllerPaths,
-	hasPower,
-	readMonitorPassword,
-	shellCommandsDir,
-	type Testbed,
-} from './testbed.ts';
+import { adminUser, isRunning, type Testbed } from './testbed.ts';
 
 /** The ssh host name of the rack's storage switch. */
 export const switchName = 'storage-switch';
@@ -112,6 +107,8 @@ export async function installShellCommands(testbed: Testbed): Promise<ShellComma
 	const bin = shellCommandsDir(cloud);
 	mkdirSync(bin);
 	const hostmonitor = `#!/bin/sh
+export OS_AUTH_URL=${testbed.openstack.keystoneUrl} OS_PROJECT_ID=service
+export OS_USER_ID=${adminUser.name} OS_PASSWORD=${adminUser.password}
 exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
 `;
 	const scripts = {
@@ -184,10 +181,10 @@ async function ipmitool(testbed: Testbed, line: string): Promise<string> {
 		const names = testbed.cloud.computes.map(({ name }) => `${name}-bmc`).join(', ');
 		throw new Error(`usage: ipmitool -I lanplus -U USER -a -H BMC power status|off|on (${names})`);
 	}
-	if (verb === 'off' && hasPower(host)) await host.kill();
-	if (verb === 'on' && !hasPower(host)) await testbed.powerOn(host);
+	if (verb === 'off') await testbed.powerOff(host);
+	if (verb === 'on' && !testbed.bmcs.isOn(host.name)) await testbed.powerOn(host);
 	return verb === 'status'
-		? `Chassis Power is ${hasPower(host) ? 'on' : 'off'}`
+		? `Chassis Power is ${testbed.bmcs.isOn(host.name) ? 'on' : 'off'}`
 		: `Chassis Power Control: ${verb === 'on' ? 'Up/On' : 'Down/Off'}`;
 }
 
@@ -199,7 +196,7 @@ async function runRemote(
 	if (name === switchName) return runOnSwitch(testbed, argv.join(' '));
 	const host = testbed.cloud.computes.find((compute) => compute.name === name);
 	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
-	if (!hasPower(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
+	if (!isRunning(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
 	return await runFakeCommand(testbed, name, argv.join(' ').split(' '), {
 		usesMonitorCredentials: false,
 	});

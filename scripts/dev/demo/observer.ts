@@ -1,16 +1,9 @@
-/**
- * Sets up the cloud of `npm run demo`, and has the helpers with which both demos query it and wait
- * for it.
- */
+/** The helpers with which both demos query their cloud, and wait for it. */
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { gracePeriodsOf } from '#cli/rehearse/grace-periods.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { systemClock } from '#core/io/clock.ts';
-import { loadConfig } from '#core/io/config/load-config.ts';
-import type { Matrix } from '#core/model/matrix.ts';
 import type { Stored } from '#core/model/world.ts';
 import {
 	consulGet,
@@ -20,98 +13,15 @@ import {
 	untilConsulResponse,
 	untilSerfHealth,
 } from '#test/support/consul/api.ts';
-import { type Cloud, startCloud } from '#test/support/consul/cloud.ts';
+import type { Cloud } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';
-import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
-import { type ExpectedNotifications, trackNotifications } from './expected-notifications.ts';
 import type { Printer } from './terminal.ts';
-
-/** The testbed of the demo, and the hosts that its scenario uses. */
-export interface Demo {
-	readonly cloud: Cloud;
-	readonly consul: ConsulObserver;
-	readonly masakari: MasakariApi;
-	readonly expectations: ExpectedNotifications;
-	readonly printer: Printer;
-	/** The host that loses one network. */
-	readonly cutOffHost: string;
-	/** The host that crashes alone. */
-	readonly crashedHost: string;
-	/** The two hosts that crash at the same time. */
-	readonly correlatedHosts: readonly string[];
-	readonly matrix: Matrix;
-	/** The grace period of a host that is down on all networks. */
-	readonly graceSeconds: number;
-	close(): Promise<void>;
-}
-
-const computes = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 
 /** The build that runs on the controllers. */
 const dist = fromRoot('dist');
 
-/**
- * Shorter than the default, so that the demo ends within two minutes. It still exceeds the seconds
- * between the detections of two hosts that crash at once, or the first would be reported.
- */
-const confirm = '10s';
-
 /** The timeout for anything that is certain to happen. It allows for a busy machine. */
 export const waitTimeoutMs = 180_000;
-
-/** Starts Consul and Masakari, which end with this process. `settings` go into hostmonitor.yaml. */
-export async function setUpDemo(printer: Printer, settings: object): Promise<Demo> {
-	if (!existsSync(join(dist, 'checks/pipeline.js')))
-		throw new Error('dist/ is missing. Run: npm run build');
-	const { log } = printer;
-	const masakari = await startMasakariApi({ hosts: computes });
-	log('masakari_ready', 'Started a mock of the Masakari API.', { url: masakari.url });
-	const cloud = await startCloud({ computes: computes.length, args: ['-ui'] });
-	const { networks, controllers } = cloud;
-	const hosts = `${controllers.length} controllers and ${computes.length} compute hosts`;
-	log(
-		'clusters_ready',
-		`Started ${hosts}. Each runs one real Consul agent in each of three clusters: ${networks.join(', ')}.`,
-		{ networks, directory: cloud.dir },
-	);
-	const allSettings = { masakari: { endpoint: masakari.url, auth: 'none' }, confirm, ...settings };
-	await Promise.all(
-		controllers.map((controller) => cloud.install(controller, { settings: allSettings })),
-	);
-	log('plugins_installed', 'Registered the watch handlers and checks on the controllers.');
-	const configFile = firstControllerConfigFile(cloud);
-	const { settings: inUse } = await loadConfig(configFile);
-	const { settings: defaults } = await loadConfig(configFile, (value) =>
-		Object.fromEntries(Object.entries(value ?? {}).filter(([key]) => key !== 'confirm')),
-	);
-	const graceSeconds = gracePeriodsOf(inUse).unreachableSeconds;
-	const defaultGraceSeconds = gracePeriodsOf(defaults).unreachableSeconds;
-	log(
-		'settings',
-		[
-			`To save time, the demo sets confirm: ${confirm}. By default, the grace period of a host that is down on all networks is ${defaultGraceSeconds} s.`,
-			'The TCP probe is disabled, because all hosts share one kernel here. Fencing is disabled, as it is by default.',
-		].join('\n'),
-		{ grace_seconds: graceSeconds, default_grace_seconds: defaultGraceSeconds },
-	);
-	const [cutOffHost, crashedHost, ...correlatedHosts] = computes;
-	return {
-		cloud,
-		consul: observerOf(cloud),
-		masakari,
-		expectations: trackNotifications(masakari),
-		printer,
-		cutOffHost,
-		crashedHost,
-		correlatedHosts,
-		matrix: inUse.matrix,
-		graceSeconds,
-		close: async () => {
-			await cloud.close();
-			await masakari.close();
-		},
-	};
-}
 
 /**
  * Returns the path of the first controller's hostmonitor.yaml. All queries go through its agents.
@@ -249,7 +159,10 @@ export function untilCheckMatches(
 export async function untilControllersReady({
 	cloud,
 	printer,
-}: Pick<Demo, 'cloud' | 'printer'>): Promise<void> {
+}: {
+	readonly cloud: Cloud;
+	readonly printer: Printer;
+}): Promise<void> {
 	const { networks, controllers, computes, hub } = cloud;
 	await untilStored(cloud, 'all hosts up in every view', ({ views, snapshots }) => {
 		const isUp = networks.every((network) =>
