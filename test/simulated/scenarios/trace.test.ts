@@ -11,7 +11,7 @@ const entriesOf = (trace: string): string[] => trace.split(/^(?=\S)/m);
 
 for (const run of [1, 2, 3, 20]) {
 	const title = `run ${run} of every scenario is right, and has the trace that \`npm run trace\` has recorded`;
-	test(title, slowIf(run === 2 || run === 3), async () => {
+	test(title, slowIf(run !== 1), async () => {
 		const otherRuns = new RegExp(`^\\trun (?!${run}:).*\\n`, 'gm');
 		const golden = entriesOf((await readFile(goldenFile, 'utf8')).replace(otherRuns, ''));
 		const current = entriesOf(await runTrace(['--runs', String(run)]));

@@ -69,7 +69,8 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...cli('configure/'),
 			...support('setup/ansible', 'stand-in/'),
 		],
-		cores: 1,
+		// Ansible on six hosts takes all cores, and would starve any cluster beside it.
+		cores: 2,
 		exclusive: 'hosts',
 	},
 	[`releases/${previousRelease.version}`]: {
@@ -79,6 +80,56 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
 		covers: [...storedForms, ...installation],
 		cores: 0.5,
+	},
+	openstack: {
+		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
+		tier: 'ci',
+		setup: ['consul', 'build', 'openstack'],
+		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
+		commandInCi: onOpenStack('dead-host.ts'),
+		covers: [
+			...openstack,
+			...core('decide/vms/', 'act/'),
+			...checks('capacity/', 'masakari/'),
+			...cli('operate/vms/', 'operate/restart-vms/'),
+			...support('contract/'),
+		],
+		cores: 1,
+		exclusive: 'openstack',
+	},
+	fencing: {
+		proves:
+			'Real fence agents match our table and power hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
+		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
+		commandInCi: inNamespaces(
+			nodeTest(filesOf('fencing', 'cloud', 'agent', 'kdump', 'redfish'), 2),
+		),
+		covers: [
+			...namespaces,
+			'handlers/fence-host.ts',
+			'handlers/listen-kdump.ts',
+			'checks/fencing.ts',
+			...core('io/fence/', 'io/kdump.ts', 'act/fenc', 'act/refence.ts', 'schema/files/'),
+			...checks('fencing/'),
+			...support('fence/', 'setup/fencing'),
+		],
+		cores: 1,
+	},
+	'end-to-end/demo': {
+		proves: '`npm run demo` runs to its end',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: `${tsx} scripts/dev/demo.ts`,
+		covers: [
+			...clusters,
+			'scripts/dev/demo',
+			'scripts/dev/exercise',
+			'scripts/dev/testbed/',
+			...support('stand-in/'),
+		],
+		cores: 1,
 	},
 	partition: {
 		proves: 'Switches, links and controllers fail in network namespaces',
@@ -113,22 +164,6 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...support('setup/fping'),
 		],
 		cores: 0.5,
-	},
-	openstack: {
-		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
-		tier: 'ci',
-		setup: ['consul', 'build', 'openstack'],
-		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
-		commandInCi: onOpenStack('dead-host.ts'),
-		covers: [
-			...openstack,
-			...core('decide/vms/', 'act/'),
-			...checks('capacity/', 'masakari/'),
-			...cli('operate/vms/', 'operate/restart-vms/'),
-			...support('contract/'),
-		],
-		cores: 1,
-		exclusive: 'openstack',
 	},
 	'openstack/early-return': {
 		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
@@ -184,26 +219,6 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...support('setup/prometheus'),
 		],
 		cores: 0.5,
-	},
-	fencing: {
-		proves:
-			'Real fence agents match our table and power hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
-		tier: 'ci',
-		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
-		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
-		commandInCi: inNamespaces(
-			nodeTest(filesOf('fencing', 'cloud', 'agent', 'kdump', 'redfish'), 2),
-		),
-		covers: [
-			...namespaces,
-			'handlers/fence-host.ts',
-			'handlers/listen-kdump.ts',
-			'checks/fencing.ts',
-			...core('io/fence/', 'io/kdump.ts', 'act/fenc', 'act/refence.ts', 'schema/files/'),
-			...checks('fencing/'),
-			...support('fence/', 'setup/fencing'),
-		],
-		cores: 1,
 	},
 	redfish: {
 		proves: "A host's identity selects and verifies its system in OpenStack's Redfish emulator",
@@ -313,11 +328,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	consul: {
 		proves:
 			'The Consul of `CONSUL_BIN` does all that hostmonitor assumes, with the files of `render`',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build'],
 		command: allConsulTests,
-		// CI runs the suite `integration` anyway.
-		commandInCi: nodeTest('test/system/consul/*.test.ts'),
 		covers: [...clusters, ...installation, ...core('io/consul/')],
 		cores: 0.5,
 	},
@@ -361,20 +374,6 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		],
 		// An event program has 20 s, in which a test event starts Python twice.
 		cores: 2,
-	},
-	'end-to-end/demo': {
-		proves: '`npm run demo` runs to its end',
-		tier: 'ci',
-		setup: ['consul', 'build'],
-		command: `${tsx} scripts/dev/demo.ts`,
-		covers: [
-			...clusters,
-			'scripts/dev/demo',
-			'scripts/dev/exercise',
-			'scripts/dev/testbed/',
-			...support('stand-in/'),
-		],
-		cores: 1,
 	},
 	'end-to-end': {
 		proves: 'With three controllers a host crashes, is recovered, and comes back',

@@ -339,8 +339,8 @@ const runPlaybookOk = (...args: readonly string[]) => runPlaybookOkWith('usual',
 const assertProtected = async (output: string, count: number) => {
 	assert.ok(output.includes(`${count} of ${count} hosts are protected.`), output);
 	// A warning about the added host is allowed. Nova has that host before it is added, and after its
-	// removal it stays in its segment until an operator deletes it.
-	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(WARNING +.*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n( {4}.*\n)+)?\n`;
+	// removal it stays in its segment until an operator deletes it. So is one about Debian's old Consul.
+	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(WARNING .* consul-vulnerable .*\n( {4}.*\n)+)?(WARNING +.*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n( {4}.*\n)+)?\n`;
 	await eventually(
 		async () => {
 			assert.match(await hosts.sh('h2', 'hostmonitor status'), new RegExp(expectedStatus));
