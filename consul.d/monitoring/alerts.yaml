@@ -111,6 +111,19 @@ groups:
             Next: if {{ $labels.host }} is on, cut its power by hand now, not through its BMC.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
+      - alert: HostmonitorVmEvacuatedTwice
+        expr: |
+          max(
+            hostmonitor_check_findings{check="pipeline", code="evacuated-twice"} and on (instance) hostmonitor:works
+          ) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A VM may be running on two hosts
+          description: >-
+            Two evacuations of it have overlapped. Two copies of a VM corrupt its disk.
+            Next: to see the VM and both hosts, run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#evacuated-twice
+
       - alert: HostmonitorBlockMissing
         expr: max(hostmonitor_check_findings{check="pipeline", code="block-missing"} and on (instance) hostmonitor:works) > 0
         labels: { severity: critical }

@@ -1698,9 +1698,21 @@
 
 - name: owners-stop-ignored
   breaks: "A VM that its owner has stopped counts as stopped by the failure."
-  find: "if (stopper === 'user' || isLate)"
-  replace: "if (isLate)"
+  find: "if (cause === 'owner' || cause === 'pause')"
+  replace: "if (cause === 'pause')"
   test: "start_vms starts what a crash has stopped without a page, and not what an owner has"
+
+- name: guests-stop-ignored
+  breaks: "A stop counts as a boot of the host, although another VM has kept running."
+  find: "if (kept > 0) return hasOutlastedOutage"
+  replace: "if (kept < 0) return hasOutlastedOutage"
+  test: "a VM that Nova stops early, beside one that keeps running is stopped"
+
+- name: second-mover-ignored
+  breaks: "restart-vms sends an evacuation without a last look at Nova's records."
+  find: "return hasOtherMover ? 'changed' : null;"
+  replace: "return null;"
+  test: "no VM is evacuated beside a Masakari that goes on while the BMC is read"
 
 - name: start-during-evacuation
   breaks: "A VM is started while Masakari may still evacuate it."

@@ -18,7 +18,7 @@ import type {
 import type { Override } from '#core/model/kv.ts';
 import type { LinkFault } from '#core/model/links.ts';
 import type { Refusal } from '#core/model/openstack.ts';
-import type { StartObjection } from '#core/model/vm-list.ts';
+import type { Overlap, StartObjection } from '#core/model/vm-list.ts';
 import type { Shortage } from './capacity.ts';
 
 /**
@@ -59,6 +59,8 @@ export type NotifiedHostFacts = AboutHost<{
 	back?: true;
 	/** Its evacuation is over, and Nova has its VMs ACTIVE on it and still receives its heartbeats. */
 	heard?: true;
+	/** Masakari has ended the recovery with this status, and Nova has yet to end a move. */
+	ended_as?: NotificationStatus;
 }>;
 
 /**
@@ -142,7 +144,10 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'vms-stopped': AboutHost<{
 		forced_down: boolean;
 		stopped?: number;
+		names?: readonly string[];
+		/** When the first and the last of the outages began that have stopped them. */
 		since?: number;
+		last_outage?: number;
 		blocked?: true;
 		maybe?: true;
 		starting?: true;
@@ -152,7 +157,14 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	 * Nova has not shown `down` VMs running since the outage that began at `since`, or has not listed
 	 * them at all. `unreadable`: the host is back, and Nova does not answer.
 	 */
-	'vms-down': AboutHost<{ down: number | null; since: number; unreadable?: true }>;
+	'vms-down': AboutHost<{
+		down: number | null;
+		since: number;
+		unreadable?: true;
+		in_maintenance?: true;
+	}>;
+	/** Nova has rebuilt each of these VMs on several `hosts` at once. */
+	'evacuated-twice': AboutHost<{ overlaps: readonly Overlap[] }>;
 	/**
 	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
 	 * Masakari was not notified, so no VM has moved. `down`: the host does not run.

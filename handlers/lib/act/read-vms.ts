@@ -2,10 +2,13 @@
 
 import type { Context } from '../context.ts';
 import { currentEvacuations } from '../decide/vms/evacuations.ts';
-import { type Circumstances, newVmsOn, type VmReading } from '../decide/vms/states.ts';
+import { searchesLocks } from '../decide/vms/masakari-activity.ts';
+import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
+import { logsToRead } from '../decide/vms/update.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
-import type { ComputeService, Evacuation, Stopper, Vm } from '../model/openstack.ts';
+import type { ComputeService, Evacuation, Vm } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
+import { vmConditionOf } from '../model/vm-condition.ts';
 import { awaitsListing, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe/observe.ts';
 
@@ -60,22 +63,19 @@ async function readElsewhere(
 /** More VMs than this are not started at once, so their action logs need not be read again yet. */
 const maxRereadLogs = 16;
 
-/** Reads the action logs that could change a VM's state, and then those that a start depends on. */
-function readStoppers(
-	list: VmList,
-	found: readonly Vm[],
-	joining: readonly Vm[],
-	context: ReadContext,
-): Promise<Map<string, Stopper | null>> {
-	const stopped = new Set(found.flatMap(({ id, status }) => (status === 'SHUTOFF' ? id : [])));
-	const listed = (list.vms ?? []).filter((vm) => isUnsettled(vm) && stopped.has(vm.id));
-	const unknown = [...listed.filter((vm) => !vm.is_stopped_by_nova), ...joining];
-	const toStart = listed
-		.filter((vm) => vm.is_stopped_by_nova && context.settings.startsVms)
+/** Returns the VMs that `start_vms` may start next. Their owners may have stopped them meanwhile. */
+const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] =>
+	vms
+		.filter((vm) => settings.startsVms && vm.is_stopped_by_nova && vm.status === 'SHUTOFF')
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
-		.slice(0, maxRereadLogs);
-	const ids = [...unknown, ...toStart].map(({ id }) => id).filter((id) => stopped.has(id));
-	return readEach([...new Set(ids)], context.nova.readStopper, context);
+		.slice(0, maxRereadLogs)
+		.map(({ id }) => id);
+
+/** An operator can evacuate a host of which Masakari was not notified. */
+function mayBeEvacuated({ vms = [], moves }: VmList, onHost: readonly Vm[]): boolean {
+	const isUntouched = (vm: Vm) => !['moving', 'broken'].includes(vmConditionOf(vm));
+	const untouched = new Set(onHost.filter(isUntouched).map(({ id }) => id));
+	return moves !== undefined || vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
 }
 
 export async function readVms(
@@ -85,12 +85,10 @@ export async function readVms(
 ): Promise<VmReadResult> {
 	const { nova } = context;
 	const { name, vms = [] } = list;
-	const [service, onHost, records] = await Promise.all([
+	const [service, onHost, recordsOfRecovery] = await Promise.all([
 		nova.readService(name),
 		nova.readVms(name),
-		circumstances.recovery === 'none'
-			? ({ ok: true, value: [] } as const)
-			: nova.readEvacuations(name),
+		circumstances.recovery !== 'none' && nova.readEvacuations(name),
 	]);
 	if (!service.ok) return { ok: false, reason: failureReasonOf(service), error: service.error };
 	const error = `Nova lists no nova-compute service on ${name}`;
@@ -101,20 +99,30 @@ export async function readVms(
 		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
 	};
 	if (!onHost.ok) return failed(onHost);
-	if (!records.ok) return failed(records);
-	const evacuations = currentEvacuations(records.value, list);
+	const records =
+		recordsOfRecovery || (mayBeEvacuated(list, onHost.value) && (await nova.readEvacuations(name)));
+	if (records && !records.ok) return failed(records);
+	const evacuations = records ? currentEvacuations(records.value, list) : [];
 	const isFirstReading = awaitsListing(list);
+	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([
-		...vms.filter(isUnsettled).map(({ id }) => id),
+		...[...vms.filter(isUnsettled), ...(list.locked ?? [])].map(({ id }) => id),
 		...evacuations.flatMap(({ vm, status, createdAt }) =>
-			isFirstReading && (status !== 'completed' || createdAt) ? vm : [],
+			needsAllMoved && (status !== 'completed' || createdAt) ? vm : [],
 		),
 	]);
 	for (const { id } of onHost.value) wanted.delete(id);
 	const elsewhere = await readElsewhere([...wanted], evacuations, context);
-	const located = [...onHost.value, ...[...elsewhere.values()].filter((vm) => vm !== null)];
-	const joining = newVmsOn(list, onHost.value, circumstances);
-	const stoppers = await readStoppers(list, located, joining, context);
+	const reading = { ...found, onHost: onHost.value, evacuations, elsewhere };
+	const logged = new Set([
+		...nextToStart(list, context),
+		...logsToRead(list, reading, circumstances),
+	]);
+	const logs = await readEach(
+		[...logged].filter((id) => elsewhere.get(id) !== null),
+		nova.readActions,
+		context,
+	);
 	// Nova also lists nothing if it has lost the host's cell since its first answer.
 	const isEmpty = isFirstReading && onHost.value.length === 0;
 	if (isEmpty || [...elsewhere.values()].includes(null)) {
@@ -125,5 +133,5 @@ export async function readVms(
 	// A first reading that lacks a VM would leave it off the list for good.
 	if (isFirstReading && elsewhere.size < wanted.size)
 		return failed({ ok: false, error: `Nova does not list the VMs that have left ${name}` });
-	return { ok: true, value: { ...found, onHost: onHost.value, evacuations, elsewhere, stoppers } };
+	return { ok: true, value: { ...reading, logs } };
 }

@@ -75,6 +75,7 @@ const incidentShape = shape.kvValue({
 	notified_at: optionalTime,
 	uuid: shape.optional(shape.name),
 	masakari_status: shape.optional(statusShape),
+	ended_as: shape.optional(statusShape),
 	status_at: optionalTime,
 	vms: shape.optional(
 		shape.object({

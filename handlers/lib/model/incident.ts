@@ -41,6 +41,8 @@ export interface Incident {
 	readonly uuid?: string;
 	/** It is `running` for as long as Nova moves a VM, also if Masakari has ended the recovery. */
 	readonly masakari_status?: NotificationStatus;
+	/** Masakari's own status, if that has ended the recovery while Nova was moving a VM. */
+	readonly ended_as?: NotificationStatus;
 	/** When `masakari_status` was recorded. */
 	readonly status_at?: number;
 	/** The sum of the host's list of VMs. Absent if Nova has not listed them. */

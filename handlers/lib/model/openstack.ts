@@ -30,6 +30,8 @@ export const serviceReadingShape = shape.object({ updated_at: shape.time, flags:
 
 /** One attempt to move a VM off a failed host. */
 export interface Evacuation {
+	/** It grows with each record of a cell. */
+	readonly id: number;
 	readonly vm: string;
 	/**
 	 * `accepted` and `pre-migrating`: in progress. `done`: the VM has moved. `completed`: its old
@@ -38,8 +40,9 @@ export interface Evacuation {
 	readonly status: string;
 	/** The destination host; null until there is one. */
 	readonly to: string | null;
-	/** When it began, in ms by Nova's clock. */
+	/** When it began and last changed, in ms by Nova's clock. */
 	readonly createdAt?: number;
+	readonly updatedAt?: number;
 }
 
 /**
@@ -60,20 +63,20 @@ export type VmsOnHost =
 	| { readonly ok: true; readonly value: readonly Vm[] }
 	| { readonly ok: false; readonly error: string };
 
-/** The statuses of a resize or a cold migration, which last until it is confirmed or reverted. */
-export const resizeStatuses: readonly string[] = ['RESIZE', 'VERIFY_RESIZE', 'REVERT_RESIZE'];
-
 /** What a boot of its host makes of a VM: `ERROR` if Nova tries to resume it, and fails. */
 export const stoppedStatuses: readonly string[] = ['SHUTOFF', 'ERROR'];
 
-/** A VM as Nova lists it. */
+export type PowerState = 'running' | 'paused' | 'shut-down' | 'no-guest' | 'unknown';
+
+/** A VM as Nova lists it. `vm-condition.ts` says what its status, task and power state mean. */
 export interface Vm {
 	readonly id: string;
 	readonly name: string;
 	/** Nova's status, such as `ACTIVE`, `SHUTOFF` or `ERROR`. */
 	readonly status: string;
-	/** Set in a resize, whose status does not show whether the VM is stopped. */
-	readonly isStoppedInResize?: true;
+	/** What its hypervisor has last reported. Absent if Nova does not show it. */
+	readonly power?: PowerState;
+	readonly isLocked?: true;
 	/** Why it is in `ERROR`, such as `No valid host was found.` */
 	readonly fault: string | null;
 	readonly project?: string;
@@ -85,15 +88,21 @@ export interface Vm {
 	readonly host?: string;
 	/** What Nova is doing to it, such as `powering-on`. Absent if nothing. */
 	readonly task?: string;
-	/** Its last change, in ms by Nova's clock. */
+	/** Its last change, and when it was created, evacuated or resized, in ms by Nova's clock. */
 	readonly updatedAt?: number;
+	readonly arrivedAt?: number;
 }
 
-/**
- * Who has stopped a VM, by Nova's action log. `nova`: nova-compute found it not running, as after a
- * boot of its host or a shutdown from within the guest. `user`: somebody asked the API for that.
- */
-export type Stopper = 'nova' | 'user';
+/** An entry of a VM's action log. Nova writes it when it accepts a request. */
+export interface VmAction {
+	/** Such as `stop`, `lock` or `evacuate`. */
+	readonly name: string;
+	/** Null if nova-compute has done it by itself. */
+	readonly user: string | null;
+	/** In ms by Nova's clock. */
+	readonly at?: number;
+	readonly hasFailed?: true;
+}
 
 /** The `event` in the payload of a COMPUTE_HOST notification. */
 export type HostEvent = 'STOPPED' | 'STARTED';

@@ -344,6 +344,10 @@ export const timers = {
 	powerStateSync: 60,
 	/** It compares them again after `sync_power_state_interval`, 10 min by default. */
 	lastPowerStateSync: 900,
+	/** The VMs of a host that is back are read every 30 s, so after this time Nova does not answer. */
+	vmReadingAge: 120,
+	/** Nova waits this long for a VM's ports (`vif_plugging_timeout`), so a longer rebuild probably hangs. */
+	rebuild: 300,
 	/** A VM that is still stopped this long after we asked Nova to start it is tried again. */
 	vmStart: 60,
 	/** If a host crashes within this time of our starting its VMs, they are not started again. */

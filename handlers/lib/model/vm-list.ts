@@ -6,7 +6,7 @@
 
 import * as shape from '../base/shape.ts';
 import { commandRecordShape } from './incident.ts';
-import { resizeStatuses, serviceReadingShape, type Vm } from './openstack.ts';
+import { serviceReadingShape } from './openstack.ts';
 
 /**
  * - `left`: it is on its failed host.
@@ -18,9 +18,10 @@ export const downStates = ['left', 'moving', 'starting', 'stopped', 'unknown'] a
 
 export type ListedVm = shape.TypeOf<typeof listedVmShape>;
 
+const vmIdentity = { id: shape.name, name: shape.text };
+
 const listedVmShape = shape.object({
-	id: shape.name,
-	name: shape.text,
+	...vmIdentity,
 	project: shape.optional(shape.text),
 	state: shape.oneOf(...downStates, 'running', 'deleted', 'stopped-by-owner'),
 	/** Nova's status, and its reason for an `ERROR`. */
@@ -32,11 +33,30 @@ const listedVmShape = shape.object({
 	since: shape.optional(shape.time),
 	/** It runs, but Nova or Masakari may still stop it. The first reading after this time ends that. */
 	watched_until: shape.optional(shape.time),
-	/** Nova's action log shows that no user has stopped it. Without this, its owner may have. */
+	/** Its host has booted, and Nova's action log shows that no user has stopped it. */
 	is_stopped_by_nova: shape.optional(shape.boolean),
+	/** Its guest may have shut itself down. `stopped_at` is set while that is being found out. */
+	is_doubtful: shape.optional(shape.boolean),
+	stopped_at: shape.optional(shape.time),
+	/** Its last change by Nova's clock, if its action log has been read since. */
+	logged_at: shape.optional(shape.time),
 	/** How often `start_vms: auto` has asked Nova to start it, and when last. */
 	tries: shape.optional(shape.count),
 	tried_at: shape.optional(shape.time),
+});
+
+/** A VM that was paused, in rescue, or running in `ERROR`. It is named, and left to its owner. */
+export type PausedVm = shape.TypeOf<typeof pausedVmShape>;
+
+const pausedVmShape = shape.object({ ...vmIdentity, is_stopped: shape.optional(shape.boolean) });
+
+/** A VM that Nova has evacuated to these hosts at the same time. Each may keep a guest of it. */
+export type Overlap = shape.TypeOf<typeof overlapShape>;
+
+const overlapShape = shape.object({
+	...vmIdentity,
+	hosts: shape.listOf(shape.name),
+	acknowledged: shape.optional(commandRecordShape),
 });
 
 /** KV `must-run/<host>/`. */
@@ -53,23 +73,40 @@ export const vmListShape = shape.kvValue({
 	planned_since: shape.optional(shape.time),
 	/** Absent until Nova has listed them. */
 	vms: shape.optional(shape.listOf(listedVmShape)),
+	paused: shape.optional(shape.listOf(pausedVmShape)),
+	overlaps: shape.optional(shape.listOf(overlapShape)),
+	/** The VMs that Masakari has left locked. Absent unless it has lost the recovery. */
+	locked: shape.optional(shape.listOf(shape.object(vmIdentity))),
 	/** `vms` has only those of an earlier outage so far. */
 	is_partial: shape.optional(shape.boolean),
 	/** Nova has refused to list them, or has never had this host. */
 	is_unlistable: shape.optional(shape.boolean),
 	/** The host has been up before they were listed, so those that have stopped since this time count. */
 	stopped_after: shape.optional(shape.time),
-	/** No controller has seen the outage, and its only sign may be a guest that has shut itself down. */
+	/** The host may never have stopped: it went on sending heartbeats, or no controller saw it fail. */
 	is_doubtful: shape.optional(shape.boolean),
 	/** When the host was seen up again, without an open incident. */
 	back_at: shape.optional(shape.time),
 	/** The last of the frequent readings after that, and the host's compute service then. */
 	checked_at: shape.optional(shape.time),
 	service: shape.optional(serviceReadingShape),
+	is_disabled: shape.optional(shape.boolean),
+	/** The first such reading since Nova last did not answer. */
+	readable_at: shape.optional(shape.time),
 	/** The first such reading at which nova-compute had a heartbeat. */
 	heard_at: shape.optional(shape.time),
-	/** The evacuations of this outage, also of stopped VMs: their number, and when Nova was seen at work. */
-	moves: shape.optional(shape.object({ count: shape.count, first: shape.time, last: shape.time })),
+	/**
+	 * When Masakari was `last` seen at work, and the id of the last `record` of an evacuation that is
+	 * accounted for. Compat 0.6.0: only that release reads `count` and `first`.
+	 */
+	moves: shape.optional(
+		shape.object({
+			count: shape.count,
+			first: shape.time,
+			last: shape.time,
+			record: shape.optional(shape.integer),
+		}),
+	),
 	/** When a VM was first seen stopped, and when none was down any more. */
 	stopped_at: shape.optional(shape.time),
 	running_at: shape.optional(shape.time),
@@ -91,19 +128,6 @@ export const vmSweepShape = shape.kvValue({
 	marker: shape.optional(shape.name),
 });
 
-/** Nova's statuses of a VM that runs, or that ran when its host failed. */
-const runningStatuses = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
-
-/**
- * Whether a VM on a failed host was running, and so has to run again. Masakari stops all other VMs,
- * or leaves them in ERROR.
- */
-export const wasRunning = ({
-	status,
-	isStoppedInResize,
-}: Pick<Vm, 'status' | 'isStoppedInResize'>): boolean =>
-	runningStatuses.includes(status) || (resizeStatuses.includes(status) && !isStoppedInResize);
-
 export const isDown = ({ state }: ListedVm): boolean => downStates.some((one) => one === state);
 
 /** Whether a VM is down or runs. The others stay on the list only because a block needs their ids. */
@@ -116,6 +140,19 @@ export const isUnsettled = (vm: ListedVm): boolean => isDown(vm) || vm.watched_u
 export const awaitsListing = ({ vms, is_partial }: VmList): boolean => !vms || is_partial === true;
 
 export const downVmsOf = (list: VmList | undefined): ListedVm[] => list?.vms?.filter(isDown) ?? [];
+
+export const openOverlapsOf = (list: VmList | undefined): Overlap[] =>
+	list?.overlaps?.filter(({ acknowledged }) => !acknowledged) ?? [];
+
+export const stoppedPausedVmsOf = (list: VmList | undefined): PausedVm[] =>
+	list?.paused?.filter(({ is_stopped }) => is_stopped) ?? [];
+
+/** Whether a reading of Nova can still change anything about the listed VMs. */
+export const mayChange = (list: VmList): boolean =>
+	awaitsListing(list) ||
+	!!list.vms?.some(isUnsettled) ||
+	!!list.locked?.length ||
+	(list.back_at !== undefined && list.paused !== undefined);
 
 export const hasMovingVm = (list: VmList | undefined): boolean =>
 	list?.vms?.some(({ state }) => state === 'moving') === true;
@@ -137,7 +174,9 @@ export type StartObjection =
 	| 'blocked'
 	| 'evacuating'
 	| 'forced-down'
+	| 'disabled'
 	| 'old-copies'
 	| 'crashed-again'
+	| 'needs-repair'
 	| 'cause-unknown'
 	| 'tries-used-up';

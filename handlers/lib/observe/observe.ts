@@ -303,7 +303,7 @@ export async function observe(
 			(nova && needsServices(evaluated, world) ? askNova(nova) : null),
 	]);
 	const track = earlierAnswers ? withEarlierReading : trackHeartbeats;
-	const heartbeats = track(unreachableHosts(evaluated), services, world);
+	const heartbeats = track(unreachableHosts(evaluated, world), services, world);
 	const complete = {
 		...world,
 		probes,

@@ -3,7 +3,8 @@
  * writers. If the destination fails it stays there, and if the source fails it is down in MIGRATING.
  */
 
-import type { VirtualNova, VirtualVm } from './virtual-nova.ts';
+import type { VirtualNova } from './virtual-nova.ts';
+import type { VirtualVm } from './virtual-vm.ts';
 
 const pollSeconds = 2;
 
@@ -14,7 +15,7 @@ export function migrateLive(nova: VirtualNova, vm: VirtualVm, to: string, second
 	const copy = vm.copies.get(from);
 	const runsOnSource = () => vm.copies.get(from) === copy && copy?.isBroken === false;
 	const isReady = nova.canStartVms(from) && nova.canStartVms(to) && nova.isSchedulable(to);
-	if (vm.status !== 'ACTIVE' || !runsOnSource() || !nova.isUp(from) || !isReady) return;
+	if (vm.status !== 'ACTIVE' || vm.task || !runsOnSource() || !nova.isUp(from) || !isReady) return;
 
 	const endsAt = time.seconds + seconds;
 	const works = (host: string) => networks.on(nova.network).isOnline(host) && nova.canWrite(host);
@@ -26,7 +27,7 @@ export function migrateLive(nova: VirtualNova, vm: VirtualVm, to: string, second
 		// Either outcome waits until the hosts can tell Nova.
 		if (!nova.sendsHeartbeats(from)) return 'running';
 		if (isAborted) {
-			nova.setStatus(vm, 'ACTIVE');
+			nova.update(vm, { task: null });
 			return 'failed';
 		}
 		if (time.seconds < endsAt || !nova.canStartVms(to)) return 'running';
@@ -44,7 +45,6 @@ export function migrateLive(nova: VirtualNova, vm: VirtualVm, to: string, second
 		journal.emit('change', from);
 		journal.emit('happening', `migration-${state}`, from);
 	};
-	nova.setStatus(vm, 'MIGRATING');
-	journal.emit('change', from);
+	nova.update(vm, { task: 'migrating' });
 	time.after(pollSeconds, poll);
 }

@@ -1,10 +1,13 @@
 /** Simulates masakari-engine: it disables a reported host, waits, has Nova move its VMs, and retries once. */
 
+import { evacuate } from './evacuation.ts';
 import type { Journal } from './journal.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
-import type { VirtualMasakari, VirtualRow } from './virtual-masakari.ts';
+import { isUnfinished, type VirtualMasakari, type VirtualRow } from './virtual-masakari.ts';
 import type { VirtualNova } from './virtual-nova.ts';
+import type { VirtualVm } from './virtual-vm.ts';
+import { requestOnVm } from './vm-requests.ts';
 
 /** Work that yields the seconds for which it waits. */
 type Work<Result> = Generator<number, Result>;
@@ -19,13 +22,16 @@ interface Surroundings {
 
 /** Nova's `rpc_response_timeout`, and the interval at which the engine retries a notification. */
 const [rpcTimeoutSeconds, retrySeconds] = [60, 120];
-/** Masakari's `wait_period_after_evacuation`, and its `notifications_expired_interval`. */
-const [moveTimeoutSeconds, expirySeconds] = [90, 86_400];
+/** Masakari's `host_failure_recovery_threads`, and its `notifications_expired_interval`. */
+const [threads, expirySeconds] = [3, 86_400];
+const [user, pollSeconds] = ['masakari', 6];
 
 export class MasakariEngine {
 	isAway = false;
 	/** Its `wait_period_after_service_update`. */
 	waitSeconds = 0;
+	/** Its `wait_period_after_evacuation`. */
+	moveTimeoutSeconds = 90;
 	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
 	waitsForVms = true;
 	/** By host: whether it sent heartbeats when the engine last tried to move its VMs. */
@@ -47,7 +53,11 @@ export class MasakariEngine {
 		const work = this.#process(row);
 		const proceed = (): void => {
 			if (this.#dropped.has(row)) return;
-			if (this.isAway || (row.status === 'new' && nova.isBrokerAway)) {
+			if (
+				this.isAway ||
+				this.#waitsForAnother(row) ||
+				(row.status === 'new' && nova.isBrokerAway)
+			) {
 				time.after(10, proceed);
 				return;
 			}
@@ -65,7 +75,7 @@ export class MasakariEngine {
 
 	/**
 	 * Drops the work of `running` notifications, which stay so until they expire. Only `new` and
-	 * `error` are taken up again. Nova completes the moves that it has begun.
+	 * `error` are taken up again. Nova completes the moves that it has begun, and their VMs stay locked.
 	 */
 	restart(): void {
 		const { time, masakari, journal } = this.#cloud;
@@ -78,6 +88,22 @@ export class MasakariEngine {
 				journal.emit('happening', 'evacuation-failed', row.host);
 			});
 		}
+	}
+
+	/** Whether it has a recovery of this host that it is not kept from, or will take one up. */
+	isWorkingOn(host: string): boolean {
+		const isHalted = (row: VirtualRow) =>
+			this.#dropped.has(row) || (this.isAway && row.status === 'running');
+		return this.#cloud.masakari.stoppedNotifications.some(
+			(row) => row.host === host && isUnfinished(row) && !isHalted(row),
+		);
+	}
+
+	/** It works on one notification of a host at a time. */
+	#waitsForAnother({ host, status }: VirtualRow): boolean {
+		const isInWork = (other: VirtualRow) =>
+			other.host === host && other.status === 'running' && !this.#dropped.has(other);
+		return status !== 'running' && this.#cloud.masakari.rows.some(isInWork);
 	}
 
 	*#process(row: VirtualRow): Work<'finished' | 'failed'> {
@@ -109,13 +135,47 @@ export class MasakariEngine {
 	*#moveVms(host: string): Work<boolean> {
 		const { nova } = this.#cloud;
 		this.wasRunningAtEvacuation.set(host, nova.sendsHeartbeats(host));
-		const canMoveVms = !nova.isUp(host) && !nova.isBrokerAway;
-		if (nova.vmsOn(host).length > 0 && !canMoveVms) return false;
-		nova.resetHangingVms(host);
-		const evacuations = nova.evacuate(host);
+		const waiting = nova.vmsOn(host).reverse();
+		if (waiting.length > 0 && nova.isBrokerAway) return false;
+		if (waiting.length === 0 && this.waitsForVms) yield nova.moveSeconds;
+		let haveAllMoved = true;
+		while (waiting.length > 0) {
+			// The real threads each take the next VM as soon as they are free.
+			let moves = waiting.splice(0, threads).map((vm) => this.#moveLocked(vm, host));
+			while (moves.length > 0) {
+				const steps = moves.map((move) => move.next());
+				haveAllMoved &&= steps.every(({ value }) => value !== false);
+				moves = moves.filter((_, i) => !steps[i]?.done);
+				if (moves.length > 0) yield Math.max(...steps.map((step) => (step.done ? 0 : step.value)));
+			}
+		}
+		return haveAllMoved;
+	}
+
+	*#moveLocked(vm: VirtualVm, host: string): Work<boolean> {
+		const { nova } = this.#cloud;
+		const wasLocked = vm.isLocked;
+		if (!wasLocked) requestOnVm(nova, vm, 'lock', user);
+		const hasMoved = yield* this.#move(vm, host);
+		if (!wasLocked) requestOnVm(nova, vm, 'unlock', user);
+		return hasMoved;
+	}
+
+	/** Follows `_evacuate_and_confirm`. A VM that fails in ERROR shows no change, so it is awaited in vain. */
+	*#move(vm: VirtualVm, host: string): Work<boolean> {
+		const { nova, time } = this.#cloud;
+		const { state, task } = vm;
+		if (task || !['active', 'error', 'stopped'].includes(state))
+			requestOnVm(nova, vm, 'resetState', user);
+		const [before, giveUpAt] = [vm.state, time.seconds + this.moveTimeoutSeconds];
+		if (evacuate(nova, vm, user) !== 200) return false;
 		if (!this.waitsForVms) return true;
-		const isHanging = evacuations.some(({ hangsAfter }) => hangsAfter);
-		yield isHanging ? moveTimeoutSeconds : nova.moveSeconds;
-		return !isHanging && evacuations.every(({ status }) => status !== 'error');
+		for (yield nova.moveSeconds; vm.host === host; yield pollSeconds)
+			if (time.seconds >= giveUpAt || (vm.state === 'error' && before !== 'error')) return false;
+		if (state === 'active' || state === 'resized' || before === 'stopped') return true;
+		requestOnVm(nova, vm, 'stop', user);
+		yield pollSeconds;
+		if (state === 'error') requestOnVm(nova, vm, 'resetState', user);
+		return true;
 	}
 }

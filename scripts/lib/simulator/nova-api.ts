@@ -2,10 +2,14 @@
 
 import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
 import { type ComputeService, stoppedStatuses, type Vm } from '#core/model/openstack.ts';
+import { evacuate } from './evacuation.ts';
 import type { Process } from './process.ts';
-import { inService, type ServiceFlags, type VirtualNova, type VirtualVm } from './virtual-nova.ts';
+import { inService, type ServiceFlags, type VirtualNova } from './virtual-nova.ts';
+import type { VirtualVm } from './virtual-vm.ts';
+import { requestOnVm } from './vm-requests.ts';
 
-const vmStartSeconds = 5;
+/** The user of the monitor, and of the operator who runs its commands. */
+const user = 'hostmonitor';
 
 /** Returns a client that waits for each answer for `timeoutSeconds`. */
 export function openNovaApi(
@@ -49,15 +53,20 @@ export function openNovaApi(
 			nova.editService(host, change);
 			return { ok: true, value: null };
 		});
-	const describeVm = ({ id, status, host, updatedAt, hasLocalDisk }: VirtualVm): Vm => ({
-		id,
-		name: id,
-		status,
-		fault: null,
-		host,
-		updatedAt: time.epochMs + updatedAt * 1000,
-		...(!hasLocalDisk && { bootsFromVolume: true }),
-	});
+	const msOf = (seconds: number) => time.epochMs + seconds * 1000;
+	const describeVm = (vm: VirtualVm): Vm => {
+		const { id, name, project, status, task, power, host } = vm;
+		return {
+			...{ id, name, status, power, host },
+			fault: status === 'ERROR' ? vm.fault : null,
+			updatedAt: msOf(vm.updatedAt),
+			arrivedAt: msOf(vm.arrivedAt),
+			...(project && { project }),
+			...(task && { task }),
+			...(vm.isLocked && { isLocked: true }),
+			...(!vm.hasLocalDisk && { bootsFromVolume: true }),
+		};
+	};
 	const find = (id: string) => nova.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
 	const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
 		request(() => {
@@ -72,8 +81,15 @@ export function openNovaApi(
 		readEvacuations: (host) =>
 			read(() => {
 				const own = nova.evacuations.filter(({ from }) => from === host && isListed(host));
-				return own.toReversed().map(({ vm, status, to, createdAt }) => {
-					return { vm: vm.id, status, to, createdAt: time.epochMs + createdAt * 1000 };
+				return own.toReversed().map(({ id, vm, status, to, createdAt, updatedAt }) => {
+					return {
+						id,
+						vm: vm.id,
+						status,
+						to,
+						createdAt: msOf(createdAt),
+						updatedAt: msOf(updatedAt),
+					};
 				});
 			}),
 		readVm: (id) =>
@@ -93,23 +109,23 @@ export function openNovaApi(
 					)
 					.slice(0, stoppedVmsPerPage),
 			),
-		readStopper: (id) => requestAbout(id, ({ stopper }) => ({ ok: true, value: stopper })),
-		startVm: ({ id, status }) =>
-			requestAbout(id, (vm) => {
-				if (vm.status !== status) return refusal(409);
-				const { host } = vm;
-				const start = () => {
-					if (vm.status === status && vm.host === host && nova.canStartVms(host)) nova.startVm(vm);
+		readActions: (id) =>
+			requestAbout(id, ({ actions }) => {
+				return {
+					ok: true,
+					value: actions.map((action) => ({ ...action, at: msOf(action.at ?? 0) })),
 				};
-				time.after(vmStartSeconds, start);
-				return { ok: true, value: null };
 			}),
+		startVm: ({ id, status }) =>
+			requestAbout(id, (vm) =>
+				requestOnVm(nova, vm, status === 'SHUTOFF' ? 'start' : 'reboot', user)
+					? { ok: true, value: null }
+					: refusal(409),
+			),
 		evacuateVm: (id) =>
 			requestAbout(id, (vm) => {
-				if (vm.status === 'REBUILD') return refusal(409);
-				if (nova.isUp(vm.host)) return refusal(400);
-				nova.evacuate(vm.host, [vm]);
-				return { ok: true, value: null };
+				const status = evacuate(nova, vm, user);
+				return status === 200 ? { ok: true, value: null } : refusal(status);
 			}),
 		forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
 		returnToService: ({ host }) => update('enable', host, inService),

@@ -1,10 +1,10 @@
 /**
  * Simulates Nova: its compute services with their heartbeats, its VMs with the copies of them that
- * really run, and evacuations.
+ * really run, and the records of evacuations.
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ComputeService, Stopper } from '#core/model/openstack.ts';
+import type { ComputeService, VmAction } from '#core/model/openstack.ts';
 import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
@@ -12,30 +12,7 @@ import type { Networks } from './networks.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
 import type { VirtualCeph } from './virtual-ceph.ts';
-
-export interface VirtualVm {
-	readonly id: string;
-	hasLocalDisk: boolean;
-	/** Where Nova has it, and in which status. */
-	host: string;
-	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'REBUILD' | 'MIGRATING' | 'DELETED';
-	/** When Nova last changed either, and who has stopped it by the action log. */
-	updatedAt: number;
-	stopper: Stopper | null;
-	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
-	readonly copies: Map<string, { isBroken: boolean }>;
-}
-
-/** The record of one attempt to move a VM. It stays for as long as the VM exists. */
-interface Evacuation {
-	readonly vm: VirtualVm;
-	readonly from: string;
-	readonly to: string | null;
-	readonly createdAt: number;
-	status: 'accepted' | 'done' | 'completed' | 'error';
-	/** Set if the attempt never ends: the status that the VM had before it. */
-	readonly hangsAfter?: VirtualVm['status'];
-}
+import { type Evacuation, VirtualVm, type VmState } from './virtual-vm.ts';
 
 export type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
 
@@ -61,8 +38,6 @@ interface Surroundings {
 	randomOf(part: string): Random;
 }
 
-const earlierOutageSeconds = 30 * 86_400;
-
 export const inService: ServiceFlags = {
 	isEnabled: true,
 	disabledReason: null,
@@ -72,6 +47,13 @@ export const inService: ServiceFlags = {
 export class VirtualNova {
 	readonly vms: VirtualVm[] = [];
 	evacuations: Evacuation[] = [];
+	recordCount = 0;
+	/** Is called for each request that Nova has accepted, before that has any effect. */
+	onAction = (_vm: VirtualVm, _action: VmAction) => {};
+	/** Hosts without room for any VM. */
+	fullHosts: ReadonlySet<string> = new Set();
+	/** Each `VM HOST` whose rebuild has begun on that host, and does not end for now. */
+	readonly heldRebuilds = new Set<string>();
 	/** Its options `report_interval` and `service_down_time`. */
 	reportSeconds: number = assumedTimes.novaReport.seconds;
 	downSeconds: number = assumedTimes.novaDown.seconds;
@@ -121,6 +103,10 @@ export class VirtualNova {
 
 	// Queries
 
+	get clockSeconds(): number {
+		return this.cloud.time.seconds + this.clockErrorSeconds;
+	}
+
 	serviceOf(host: string): Service {
 		const service = this.#services.get(host);
 		if (!service) throw new Error(`no host is called ${host}`);
@@ -128,7 +114,7 @@ export class VirtualNova {
 	}
 
 	vmsOn(host: string): VirtualVm[] {
-		return this.vms.filter((vm) => vm.host === host && vm.status !== 'DELETED');
+		return this.vms.filter((vm) => vm.host === host && vm.state !== 'deleted');
 	}
 
 	copiesOn(host: string): VirtualVm[] {
@@ -183,37 +169,52 @@ export class VirtualNova {
 		ceph.setConnected(host, copies.length > 0 && ceph.isReachedBy(host));
 	}
 
-	addVm(host: string): void {
-		const copies = new Map([[host, { isBroken: false }]]);
-		const id = `vm${this.vms.length + 1}`;
+	addVm(host: string): VirtualVm {
 		// The first VMs are older than any outage.
-		const updatedAt = this.cloud.time.seconds || -86_400;
-		const state = { host, status: 'ACTIVE', updatedAt, stopper: null } as const;
-		this.vms.push({ id, hasLocalDisk: false, ...state, copies });
+		const vm = new VirtualVm(`vm${this.vms.length + 1}`, host, this.cloud.time.seconds || -86_400);
+		this.vms.push(vm);
+		return vm;
 	}
 
-	setStatus(vm: VirtualVm, status: VirtualVm['status'], stopper = vm.stopper): void {
-		Object.assign(vm, { status, stopper });
-		vm.updatedAt = this.cloud.time.seconds + this.clockErrorSeconds;
+	update(vm: VirtualVm, change: Partial<Omit<VirtualVm, 'status'>>): void {
+		Object.assign(vm, change, { updatedAt: this.clockSeconds });
+		this.cloud.journal.emit('change', vm.host);
 	}
 
-	/** Stops a VM at its owner's request. */
-	stopVm(vm: VirtualVm): void {
+	logAction(vm: VirtualVm, name: string, user: string | null): void {
+		const action = { name, user, at: this.clockSeconds };
+		this.onAction(vm, action);
+		vm.actions.unshift(action);
+	}
+
+	/** Ends the VM's last start or evacuation with an error. */
+	failAction(vm: VirtualVm, state: VmState, fault: string): void {
+		const last = vm.actions.find(({ name }) => ['start', 'reboot', 'evacuate'].includes(name));
+		Object.assign(last ?? {}, { hasFailed: true });
+		this.update(vm, { state, task: null, fault });
+	}
+
+	powerOff(vm: VirtualVm, state: VmState = 'stopped'): void {
 		vm.copies.delete(vm.host);
-		this.setStatus(vm, 'SHUTOFF', 'user');
-		this.cloud.journal.emit('change', vm.host);
+		this.update(vm, { state, power: 'shut-down' });
 	}
 
-	startVm(vm: VirtualVm, { isBroken = false } = {}): void {
-		vm.copies.set(vm.host, { isBroken });
-		this.setStatus(vm, 'ACTIVE', null);
-		this.cloud.journal.emit('change', vm.host);
+	/** Stops a VM at once: at its owner's request, or because its guest has shut itself down. */
+	stopVm(vm: VirtualVm, stopper: VirtualVm['stopper'] = 'user'): void {
+		this.logAction(vm, 'stop', stopper === 'user' ? 'owner' : null);
+		vm.stopper = stopper;
+		this.powerOff(vm);
+	}
+
+	startVm(vm: VirtualVm): void {
+		vm.copies.set(vm.host, { isBroken: false });
+		this.update(vm, { state: 'active', task: null, power: 'running', stopper: null });
 	}
 
 	/** Nova deletes the copy that it knows of, and the records of the VM's evacuations. */
 	deleteVm(vm: VirtualVm): void {
 		vm.copies.delete(vm.host);
-		vm.status = 'DELETED';
+		[vm.state, vm.task] = ['deleted', null];
 		this.evacuations = this.evacuations.filter((evacuation) => evacuation.vm !== vm);
 		this.cloud.journal.emit('change', vm.host);
 	}
@@ -225,61 +226,9 @@ export class VirtualNova {
 		const flags = { ...service.flags, ...change };
 		if (isDeepStrictEqual(flags, service.flags)) return true;
 		service.flags = flags;
-		service.updatedAt = this.cloud.time.seconds + this.clockErrorSeconds;
+		service.updatedAt = this.clockSeconds;
 		this.cloud.journal.emit('change', host);
 		return true;
-	}
-
-	/**
-	 * Gives each VM of a host the records of an outage a month ago: a move to a host that Nova no
-	 * longer has, and before it perhaps an attempt that was abandoned.
-	 */
-	addEarlierEvacuations(from: string, { hasAbandonedAttempt = false } = {}): void {
-		const createdAt = this.cloud.time.seconds - earlierOutageSeconds;
-		for (const vm of this.vmsOn(from)) {
-			this.evacuations.unshift({ vm, from, to: 'retired', createdAt, status: 'completed' });
-			if (!hasAbandonedAttempt) continue;
-			const attempt = { vm, from, to: null, createdAt: createdAt - 300 };
-			this.evacuations.unshift({ ...attempt, status: 'accepted', hangsAfter: 'ACTIVE' });
-		}
-	}
-
-	/** Masakari's retry resets a VM whose evacuation hangs. The record of that attempt stays open. */
-	resetHangingVms(host: string): void {
-		for (const vm of this.vmsOn(host)) {
-			const { hangsAfter } = this.evacuations.findLast((record) => record.vm === vm) ?? {};
-			if (vm.status === 'REBUILD' && hangsAfter) this.setStatus(vm, hangsAfter);
-		}
-	}
-
-	/** Begins to move VMs of a host, by default all, and returns their evacuations. */
-	evacuate(from: string, vms?: readonly VirtualVm[]): readonly Evacuation[] {
-		const { time, hosts, ceph, journal } = this.cloud;
-		const random = this.cloud.randomOf(`scheduler ${from}`);
-		const targets = hosts
-			.filter((host) => host !== from && this.isSchedulable(host))
-			.filter((host) => !this.picksOnlyWorkingHosts || this.canStartVms(host));
-		const movable = (vms ?? this.vmsOn(from)).filter(({ status }) => status !== 'REBUILD');
-		return movable.map((vm) => {
-			const to = random.pick(targets) ?? null;
-			const status = vm.status === 'MIGRATING' ? 'ACTIVE' : vm.status;
-			const createdAt = time.seconds + this.clockErrorSeconds;
-			const hang = this.hostsWithHangingEvacuations.has(from) && { to: null, hangsAfter: status };
-			const evacuation: Evacuation = { vm, from, to, createdAt, status: 'accepted', ...hang };
-			this.evacuations.push(evacuation);
-			this.setStatus(vm, 'REBUILD');
-			if (hang) return evacuation;
-			time.after(random.between(0.6, 1) * this.moveSeconds, () => {
-				const hasMoved = to !== null && this.canStartVms(to);
-				[vm.host, evacuation.status] = hasMoved ? [to, 'done'] : [vm.host, 'error'];
-				this.setStatus(vm, hasMoved ? status : 'ERROR');
-				// Nova starts a VM that was in ERROR. Masakari, which passes no `vms`, stops it again.
-				const starts = status === 'ACTIVE' || (status === 'ERROR' && vms !== undefined);
-				if (hasMoved && starts) this.startVm(vm, { isBroken: !ceph.vmsMayBlocklist });
-				journal.emit('change', from);
-			});
-			return evacuation;
-		});
 	}
 
 	#reportEvery(host: string, firstSeconds: number): void {
@@ -317,13 +266,15 @@ export class VirtualNova {
 			return;
 		}
 		const stoppedVms = () =>
-			this.vmsOn(host).filter(({ status, copies }) => status === 'ACTIVE' && !copies.has(host));
+			this.vmsOn(host).filter(
+				({ state, task, copies }) => state === 'active' && !task && !copies.has(host),
+			);
 		const syncPowerStates = (): void => {
 			if (!this.sendsHeartbeats(host)) {
 				machine.later(60, syncPowerStates);
 				return;
 			}
-			for (const vm of stoppedVms()) this.setStatus(vm, 'SHUTOFF', 'nova');
+			for (const vm of this.vmsOn(host)) this.#syncPowerState(vm);
 			journal.emit('change', host);
 		};
 		const service = this.serviceOf(host);
@@ -331,14 +282,22 @@ export class VirtualNova {
 		// Nova's `INITIAL_REPORTING_DELAY`.
 		this.#reportEvery(host, 5);
 		this.#removeOldCopies(host);
-		for (const vm of this.vmsOn(host)) if (vm.status === 'MIGRATING') this.setStatus(vm, 'ACTIVE');
+		for (const vm of this.vmsOn(host)) if (vm.task === 'migrating') this.update(vm, { task: null });
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);
-			else this.setStatus(vm, 'ERROR');
+			else this.update(vm, { state: 'error' });
 		}
 		machine.later(this.cloud.randomOf(`nova ${host}`).between(1, 60), syncPowerStates);
 		journal.emit('change', host);
 		journal.emit('happening', 'nova-compute', host);
+	}
+
+	/** nova-compute stops only an active or paused VM whose guest is off, and skips one with a task. */
+	#syncPowerState(vm: VirtualVm): void {
+		if (vm.task || vm.copies.has(vm.host) || vm.power === 'shut-down') return;
+		const isStopped = vm.state === 'active' || vm.state === 'paused';
+		if (isStopped) this.logAction(vm, 'stop', null);
+		this.powerOff(vm, isStopped ? 'stopped' : vm.state);
 	}
 
 	/**
@@ -347,11 +306,14 @@ export class VirtualNova {
 	 */
 	#removeOldCopies(host: string): void {
 		const open = this.evacuations.filter(
-			({ from, status, hangsAfter }) =>
-				from === host && (status === 'done' || (status === 'accepted' && hangsAfter)),
+			({ from, status, isAbandoned }) => from === host && (status === 'done' || isAbandoned),
 		);
 		for (const [vm, evacuation] of new Map(open.map((record) => [record.vm, record]))) {
-			evacuation.status = 'completed';
+			Object.assign(evacuation, {
+				status: 'completed',
+				isAbandoned: false,
+				updatedAt: this.clockSeconds,
+			});
 			if (vm.host !== host) vm.copies.delete(host);
 		}
 	}

@@ -2,13 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { QueuedEvent } from '#checks/model/event.ts';
 import type { Call, Command } from '#cli/cli/command.ts';
 import { history } from '#cli/operate/history.ts';
 import { acknowledge } from '#cli/operate/incidents.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
 import { Programs } from '#cli/simulator/programs.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { DeadlineError } from '#core/base/errors.ts';
 import { hostNames } from '#test/simulated/scenarios/scenario.ts';
 import type { Feature, Setup } from '#test/simulated/search/story.ts';
@@ -33,7 +36,8 @@ async function startCloud(variant: Variant = {}) {
 	const programs = new Programs(cloud, {
 		capacity: { ...capacity, evacuate_all_instances: evacuatesAll },
 	});
-	programs.startChecks(() => {});
+	const events: QueuedEvent[] = [];
+	programs.startChecks((event) => events.push(event));
 	const until = async (isReached: () => unknown) => {
 		for (const end = time.seconds + 1500; !isReached(); await time.runUntil(time.seconds + 1))
 			assert.ok(time.seconds < end, `not reached: ${isReached}`);
@@ -58,7 +62,7 @@ async function startCloud(variant: Variant = {}) {
 	const own = nova.vmsOn('n01');
 	const copies = () => own.map((vm) => vm.copies.size);
 	const wait = (seconds: number) => time.runUntil(time.seconds + seconds);
-	return { cloud, run, until, wait, own, copies };
+	return { cloud, run, until, wait, own, copies, events };
 }
 
 /** n01 crashes, and is back before it is reported. */
@@ -138,7 +142,7 @@ test('an interrupted run begins no further VM, and the next one goes on', async 
 	assert.ok(!ok);
 	assert.match(text, /run the command again/);
 	await wait(10);
-	assert.deepEqual(copies(), [1, 1, 1, 1, 1, 0, 0]);
+	assert.deepEqual(copies().sort(), [0, 0, 0, 0, 0, 0, 1]);
 	assert.ok((await run(restartVms, 'n01')).ok);
 });
 
@@ -150,11 +154,12 @@ test('credentials that may not start a VM are named as the cause', async () => {
 	assert.match(text, /credentials lack the right/);
 });
 
-test('acknowledged VMs leave the list', async () => {
+test('acknowledged VMs leave the list, and are started only by their names', async () => {
 	const { run, wait } = await afterReboot();
 	await wait(60);
 	assert.match((await run(acknowledge, 'n01')).text, /hostmonitor restart-vms n01/);
 	assert.match((await run(vms)).text, /^Only acknowledged VMs may be down\.\n.* n01 /);
+	assert.match((await run(restartVms, 'n01 --vm vm1')).text, /^1 of 1 VM runs again/m);
 });
 
 test('without Nova, vms shows the stored list, and never says that no VM is down', async () => {
@@ -172,7 +177,7 @@ test('without Nova, vms shows the stored list, and never says that no VM is down
 
 test('the VMs that a restarted engine has lost are evacuated, and started if they arrive stopped', async () => {
 	const { run, own, copies } = await afterEngineRestart({ vmCount: 7 });
-	Object.assign(own[1] ?? assert.fail(), { status: 'SHUTOFF', stopper: 'nova' });
+	Object.assign(own[1] ?? assert.fail(), { state: 'stopped', power: 'shut-down' });
 	assert.match((await run(vms)).text, /left on the failed host: Masakari's recovery has stalled/);
 	const { ok, text } = await run(restartVms, 'n01');
 	assert.ok(ok, text);
@@ -221,11 +226,13 @@ test('a host that Masakari is not notified of, or still works on, is left alone'
 	assert.deepEqual(cloud.nova.evacuations, []);
 });
 
-test('a host that is back and forced down has to be returned first', async () => {
+test('a host that is back and forced down is to be powered off, or returned once Masakari allows that', async () => {
 	const { cloud, run, wait, copies } = await afterEngineRestart();
 	cloud.machine('n01').enter('running');
 	cloud.power.ignoringBmcs.add('n01');
 	await wait(200);
+	assert.match((await run(restartVms, 'n01')).text, /Power it off, and run this command again/);
+	for (const row of cloud.masakari.rows) row.status = 'failed';
 	assert.match((await run(restartVms, 'n01')).text, /First run: hostmonitor return n01/);
 	assert.deepEqual(copies(), [0, 0]);
 });
@@ -253,4 +260,49 @@ test('VMs are started while Masakari waits, and history does not call that a fai
 	assert.ok((await run(restartVms, 'n01')).ok);
 	await wait(120);
 	assert.match((await run(history)).text, /2 of 2 +back before all its VMs were moved$/m);
+});
+
+test('a rebuild that hangs is blamed on Nova, and the printed step ends it', async () => {
+	const { cloud, run, until, wait, own, copies, events } = await startCloud();
+	cloud.nova.hostsWithHangingEvacuations.add('n01');
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => events[0]);
+	assert.match(events[0]?.text ?? '', /: failed\. .* hangs in Nova.* restart-vms n01$/);
+	cloud.nova.hostsWithHangingEvacuations.clear();
+	assert.match((await run(restartVms, 'n01')).text, /openstack server set --state error vm1/);
+	for (const vm of own) requestOnVm(cloud.nova, vm, 'resetState', 'admin');
+	assert.ok((await run(restartVms, 'n01')).ok);
+	await wait(150);
+	assert.deepEqual([copies(), events.at(-1)?.kind], [[1, 1], 'host-recovered']);
+});
+
+test('no VM is evacuated beside a Masakari that goes on while the BMC is read', async () => {
+	const { cloud, run, own } = await afterEngineRestart({ vmCount: 7 });
+	const { nova, time } = cloud;
+	const last = own.at(-1) ?? assert.fail();
+	const confirm = async () => {
+		time.after(
+			2,
+			() => requestOnVm(nova, last, 'lock', 'masakari') && evacuate(nova, last, 'masakari'),
+		);
+		return true;
+	};
+	assert.match(
+		(await run(restartVms, 'n01', onTerminal(confirm))).text,
+		/vm1 is still down: Masakari may still move it/,
+	);
+	assert.equal(nova.evacuations.length, 1);
+});
+
+test('a VM that was evacuated twice is started only after that is acknowledged', async () => {
+	const { cloud, run, wait, own } = await afterEngineRestart({ vmCount: 1 });
+	const [{ nova }, [vm = assert.fail()]] = [cloud, own];
+	for (const full of ['n02', 'n03']) {
+		nova.fullHosts = new Set([full, 'n04']);
+		evacuate(nova, vm, 'admin');
+	}
+	await wait(60);
+	assert.match((await run(restartVms, 'n01')).text, /leave vm1: two hosts may have a guest/);
+	assert.ok((await run(acknowledge, 'n01')).ok);
+	assert.match((await run(restartVms, 'n01')).text, /^1 of 1 VM runs again/m);
 });

@@ -6,6 +6,7 @@ import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge } from '#cli/operate/incidents.ts';
 import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 
@@ -153,7 +154,7 @@ test('a lost evacuation stays critical after an operator has moved only some of 
 	await runFor(60);
 	cloud.engine.restart();
 	await runFor(360);
-	nova.evacuate('n1', [vm]);
+	evacuate(nova, vm, 'admin');
 	await runFor(60);
 	const findings = programs.readFindings('c1');
 	await runFor(10);
@@ -230,3 +231,77 @@ for (const [obstacle, settings, arrange] of obstacles) {
 		assert.deepEqual([opened.vm.status, opened.told().at(-1)], ['SHUTOFF', 'critical vms-stopped']);
 	});
 }
+
+/** All hosts boot while no controller runs. */
+async function rebootUnseen({ cloud, reboot }: Opened): Promise<void> {
+	for (const host of hosts)
+		cloud.machine(host).fail('off', cloud.time.seconds + 10, cloud.time.seconds + 100);
+	await reboot(['c1', 'c2', 'c3'], 300);
+}
+
+for (const [what, fault, expected] of [
+	['crashes with its VM sends a warning', 'stop', ['warning vms-down']],
+	['is only behind a firewall sends nothing', 'firewall', []],
+] as const) {
+	test(`a host in maintenance that ${what}`, async () => {
+		const { cloud, programs, runFor, told } = await openCloud();
+		void programs.runCommand('c1', maintenance, ['n1', ...reason]);
+		await runFor(10);
+		if (fault === 'stop') cloud.machine('n1').enter('off');
+		else cloud.networks.cut('n1', cloud.time.seconds, Infinity, undefined, fault);
+		await runFor(900);
+		assert.deepEqual(told(), expected);
+	});
+}
+
+test('VMs that stop unobserved in a maintenance page when that has ended', async () => {
+	const opened = await openCloud();
+	const { programs, runFor, told } = opened;
+	void programs.runCommand('c1', maintenance, [...hosts, '--for', '30m', ...reason]);
+	await runFor(10);
+	await rebootUnseen(opened);
+	await runFor(1400);
+	assert.deepEqual(told(), []);
+	await runFor(400);
+	assert.deepEqual(told(), ['critical vms-stopped']);
+});
+
+test('a VM that is left from an earlier outage hides no power cut of the site', async () => {
+	const opened = await openCloud({ grace_period: '110s' });
+	const { nova, programs, runFor, reboot } = opened;
+	const other = nova.addVm('n1');
+	await reboot(['n1'], 40);
+	await runFor(300);
+	nova.startVm(other);
+	await runFor(90);
+	await rebootUnseen(opened);
+	await runFor(420);
+	const findings = programs.readFindings('c1');
+	await runFor(10);
+	assert.match((await findings)?.find(({ host }) => host === 'n1')?.text ?? '', /2 VMs stopped/);
+});
+
+test('VMs that arrive after an observation gap show no boot of their host', async () => {
+	const { nova, vm, runFor, reboot, told } = await openCloud();
+	nova.deleteVm(vm);
+	await reboot(['c1', 'c2', 'c3'], 60);
+	await runFor(60);
+	nova.addVm('n1');
+	nova.powerOff(nova.addVm('n1'), 'error');
+	await runFor(420);
+	assert.deepEqual(told(), []);
+});
+
+test('the all-clear for a third host does not repeat those for the first two', async () => {
+	const { nova, runFor, reboot, events } = await openCloud({ grace_period: '110s' });
+	await reboot(hosts.slice(0, 3), 40);
+	await runFor(300);
+	for (const vm of nova.vms.slice(0, 3)) {
+		nova.startVm(vm);
+		await runFor(120);
+	}
+	assert.deepEqual(
+		events.flatMap(({ level, host }) => (level === 'info' ? host : [])),
+		hosts.slice(0, 3),
+	);
+});

@@ -41,6 +41,10 @@ export const features = {
 	'masakari-finishes-at-once': 0.08,
 	/** A host boots in 45 s instead of 150 s. */
 	'fast-boot': 0.6,
+	/** Each host of the first rack has four VMs, which is more than Masakari moves at once. */
+	'several-vms': 0.4,
+	/** `start_vms: auto` */
+	'auto-start': 0.3,
 } as const;
 export type Feature = keyof typeof features;
 

@@ -30,10 +30,13 @@ export interface Verb {
 	readonly seconds?: readonly number[];
 	/** What the cloud must have for it. */
 	readonly requires?: readonly ('fencing' | Feature)[];
+	/** What the clouds of its singles and pairs have besides. */
+	readonly playedWith?: readonly Feature[];
 }
 
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
+const byOwner = { on: 'host', playedWith: ['several-vms', 'auto-start'] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
 const verbs = {
@@ -159,6 +162,14 @@ const verbs = {
 	'add-host': { on: 'host' },
 	'retire-host': { on: 'host', needs: 'running' },
 	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
+	// An impatient operator runs it again and again while the step lasts.
+	'restart-vms': { on: 'host', lasts: [60, 1800, 0], playedWith: ['several-vms'] },
+
+	// Owners, each with one VM of the step's host
+	'owner-stops-vm': byOwner,
+	'owner-reboots-vm': byOwner,
+	'owner-deletes-vm': byOwner,
+	'guest-shuts-down': { ...byOwner, needs: 'running' },
 } satisfies Record<string, Verb>;
 
 export type VerbName = keyof typeof verbs;
@@ -171,9 +182,16 @@ export const isPossibleIn = ({ fencing, features }: Setup, verb: VerbName): bool
 		need === 'fencing' ? fencing !== 'none' : features.includes(need),
 	);
 
-/** Returns the features that a cloud must have for these verbs. */
+/** Returns the features of the cloud in which these verbs are played. */
 export const featuresFor = (names: readonly VerbName[]): Feature[] =>
-	[...new Set(names.flatMap((name) => vocabulary[name].requires ?? []))]
+	[
+		...new Set(
+			names.flatMap((name) => [
+				...(vocabulary[name].requires ?? []),
+				...(vocabulary[name].playedWith ?? []),
+			]),
+		),
+	]
 		.filter((need) => need !== 'fencing')
 		.sort();
 

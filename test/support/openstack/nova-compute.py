@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 from nova.cmd.compute import main
-from nova import conf
+from nova import conf, virt
 from nova.compute import power_state
 from nova.virt import driver
 
@@ -25,5 +25,8 @@ def load_driver_with_shut_down_vms(*args, **kwargs):
 
 
 if __name__ == '__main__':
+    # Nova looks for a `compute_driver`, such as file_driver.py, only in this package.
+    virt.__path__.append(str(Path(__file__).parent))
+    sys.dont_write_bytecode = True
     driver.load_compute_driver = load_driver_with_shut_down_vms
     sys.exit(main())

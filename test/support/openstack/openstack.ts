@@ -11,6 +11,7 @@ import {
 	createEpmd,
 	createPostgres,
 	createRabbit,
+	type Ini,
 	runSql,
 } from './backends.ts';
 import {
@@ -53,6 +54,9 @@ interface OpenStackOptions {
 	readonly masakariWaitSeconds?: number;
 	/** Keeps Nova's default timeouts instead of the shortened ones. */
 	readonly hasDefaultNovaTimeouts?: boolean;
+	/** Further options for the sections `DEFAULT`. */
+	readonly novaOptions?: Ini[string];
+	readonly masakariOptions?: Ini[string];
 	/** Default: this machine's own packages, on a loopback address. */
 	readonly installation?: Installation;
 }
@@ -181,7 +185,10 @@ async function startServices(
 	options: OpenStackOptions,
 ): Promise<string> {
 	const { computes, segments = [], masakariWaitSeconds = 10 } = options;
-	const novaTimeouts = options.hasDefaultNovaTimeouts ? {} : shortNovaTimeouts;
+	const novaOptions = {
+		...(!options.hasDefaultNovaTimeouts && shortNovaTimeouts),
+		...options.novaOptions,
+	};
 	const start = (name: string, service: Service) => {
 		services.set(name, service);
 		return service.start();
@@ -208,9 +215,9 @@ async function startServices(
 	};
 	const setUpDatabaseAndServices = async (brokerUp: Promise<void>) => {
 		await settleAll([startDatabase(), prepareKeystone(site)]);
-		await settleAll([startKeystone(), startMasakari(brokerUp), prepareNova(site, novaTimeouts)]);
+		await settleAll([startKeystone(), startMasakari(brokerUp), prepareNova(site, novaOptions)]);
 	};
-	prepareMasakari(site, masakariWaitSeconds);
+	prepareMasakari(site, masakariWaitSeconds, options.masakariOptions);
 	const brokerUp = startBroker();
 	await settleAll([brokerUp, setUpDatabaseAndServices(brokerUp)]);
 

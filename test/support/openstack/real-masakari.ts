@@ -41,18 +41,29 @@ const VENV = fromRoot('.cache/masakari-22');
  * Writes Masakari's configuration and, for release 14, the patched copy of Debian's package that it
  * runs from. An installation other than this machine's runs the package that it has.
  */
-export function prepareMasakari(site: Site, masakariWaitSeconds: number): void {
+export function prepareMasakari(
+	site: Site,
+	masakariWaitSeconds: number,
+	options?: Ini[string],
+): void {
 	const prefix = isInVenv(site) ? VENV : site.root;
 	cpSync(join(prefix, '/etc/masakari/api-paste.ini'), pasteFileOf(site));
-	writeMasakariConfig(site, masakariWaitSeconds);
+	writeMasakariConfig(site, masakariWaitSeconds, options);
 	if (isInVenv(site))
 		site.write('conf/masakari-uwsgi.ini', uwsgiConfig(site, 'masakari', uwsgiOptions(site)));
 	else if (site.root === '/') copyAndPatchPackage(site);
 }
 
 /** Writes masakari.conf, which the services read when they start. */
-export function writeMasakariConfig(site: Site, masakariWaitSeconds: number): void {
-	site.write('conf/masakari/masakari.conf', iniText(masakariConfig(site, masakariWaitSeconds)));
+export function writeMasakariConfig(
+	site: Site,
+	masakariWaitSeconds: number,
+	options?: Ini[string],
+): void {
+	site.write(
+		'conf/masakari/masakari.conf',
+		iniText(masakariConfig(site, masakariWaitSeconds, options)),
+	);
 }
 
 const isInVenv = (site: Site) => site.root === '/' && masakariRelease() === 22;
@@ -72,7 +83,7 @@ const configFileArgs = (site: Site) => [
 	site.path('conf', 'masakari', 'masakari.conf'),
 ];
 
-function masakariConfig(site: Site, masakariWaitSeconds: number): Ini {
+function masakariConfig(site: Site, masakariWaitSeconds: number, options?: Ini[string]): Ini {
 	return {
 		DEFAULT: {
 			auth_strategy: 'keystone',
@@ -99,6 +110,7 @@ function masakariConfig(site: Site, masakariWaitSeconds: number): Ini {
 			rpc_response_timeout: 5,
 			periodic_fuzzy_delay: 0,
 			graceful_shutdown_timeout: 3,
+			...options,
 		},
 		host_failure: { evacuate_all_instances: 'true' },
 		wsgi: { api_paste_config: pasteFileOf(site) },

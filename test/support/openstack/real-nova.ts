@@ -29,11 +29,11 @@ export const NOVA_DATABASES = ['nova_api', 'nova_cell0', 'nova', 'placement', 'g
 const COMPUTE_PROGRAM = resolve(import.meta.dirname, 'nova-compute.py');
 
 /** Writes the configuration files, and creates all tables. */
-export async function prepareNova(site: Site, timeouts: Ini[string]): Promise<void> {
+export async function prepareNova(site: Site, options: Ini[string]): Promise<void> {
 	for (const dir of ['conf/placement', 'state/images']) {
 		mkdirSync(site.path(dir), { recursive: true });
 	}
-	writeConfigFiles(site, timeouts);
+	writeConfigFiles(site, options);
 	const novaManage = (...args: string[]) =>
 		site.run(serviceCommand(site, 'nova-manage', 'nova', ...args));
 	await novaManage('api_db', 'sync');
@@ -146,8 +146,8 @@ function serviceCommand(site: Site, name: string, config: string, ...args: strin
 // Configuration files of Nova, Placement, Glance and Neutron: only what an evacuation needs
 
 /** Writes all configuration files. */
-function writeConfigFiles(site: Site, timeouts: Ini[string]): void {
-	for (const [name, ini] of Object.entries(configFiles(site, timeouts))) {
+function writeConfigFiles(site: Site, options: Ini[string]): void {
+	for (const [name, ini] of Object.entries(configFiles(site, options))) {
 		site.write(`conf/${name}.conf`, iniText(ini));
 	}
 	site.write(
@@ -161,13 +161,13 @@ function writeConfigFiles(site: Site, timeouts: Ini[string]): void {
 	cpSync(join(site.root, '/etc/neutron/api-paste.ini'), site.path('conf', 'neutron-api-paste.ini'));
 }
 
-function configFiles(site: Site, timeouts: Ini[string]): Readonly<Record<string, Ini>> {
+function configFiles(site: Site, options: Ini[string]): Readonly<Record<string, Ini>> {
 	return {
 		'placement/placement': {
 			placement_database: databaseOptions(site, 'placement'),
 			...authtokenSection(site, 'placement', 'placement'),
 		},
-		nova: novaConfig(site, timeouts),
+		nova: novaConfig(site, options),
 		'glance-api': glanceConfig(site),
 		neutron: neutronConfig(site),
 	};
@@ -183,7 +183,7 @@ export const shortNovaTimeouts: Ini[string] = {
 	rpc_response_timeout: 10,
 };
 
-function novaConfig(site: Site, timeouts: Ini[string]): Ini {
+function novaConfig(site: Site, options: Ini[string]): Ini {
 	return {
 		DEFAULT: {
 			transport_url: brokerUrl(site),
@@ -195,7 +195,7 @@ function novaConfig(site: Site, timeouts: Ini[string]): Ini {
 			osapi_compute_listen_port: site.port('nova'),
 			my_ip: site.address,
 			compute_driver: 'fake.MediumFakeDriver',
-			...timeouts,
+			...options,
 			periodic_fuzzy_delay: 0,
 			heal_instance_info_cache_interval: -1,
 			vif_plugging_is_fatal: 'false',

@@ -110,6 +110,14 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		covers: [...stories],
 		cores: 1,
 	},
+	'forty-vms/simulated': {
+		proves: 'The stories of a host with forty VMs have the same outcome on the simulator',
+		tier: 'ci',
+		setup: [],
+		command: `LAB=simulated ${nodeTest('test/system/forty-vms/stories.test.ts')}`,
+		covers: [...stories],
+		cores: 1,
+	},
 	'unit/alerts': {
 		proves: 'promtool accepts the alert rules and the dashboard, and the alerts fire',
 		tier: 'ci',

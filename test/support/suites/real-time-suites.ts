@@ -46,6 +46,20 @@ const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Row => {
 	};
 };
 
+const fortyVmsOn = (masakari: 14 | 22): Row => ({
+	proves: `The VMs of a full host come back on real Nova with Masakari ${masakari}, by one mover at a time`,
+	tier: 'nightly',
+	setup: ['consul', 'build', masakari === 22 ? 'masakari22' : 'openstack'],
+	command: `MASAKARI=${masakari} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'stories'))}`,
+	covers: [
+		...openstack,
+		...core('decide/vms/', 'model/vm-', 'act/read-vms.ts'),
+		...cli('operate/vms/', 'operate/restart-vms/'),
+	],
+	cores: 2,
+	exclusive: 'openstack',
+});
+
 const pausedUpgradeFrom = (version: string): Row => ({
 	proves: `A cloud is upgraded from ${version} under a pause, while hosts fail`,
 	tier: 'nightly',
@@ -177,6 +191,8 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 1,
 		exclusive: 'openstack',
 	},
+	'forty-vms': fortyVmsOn(14),
+	'forty-vms/masakari-22': fortyVmsOn(22),
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",

@@ -14,31 +14,12 @@ import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { type DiskRecord, judgeDisk } from '#test/support/guests/disk.ts';
 import { isStored, type Write } from '#test/support/guests/guest.ts';
 import { restartSettings } from '#test/support/guests/lab.ts';
+import { finish, untilOn } from '#test/support/simulator/waiting.ts';
 import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
 
 const [name, neighbour, controller] = ['compute-1', 'compute-2', 'c1'];
 /** The longest wait of the real lab. */
 const timeoutSeconds = 480;
-
-function untilOn({ time, bugs }: Cloud): Lab['until'] {
-	return async (what, find) => {
-		for (const end = time.seconds + timeoutSeconds; time.seconds < end; ) {
-			assert.deepEqual(bugs, []);
-			const found = await find();
-			if (found) return found;
-			await time.runUntil(time.seconds + 1);
-		}
-		assert.fail(`${what} did not come true within ${timeoutSeconds} s`);
-	};
-}
-
-/** Lets time pass until a simulated process has ended. */
-async function finish<T>({ time }: Cloud, work: Promise<T>): Promise<T> {
-	const results: T[] = [];
-	void work.then((result) => results.push(result));
-	while (results.length === 0) await time.runUntil(time.seconds + 1);
-	return work;
-}
 
 function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost {
 	const { nova, ceph, networks, time, journal } = cloud;
@@ -62,7 +43,7 @@ function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost 
 			await reconnect();
 			machine.enter('running');
 			const isOver = () => machine.state === 'off' || nova.serviceOf(name).isStarted;
-			await untilOn(cloud)('the boot', isOver);
+			await untilOn(cloud, timeoutSeconds)('the boot', isOver);
 			assert.equal(machine.state, 'running');
 		},
 		hang: async () => machine.enter('hung'),
@@ -106,7 +87,7 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 		}
 	};
 	const untilWrite: LabGuest['untilWrite'] = (what, condition) =>
-		untilOn(cloud)(what, () => writes.find(condition));
+		untilOn(cloud, timeoutSeconds)(what, () => writes.find(condition));
 	write();
 	await untilWrite('a first write', isStored);
 	return {
@@ -142,7 +123,7 @@ export async function openLab(_: TestContext, settings: LabSettings): Promise<La
 	const silentBmcs = new Set<string>();
 	cloud.power.bmcReading = (host) => (silentBmcs.has(host) ? 'nothing' : 'on');
 	const { nova, ceph, engine, masakari, kv, time } = cloud;
-	const [programs, until] = [new Programs(cloud, config), untilOn(cloud)];
+	const [programs, until] = [new Programs(cloud, config), untilOn(cloud, timeoutSeconds)];
 	const events: QueuedEvent[] = [];
 	programs.startChecks((event) => events.push(event));
 	engine.waitSeconds = masakariWaitSeconds;

@@ -258,7 +258,7 @@ for (const [what, mode, readStatus, startStatus, expected] of [
 ] as const) {
 	test(`validate --online names what start_vms lacks if the credential ${what}`, async () => {
 		const nova = {
-			readStopper: async () => novaError(readStatus, 'No'),
+			readActions: async () => novaError(readStatus, 'No'),
 			startVm: async () => novaError(startStatus ?? assert.fail('a POST was sent'), 'No'),
 		};
 		const { findings } = await checkStartPermission(nova, mode);

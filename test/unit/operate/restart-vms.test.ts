@@ -8,6 +8,7 @@ import {
 	decideFencingProof,
 	type FencingEvidence,
 } from '#cli/operate/restart-vms/fencing-proof.ts';
+import { selectVms } from '#cli/operate/restart-vms/selection.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
@@ -17,7 +18,8 @@ const stopped: VmCase = {
 	vm: { status: 'SHUTOFF' },
 	hasMoved: false,
 	host: 'healthy',
-	evacuation: undefined,
+	evacuations: [],
+	hasOverlap: false,
 	hasLiveOldCopy: false,
 	masakari: 'not-notified',
 	isWanted: true,
@@ -31,7 +33,7 @@ const left: VmCase = {
 	masakari: 'given-up',
 	isFenced: true,
 };
-const record = (status: string) => ({ evacuation: { vm: 'a', status, to: null } });
+const record = (status: string) => ({ evacuations: [{ status }] });
 const arrived: VmCase = { ...stopped, hasMoved: true, ...record('done'), isFenced: true };
 const inError = { vm: { status: 'ERROR' } };
 
@@ -46,7 +48,31 @@ const vmCases: readonly (readonly [string, VmCase, string])[] = [
 	['that Nova has not shown', { ...left, vm: undefined }, 'unknown'],
 	['in a cell that is down', { ...left, vm: { status: 'UNKNOWN' } }, 'unknown'],
 	['being started', { ...stopped, state: 'starting' }, 'busy'],
-	['with a task', { ...left, vm: { status: 'ACTIVE', task: 'deleting' } }, 'busy'],
+	[
+		'with a task on a healthy host',
+		{ ...stopped, vm: { status: 'SHUTOFF', task: 'image_backup' } },
+		'busy',
+	],
+	[
+		'with a task on a failed host',
+		{ ...left, vm: { status: 'ACTIVE', task: 'image_backup' } },
+		'evacuate',
+	],
+	[
+		'with a task that we do not know',
+		{ ...left, vm: { status: 'ACTIVE', task: 'hibernating' } },
+		'unknown',
+	],
+	[
+		'that was being migrated',
+		{ ...left, vm: { status: 'MIGRATING', task: 'migrating' } },
+		'migrating',
+	],
+	[
+		'that Masakari has moved, and not yet unlocked',
+		{ ...arrived, vm: { status: 'SHUTOFF', isLocked: true }, masakari: 'working' },
+		'masakari-works',
+	],
 	['with an old copy on a host that is up', { ...stopped, hasLiveOldCopy: true }, 'old-copy'],
 	['that arrived stopped from a fenced host', arrived, 'start'],
 	['that arrived stopped from an unfenced host', { ...arrived, isFenced: false }, 'unfenced'],
@@ -62,8 +88,7 @@ const vmCases: readonly (readonly [string, VmCase, string])[] = [
 	['that Nova failed to move', { ...left, ...record('error'), masakari: 'finished' }, 'evacuate'],
 	['without the mark that Masakari requires', { ...left, isWanted: false }, 'skipped'],
 	['being moved', { ...left, state: 'moving' }, 'moving'],
-	['left with an open evacuation', { ...left, ...record('accepted') }, 'moving'],
-	['stopped with an open evacuation', { ...stopped, ...record('pre-migrating') }, 'moving'],
+	['whose evacuation was lost', { ...left, ...record('accepted') }, 'evacuate'],
 ];
 for (const [title, vmCase, expected] of vmCases) {
 	test(`restart-vms decides "${expected}" for a VM ${title}`, () => {
@@ -116,6 +141,40 @@ for (const [argv, expected] of [
 		await assert.rejects(dispatch(call, assert.fail as never), expected);
 	});
 }
+
+const candidates = [
+	{ id: 'a-1', name: 'web', project: 'abcd' },
+	{ id: 'b-2', name: 'web', project: 'ef01' },
+	{ id: 'c-3', name: 'db, old', project: 'ef01' },
+	{ id: 'd-4', name: 'db-2', project: 'abcd' },
+];
+for (const [selectors, expected] of [
+	[{ vm: ['DB-2, a-1'] }, ['d-4', 'a-1']],
+	[{ vm: ['db, old'], project: ['AB-CD'] }, ['c-3', 'a-1', 'd-4']],
+	[{ vm: ['db*'], except: ['D-4'] }, ['c-3']],
+	[{ except: ['web'] }, ['c-3', 'd-4']],
+	[{ vm: ['web'] }, /several VMs .* a-1, b-2/],
+	[{ vm: [''] }, /no listed VM/],
+	[{ except: ['wbe'] }, /--except wbe: no listed VM/],
+	[{ project: ['shop'] }, /openstack project show/],
+] as const) {
+	test(`the selection ${JSON.stringify(selectors)} gives ${expected}`, () => {
+		if (expected instanceof RegExp) assert.throws(() => selectVms(selectors, candidates), expected);
+		else assert.deepEqual(selectVms(selectors, candidates), expected);
+	});
+}
+
+test('vms adds the id to a name that is cut, or that two VMs have', async () => {
+	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
+	const vms = [...candidates, { id: 'e-5', name: 'x'.repeat(50) }];
+	sandbox.nova.vms = { n1: vms.map((vm) => ({ ...vm, status: 'ACTIVE', fault: null })) };
+	await sandbox.runCycles(5);
+	assert.deepEqual((await runOperatorCommand(sandbox, 'vms')).match(/\(.-\d\)/g), [
+		'(a-1)',
+		'(b-2)',
+		'(e-5)',
+	]);
+});
 
 test("vms prints no control character of a VM's name, project or fault", async () => {
 	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });

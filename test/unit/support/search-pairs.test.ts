@@ -46,7 +46,7 @@ test('each verb is played alone with fencing, and with the defaults if they allo
 		verbNames,
 	);
 	assert.deepEqual(
-		verbsWhere(({ setup }) => setup.fencing === 'none' && setup.features.length === 0),
+		verbsWhere(({ setup }) => setup.fencing === 'none'),
 		verbNames.filter((verb) => !vocabulary[verb].requires),
 	);
 });

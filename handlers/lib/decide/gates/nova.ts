@@ -3,6 +3,7 @@
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
+import { downVmsOn } from '../../model/stored-vm-lists.ts';
 import type { HostFacts, SharedWorld, World } from '../../model/world.ts';
 import {
 	hasMissedHeartbeats,
@@ -18,10 +19,17 @@ import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, phaseOf } from '../host/state.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 
-/** Returns the hosts that Consul has up on no network, unless that is planned. */
-export const unreachableHosts = (hosts: ReadonlyMap<string, HostFacts>): string[] =>
+/** Whether a host is down on purpose, and it does not matter to any VM whether it still runs. */
+const isKnownToBeDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
+	isPlannedOutage(facts) && (facts.left.length > 0 || downVmsOn(facts.host, stored).length === 0);
+
+/** Returns the hosts that Consul has up on no network, and whose heartbeats matter. */
+export const unreachableHosts = (
+	hosts: ReadonlyMap<string, HostFacts>,
+	world: Pick<World, 'stored'>,
+): string[] =>
 	[...hosts.values()].flatMap((facts) =>
-		isUpNowhere(facts.vector) && !isPlannedOutage(facts) ? [facts.host] : [],
+		isUpNowhere(facts.vector) && !isKnownToBeDown(facts, world) ? [facts.host] : [],
 	);
 
 /** Whether any decision about these hosts depends on Nova's services. */
@@ -39,7 +47,7 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 		// Otherwise that hold would outlast the heartbeats during a maintenance.
 		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
-		return isFailed && (!isPlannedOutage(facts) || isEvacuated(host, world.stored));
+		return isFailed && (!isKnownToBeDown(facts, world) || isEvacuated(host, world.stored));
 	});
 }
 
@@ -51,6 +59,10 @@ export const heartbeatHold = (facts: HostFacts, world: World): Cause | null =>
 	shouldBeSilent(facts, world) && hasRecentHeartbeat(facts.host, world)
 		? { kind: 'sends-heartbeats' }
 		: null;
+
+/** Whether Consul has the host up on no network, while its heartbeats show that it and its VMs run. */
+export const runsUnseenByConsul = (facts: HostFacts, world: World): boolean =>
+	!facts.incident && heartbeatHold(facts, world) !== null;
 
 /** A Nova that is too slow for this cycle still answers the readers that wait for it (`refreshHeartbeats`). */
 function areHeartbeatsCounted(host: string, world: SharedWorld): boolean {

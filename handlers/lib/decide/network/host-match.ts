@@ -68,7 +68,7 @@ export const isPattern = (name: string): boolean => /[*?]/.test(name);
  * Whether a glob pattern matches the whole text. A regular expression could take minutes on a
  * pattern with many stars.
  */
-function matchesGlob(pattern: string, text: string): boolean {
+export function matchesGlob(pattern: string, text: string): boolean {
 	let [patternIndex, afterStar, retryIndex] = [0, -1, 0];
 	for (let i = 0; i < text.length; ) {
 		if (pattern[patternIndex] === '*') [afterStar, retryIndex] = [++patternIndex, i];

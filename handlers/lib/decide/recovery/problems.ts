@@ -12,40 +12,18 @@ import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-li
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, downVmsOf, hasMovingVm } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
+import { lostAtOf, maxNoProgressMs, maxTimeToBeginMs } from '../vms/masakari-activity.ts';
 import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
-/**
- * How long a notification may stay `new`, how long a recovery may move no VM, and how long VMs may
- * take to start after it has finished.
- */
-const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_000];
+/** How long a notification may stay `new`, and how long VMs may take to start after it has finished. */
+const [maxStatusNewMs, maxVmStartMs] = [300_000, 60_000];
 
-/**
- * Beside its wait, Masakari needs at most this long to begin the first move. Nova may spend a minute
- * of that in a call to the dead host.
- */
-const maxFirstMoveMs = 150_000;
-
-/** Once it has begun, it moves one VM after the other. Stopping one again can take it 3 min. */
-const maxPauseMs = 300_000;
-
-/** Returns how long after its status `running` Masakari must have begun to move VMs. */
-const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: World['settings']): number =>
-	Math.min(masakariWaitMs + maxFirstMoveMs, maxNoProgressMs);
-
-/**
- * Returns when a `running` recovery counts as lost by a restart of Masakari's engine, unless Nova
- * moves a VM before. Moves that began only after it was lost are an operator's, and no progress.
- */
-export function lostAtMs(host: string, { stored, settings }: Pick<World, 'stored' | 'settings'>) {
-	const { masakari_status, status_at = Infinity, vms } = stored.incidents[host]?.value ?? {};
-	const list = vmListOf(host, stored);
-	if (masakari_status !== 'running' || !vms?.total || !list || hasMovingVm(list)) return Infinity;
-	const beginsBy = status_at + maxTimeToBeginMs(settings);
-	const { first = Infinity, last = 0 } = list.moves ?? {};
-	return last < status_at || first > beginsBy ? beginsBy : last + maxPauseMs;
-}
+/** Returns when the host's recovery counts as lost by a restart of Masakari's engine. */
+export const lostAtMs = (
+	host: string,
+	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
+): number => lostAtOf(stored.incidents[host]?.value, vmListOf(host, stored), settings);
 
 /**
  * Whether all VMs run without Masakari's having finished: they never left the host, or the last has
@@ -94,9 +72,13 @@ export function recoveryProblem(
 	}
 	// An engine that was restarted leaves the status at `running` for a day, also if all VMs run.
 	if (vms?.total && vms.running === vms.total) return null;
-	if (now >= lostAt) return 'stalled';
+	// A controller whose clock was ahead may have dated the last move.
+	if (lostAt - now <= maxNoProgressMs) return now >= lostAt ? 'stalled' : null;
+	// Masakari's first attempt at a full host may have taken all of that time.
+	const erredAt = status === 'error' ? status_at : 0;
 	const idleMs =
-		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
+		now -
+		Math.max(...[notified_at, erredAt, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
 	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
 }
 
@@ -126,7 +108,7 @@ export function mayAllVmsRunOn(host: string, incident: Incident, stored: World['
 	return (
 		isEvacuationOver(incident) &&
 		down.length > 0 &&
-		down.every(({ status, on }) => status === 'ACTIVE' && !on)
+		down.every(({ state, status, on }) => status === 'ACTIVE' && state !== 'stopped' && !on)
 	);
 }
 

@@ -6,12 +6,12 @@
 import type { EarlyReturn } from '../../model/annotations.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
 import type { Entry } from '../../model/kv.ts';
-import type { ComputeService } from '../../model/openstack.ts';
 import { isAcknowledged, recoveryOf, recoverySince } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	isHitByFailure,
 	type ListedVm,
+	openOverlapsOf,
 	type StartObjection,
 	type VmList,
 } from '../../model/vm-list.ts';
@@ -44,7 +44,9 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
 	if (record?.nova && !record.served_at) return 'forced-down';
-	if (mayAnyHostRunOldCopies(stored)) return 'old-copies';
+	// An operator is at work, or another monitor has begun an evacuation.
+	if (list.is_disabled && record?.state !== 'notified') return 'disabled';
+	if (mayAnyHostRunOldCopies(stored) || openOverlapsOf(list).length > 0) return 'old-copies';
 	// One of those VMs may be what crashes the host.
 	const { at, started_at = -Infinity } = list;
 	return started_at < at && at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;
@@ -52,18 +54,21 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 
 function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
 	const { status, on, is_stopped_by_nova, tries = 0 } = vm;
-	const isKnown = status === 'SHUTOFF' && !on && is_stopped_by_nova && isHitByFailure(vm, list);
-	if (!isKnown) return 'cause-unknown';
+	if (status !== 'SHUTOFF') return 'needs-repair';
+	if (on || !is_stopped_by_nova || !isHitByFailure(vm, list)) return 'cause-unknown';
 	return tries >= maxTries ? 'tries-used-up' : null;
 }
 
 const stoppedVmsOf = ({ vms = [] }: VmList) => vms.filter(({ state }) => state === 'stopped');
 
-/** Returns why some stopped VM of the host is left to an operator, or null if none is. */
-export const startObjection = (facts: HostFacts, list: VmList, world: World) =>
-	objectionToHost(facts, list, world) ??
-	stoppedVmsOf(list).flatMap((vm) => objectionToVm(vm, list) ?? [])[0] ??
-	null;
+/** Returns the stopped VMs of the host that are left to an operator, each with the reason. */
+export function startObjections(facts: HostFacts, list: VmList, world: World) {
+	const toHost = objectionToHost(facts, list, world);
+	return stoppedVmsOf(list).flatMap((vm) => {
+		const objection = toHost ?? objectionToVm(vm, list);
+		return objection ? [{ vm, objection }] : [];
+	});
+}
 
 /** Returns the VMs to start now, first those with the fewest tries. */
 export function vmsToStart(facts: HostFacts, list: VmList, world: World): ListedVm[] {
@@ -73,13 +78,6 @@ export function vmsToStart(facts: HostFacts, list: VmList, world: World): Listed
 	if (isAcknowledged(facts.host, list, world.stored)) return [];
 	return vms.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0)).slice(0, maxStartsAtOnce);
 }
-
-/**
- * Whether Nova can start VMs on the host. If it is disabled and our recovery does not explain that,
- * an operator is at work, or another monitor has begun an evacuation.
- */
-export const canStartOn = ({ isUp, isEnabled }: ComputeService, isRecoveryOver: boolean): boolean =>
-	isUp && (isEnabled || isRecoveryOver);
 
 /** Returns the list to store before Nova is asked to start these VMs. */
 export function withStartsBegun(list: VmList, vms: readonly ListedVm[], now: number): VmList {

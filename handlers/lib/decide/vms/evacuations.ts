@@ -1,41 +1,66 @@
 /**
  * Interprets Nova's records of the evacuations from one host, which come newest first. Nova keeps a
- * record for each attempt of each outage, and one that was abandoned stays open. When nova-compute
- * starts, it removes the old copies of these VMs, but completes only one record of each.
+ * record for each attempt of each outage, and one that was abandoned stays open. A new attempt can
+ * take over such a record, and leave its own open, so the newest need not be the current one.
+ *
+ * When nova-compute starts, it removes the old copies of these VMs, but completes only one
+ * record of each.
  */
 
 import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
+import { vmConditionOf } from '../../model/vm-condition.ts';
 import { downSinceMs, type VmList } from '../../model/vm-list.ts';
 
 export const isOpenEvacuation = ({ status }: Evacuation): boolean =>
 	status === 'accepted' || status === 'pre-migrating';
 
-function newestOfEachVm(evacuations: readonly Evacuation[]): Evacuation[] {
-	const newest = new Map<string, Evacuation>();
-	for (const evacuation of evacuations)
-		if (!newest.has(evacuation.vm)) newest.set(evacuation.vm, evacuation);
-	return [...newest.values()];
-}
-
-/** Returns each VM's newest record, unless that is older than the outage. Nova's clock may be behind. */
+/** Returns the records that are not older than the outage. Nova's clock may be behind. */
 export function currentEvacuations(evacuations: readonly Evacuation[], list: VmList): Evacuation[] {
 	const since = downSinceMs(list.vms ?? [], list) - timersMs.maxFutureTime;
-	return newestOfEachVm(evacuations).filter(({ createdAt = since }) => createdAt >= since);
+	return evacuations.filter(({ createdAt = since }) => createdAt >= since);
+}
+
+/** Returns a VM's open records, unless another attempt has moved it, or its host has been cleaned up since. */
+export function openEvacuationsOf(vm: string, evacuations: readonly Evacuation[]): Evacuation[] {
+	const own = evacuations.filter((record) => record.vm === vm);
+	const isOvertaken = (open: Evacuation) =>
+		own.some(({ id, status }) => status === 'done' || (status === 'completed' && id > open.id));
+	return own.filter((record) => isOpenEvacuation(record) && !isOvertaken(record));
 }
 
 /**
- * Whether Nova is moving any VM. Until a move is done, Nova lists the VM on its old host in REBUILD,
- * or in ERROR if Masakari has given up waiting and reset it. Without `onSource`, an open record suffices.
+ * Whether Nova is moving a VM that it lists on its old host. A destination that has begun goes on
+ * without the VM's task: Masakari resets that, and Nova ends it before it stores the new host.
  */
-export function isAnyVmMoving(
+export const isBeingEvacuated = (vm: Vm, evacuations: readonly Evacuation[]): boolean =>
+	openEvacuationsOf(vm.id, evacuations).some(
+		({ to }) => to !== null || vmConditionOf(vm) === 'moving',
+	);
+
+/** Whether Nova is moving any VM. Without `onSource`, an open record suffices. */
+export const isAnyVmMoving = (
 	evacuations: readonly Evacuation[],
 	onSource?: readonly Vm[],
-): boolean {
-	const mayBeMoving = ({ vm }: Evacuation) =>
-		onSource?.some(({ id, status }) => id === vm && ['REBUILD', 'ERROR'].includes(status)) ?? true;
-	return newestOfEachVm(evacuations).filter(isOpenEvacuation).some(mayBeMoving);
+): boolean =>
+	onSource?.some((vm) => isBeingEvacuated(vm, evacuations)) ??
+	evacuations.some(
+		(record) => isOpenEvacuation(record) && openEvacuationsOf(record.vm, evacuations).length > 0,
+	);
+
+/** Returns by VM the different hosts that have been rebuilding it at the same time. */
+export function overlappingDestinations(evacuations: readonly Evacuation[]): Map<string, string[]> {
+	const found = new Map<string, string[]>();
+	for (const first of evacuations) {
+		const endedAt = isOpenEvacuation(first) ? Infinity : (first.updatedAt ?? 0);
+		for (const { id, vm, to, createdAt = 0 } of evacuations) {
+			const isOverlapping = vm === first.vm && id > first.id && createdAt < endedAt;
+			if (isOverlapping && first.to && to && to !== first.to)
+				found.set(vm, [...new Set([...(found.get(vm) ?? []), first.to, to])].sort());
+		}
+	}
+	return found;
 }
 
 /** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */

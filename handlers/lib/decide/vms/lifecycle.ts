@@ -20,10 +20,13 @@ import {
 	downVmsOf,
 	isUnsettled,
 	type ListedVm,
+	mayChange,
+	openOverlapsOf,
 	type VmList,
 } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
+import { hasMissedHeartbeats, keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
@@ -54,18 +57,35 @@ function conditionOf({ host, verdict, vector, incident }: HostFacts, world: Worl
 }
 
 /** Returns a VM as the list of its host's next outage has it. */
-function carriedOver({ tries, tried_at, ...vm }: ListedVm, last: VmList): ListedVm {
+function carriedOver({ tries, tried_at, stopped_at, ...vm }: ListedVm, last: VmList): ListedVm {
 	const state = vm.state === 'stopped' ? vm.state : 'left';
 	return { ...vm, state, ...(!last.is_planned && { since: vm.since ?? last.at }) };
 }
 
-/** Returns the list of an outage that began at `at`. VMs that are still down after the last one stay. */
+/** Returns what the list of a host's next outage takes over, above all the VMs that are still down. */
+export function leftOverFrom(
+	last: VmList | undefined,
+	host: string,
+	{ stored }: World,
+): Partial<VmList> {
+	if (!last) return {};
+	const { at, is_planned, planned_since = at, started_at, overlaps } = last;
+	const vms = mayHaveDownVms(host, stored)
+		? downVmsOf(last).map((vm) => carriedOver(vm, last))
+		: [];
+	return {
+		...(vms.length > 0 && { vms, is_partial: true, ...(is_planned && { planned_since }) }),
+		...(started_at && { started_at }),
+		...(overlaps && { overlaps }),
+	};
+}
+
+/** Returns the list of an outage that began at `at`. */
 function newList(facts: HostFacts, at: number, last: VmList | undefined, world: World): VmList {
 	const { host, name, incident, last: state } = facts;
 	const isDownOnPurpose = phaseOf(state) === 'failed' ? state?.isPlanned : isPlannedOutage(facts);
 	const isPlanned = isDownOnPurpose && !incident && !hasCrashedInMaintenance(facts, world);
 	const isOpen = last && mayHaveDownVms(host, world.stored);
-	const carried = isOpen ? downVmsOf(last).map((vm) => carriedOver(vm, last)) : [];
 	// The host may have booted during the gap, and Nova may have stopped its VMs already.
 	const gap = lastHubGap(world);
 	const isAfterGap = gap !== undefined && at - gap.ended < timersMs.stormWindow;
@@ -77,11 +97,16 @@ function newList(facts: HostFacts, at: number, last: VmList | undefined, world: 
 		name: last?.name ?? incident?.name ?? name,
 		at,
 		...(isPlanned && { is_planned: true }),
-		...(carried.length > 0 && last?.is_planned && { planned_since: last.planned_since ?? last.at }),
-		...(carried.length > 0 && { vms: carried, is_partial: true }),
+		...leftOverFrom(last, host, world),
 		...(stopped_after && { stopped_after }),
-		...(last?.started_at && { started_at: last.started_at }),
 	};
+}
+
+/** Notes that only Consul has lost the host, until it has stopped sending heartbeats too. */
+function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList {
+	const { is_doubtful, ...list } = last;
+	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? list : last;
+	return keepsSendingHeartbeats(host, world) ? { ...list, is_doubtful: true } : last;
 }
 
 function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World) {
@@ -91,7 +116,7 @@ function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World
 	const closedAt = recoverySince(last?.at ?? now, host, { ...stored, incidents: {} })?.record
 		.closed_at;
 	const endedAt = last?.back_at ?? (last && closedAt && closedAt >= last.at ? closedAt : undefined);
-	if (last && endedAt === undefined) return last;
+	if (last && endedAt === undefined) return withHeartbeats(last, facts, world);
 	// What has become of the VMs of an old evacuation says nothing about that evacuation.
 	if (!last && incident && isEvacuationOver(incident) && !lacksVmCount(incident, now))
 		return undefined;
@@ -148,17 +173,16 @@ export function listsToRead(
 		const facts = hosts.get(host) ?? evaluateHost(host, world);
 		const [last, list] = [lists.get(host), currentVmList(facts, world)];
 		if (!list || (last && !isVmListNeeded(last, host, world) && list.at === last.at)) continue;
-		const { vms, back_at, checked_at = 0 } = list;
+		const { back_at, checked_at = 0 } = list;
 		const isDue = Math.abs(now - checked_at) >= checkIntervalMs;
 		const isUrgent =
 			(awaitsListing(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
 		// Nova gives a dead host VMs until it notices the failure.
 		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
-		const mayChange = () =>
-			(awaitsListing(list) || mayGrow || vms?.some(isUnsettled)) &&
-			!isAcknowledged(host, list, stored);
-		if (list.at !== last?.at || back_at !== last.back_at) changed.push({ facts, list });
-		else if (isUrgent || (which === 'all' && mayChange())) others.push({ facts, list });
+		const isOpen = () => (mayGrow || mayChange(list)) && !isAcknowledged(host, list, stored);
+		if (list.at !== last?.at || back_at !== last.back_at || list.is_doubtful !== last.is_doubtful)
+			changed.push({ facts, list });
+		else if (isUrgent || (which === 'all' && isOpen())) others.push({ facts, list });
 	}
 	return { changed, others };
 }
@@ -177,10 +201,11 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return true;
 	// Only a VM that is known to be down is waited for without a limit.
-	const mayChange = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
+	const isFollowed = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||
-		(mayChange && now - back_at < timersMs.followAfterReturn) ||
+		openOverlapsOf(list).length > 0 ||
+		(isFollowed && now - back_at < timersMs.followAfterReturn) ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
 		now - started_at < timersMs.repeatedCrash
 	);

@@ -7,11 +7,19 @@
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import { awaitsListing, type VmList, type VmSweep, wasRunning } from '../../model/vm-list.ts';
+import { isStoppedOrBroken, wasRunning } from '../../model/vm-condition.ts';
+import {
+	awaitsListing,
+	isDown,
+	isUnsettled,
+	mustRun,
+	type VmList,
+	type VmSweep,
+} from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { liveViews } from '../host/state.ts';
-import { isReadFrequently } from './lifecycle.ts';
+import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
 import { lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /** The annotation's name in place of a host's. */
@@ -60,37 +68,46 @@ export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: n
 
 /**
  * Returns since when a stop on the host is not accounted for. Null if the host is not healthy, or if
- * its list still follows its VMs.
+ * its list still follows VMs that may be running.
  */
 export function unaccountedSince(host: string, sweep: VmSweep, world: World): number | null {
 	const list = vmListOf(host, world.stored);
-	if (list && (list.back_at === undefined || awaitsListing(list) || isReadFrequently(list)))
-		return null;
-	const { verdict, incident, maintenance } = evaluateHost(host, world);
-	if (verdict !== 'none' || incident || maintenance) return null;
-	const { back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
-	return Math.max(sweep.stopped_after, back_at, checked_at, running_at);
+	if (list && (list.back_at === undefined || awaitsListing(list))) return null;
+	const { vms = [], back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
+	const isFollowed = list !== undefined && isReadFrequently(list);
+	if (isFollowed && vms.some((vm) => isUnsettled(vm) && vm.state !== 'stopped')) return null;
+	const { verdict, incident } = evaluateHost(host, world);
+	if (verdict !== 'none' || incident) return null;
+	return Math.max(sweep.stopped_after, back_at, isFollowed ? 0 : checked_at, running_at);
 }
 
-/** Returns the list of such a host, or null if one of its VMs has been running all along. */
+/** Returns the list of such a host, or null unless its VMs show that it may have booted. */
 export function listOfUnseenOutage(
 	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: number },
 	onHost: readonly Vm[],
 	sweep: VmSweep,
-	{ stored, now }: World,
+	world: World,
 ): VmList | null {
-	const isChanged = ({ updatedAt = 0 }: Vm) => updatedAt >= since;
-	if (onHost.some((vm) => wasRunning(vm) && !isChanged(vm))) return null;
+	const { stored, now } = world;
+	const last = vmListOf(host, stored);
+	const at = Math.max(sweep.at, Math.min(since + 1, now));
+	// A VM shows nothing if it has arrived since, or if the last list explains its stop.
+	const isOfThisGap = (last?.back_at ?? 0) >= sweep.at;
+	const isExplained = (id: string) =>
+		last?.vms?.some((vm) => vm.id === id && (isDown(vm) || (isOfThisGap && !mustRun(vm))));
+	const witnesses = onHost.filter(({ id, arrivedAt = 0 }) => arrivedAt < at && !isExplained(id));
+	const changed = witnesses.filter(({ updatedAt = 0 }) => updatedAt >= since);
+	const hasKeptRunning = witnesses.some((vm) => wasRunning(vm) && !changed.includes(vm));
+	if (hasKeptRunning || !changed.some(isStoppedOrBroken)) return null;
 	const haveControllersBooted = sweep.stopped_after < sweep.at;
-	const isDoubtful = !haveControllersBooted && onHost.filter(isChanged).length < 2;
-	const { started_at } = vmListOf(host, stored) ?? {};
 	return {
 		version: 1,
 		name,
-		at: Math.max(sweep.at, Math.min(since + 1, now)),
+		at,
 		stopped_after: since,
 		back_at: now,
-		...(isDoubtful && { is_doubtful: true }),
-		...(started_at && { started_at }),
+		...leftOverFrom(last, host, world),
+		...(evaluateHost(host, world).maintenance && { is_planned: true }),
+		...(!haveControllersBooted && changed.length < 2 && { is_doubtful: true }),
 	};
 }

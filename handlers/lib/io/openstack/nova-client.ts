@@ -7,14 +7,14 @@ import { messageOf } from '../../base/errors.ts';
 import {
 	type ComputeService,
 	type Evacuation,
-	type Stopper,
 	stoppedStatuses,
 	type Vm,
+	type VmAction,
 } from '../../model/openstack.ts';
 import {
+	parseActions,
 	parseEvacuations,
 	parseServices,
-	parseStopper,
 	parseVms,
 } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
@@ -72,13 +72,13 @@ export interface Nova {
 	 * time. `marker` is the id of the last VM of the previous page.
 	 */
 	readStoppedVms(sinceMs: number, marker?: string): Promise<NovaResult<readonly Vm[]>>;
-	/** Reads who has stopped a VM; null if it was started since, or an evacuation has. The credentials of 0.5.0 get a 401. */
-	readStopper(id: string): Promise<NovaResult<Stopper | null>>;
+	/** Reads a VM's action log, newest first. The credentials of 0.5.0 get a 401. */
+	readActions(id: string): Promise<NovaResult<readonly VmAction[]>>;
 	/** Starts a VM on its host. One that is not `SHUTOFF` needs a hard reboot for that. */
 	startVm(vm: Pick<Vm, 'id' | 'status'>): Promise<NovaResult<null>>;
 	/**
 	 * Has Nova rebuild a VM on a host of its choice. Call it only if the VM's host is proven off, or
-	 * the VM would run twice.
+	 * the VM would run twice. Nova accepts it even for a VM that is being evacuated.
 	 */
 	evacuateVm(id: string): Promise<NovaResult<null>>;
 }
@@ -204,7 +204,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			for (const status of stoppedStatuses) query.append('status', status);
 			return call('GET', `/servers/detail?${query}`, parseVms);
 		},
-		readStopper: (id) => call('GET', `/servers/${id}/os-instance-actions`, parseStopper),
+		readActions: (id) => call('GET', `/servers/${id}/os-instance-actions`, parseActions),
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
 		evacuateVm: (id) => actOn(id, { evacuate: {} }),

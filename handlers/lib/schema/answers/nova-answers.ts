@@ -5,12 +5,12 @@
 
 import { maxTextLength } from '../../base/limits.ts';
 import * as shape from '../../base/shape.ts';
-import {
-	type ComputeService,
-	type Evacuation,
-	resizeStatuses,
-	type Stopper,
-	type Vm,
+import type {
+	ComputeService,
+	Evacuation,
+	PowerState,
+	Vm,
+	VmAction,
 } from '../../model/openstack.ts';
 import { anything, isTrueInMetadata, rowTestOf, textOrNull } from '../lenient.ts';
 import { type Parse, parserOf } from '../parse.ts';
@@ -37,28 +37,39 @@ const vm = shape.object({
 	fault: shape.optional(anything),
 	/** An empty string if it boots from a volume. */
 	image: shape.optional(anything),
+	locked: shape.optional(anything),
+	created: shape.optional(anything),
+	'OS-SRV-USG:launched_at': shape.optional(anything),
 	updated: shape.optional(anything),
 	metadata: shape.optional(anything),
 	'OS-EXT-STS:power_state': shape.optional(anything),
 	'OS-EXT-STS:task_state': shape.optional(anything),
 	'OS-EXT-SRV-ATTR:host': shape.optional(anything),
 });
-const shutdownPowerState = 4;
+/** nova-compute stops a guest that has crashed (6) or is suspended (7), as one that is shut down. */
+const powerStates: ReadonlyMap<unknown, PowerState> = new Map([
+	[0, 'no-guest'],
+	[1, 'running'],
+	[3, 'paused'],
+	[4, 'shut-down'],
+	[6, 'shut-down'],
+	[7, 'shut-down'],
+]);
 const migration = shape.object({
 	id: shape.integer,
 	instance_uuid: shape.orNull(uuid),
 	status: shape.orNull(shape.text),
 	dest_compute: shape.orNull(shape.text),
 	created_at: shape.optional(anything),
+	updated_at: shape.optional(anything),
 });
 const action = shape.object({
 	action: shape.orNull(shape.text),
 	user_id: shape.orNull(shape.text),
+	start_time: shape.optional(anything),
 	/** `Error` if it has failed. */
 	message: shape.optional(anything),
 });
-/** The actions after which a VM runs. A failed evacuation is logged too, so that is none of them. */
-const startingActions = ['create', 'start', 'reboot', 'resume', 'unpause', 'unshelve', 'unrescue'];
 
 const isService = rowTestOf('nova-service', service);
 const textOf = (value: unknown) => textOrNull(value)?.slice(0, maxTextLength) ?? null;
@@ -98,7 +109,8 @@ export const parseServices: Parse<ComputeService[]> = (value, key) => {
 function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 	const { id, name, status, fault, image, tenant_id: project } = raw;
 	const [host, task] = [textOf(raw['OS-EXT-SRV-ATTR:host']), textOf(raw['OS-EXT-STS:task_state'])];
-	const isShutDown = raw['OS-EXT-STS:power_state'] === shutdownPowerState;
+	const power = raw['OS-EXT-STS:power_state'] ?? null;
+	const arrivedAt = timeOf(raw['OS-SRV-USG:launched_at'] ?? raw.created);
 	const updatedAt = timeOf(raw.updated);
 	const trueMetadataKeys = Object.entries(raw.metadata ?? {}).flatMap(([key, value]) =>
 		isTrueInMetadata(value) ? key : [],
@@ -109,49 +121,39 @@ function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 		status: status ?? 'UNKNOWN',
 		fault: textOf(valueAt(fault, '/message'))?.trim() ?? null,
 		...(typeof project === 'string' && project !== '' && { project }),
-		...(resizeStatuses.includes(status ?? '') && isShutDown && { isStoppedInResize: true }),
+		...(power !== null && { power: powerStates.get(power) ?? 'unknown' }),
+		...(raw.locked === true && { isLocked: true }),
 		...(image === '' && { bootsFromVolume: true }),
 		...(trueMetadataKeys.length > 0 && { trueMetadataKeys }),
 		...(host && { host }),
 		...(task && { task }),
 		...(updatedAt && { updatedAt }),
+		...(arrivedAt && { arrivedAt }),
 	};
 }
 
 /** `GET /servers/detail` */
 export const parseVms: Parse<Vm[]> = (value, key) => parseVmList(value, key).servers.map(vmOf);
 
-/**
- * `GET /servers/ID/os-instance-actions`, which has the newest first. Null unless the last change of
- * the VM's power was a stop, other than that of an evacuation. nova-compute stops a VM without a user.
- */
-export const parseStopper: Parse<Stopper | null> = (value, key) => {
-	// A start that has failed leaves the VM stopped by whoever had stopped it.
-	const log = parseActionList(value, key).instanceActions.filter(
-		({ message }) => message !== 'Error',
-	);
-	const index = log.findIndex(
-		({ action }) => action === 'stop' || startingActions.includes(action ?? ''),
-	);
-	if (log[index]?.action !== 'stop') return null;
-	// Masakari stops a VM that it has moved under the same user, which is not the VM's owner.
-	const [{ user_id: stoppedBy }, ...earlier] = [log[index], ...log.slice(index + 1)];
-	const move = earlier.find(({ action }) => !['lock', 'unlock'].includes(action ?? ''));
-	if (stoppedBy !== null && move?.action === 'evacuate' && move.user_id === stoppedBy) return null;
-	// nova-compute also stops a VM again that it finds running after its owner's stop.
-	for (const { action, user_id } of log.slice(index)) {
-		if (action !== 'stop') break;
-		if (user_id !== null) return 'user';
-	}
-	return 'nova';
-};
+/** `GET /servers/ID/os-instance-actions`, the newest first. */
+export const parseActions: Parse<VmAction[]> = (value, key) =>
+	parseActionList(value, key).instanceActions.map(({ action, user_id, start_time, message }) => {
+		const at = timeOf(start_time);
+		return {
+			name: action ?? '',
+			user: user_id,
+			...(at && { at }),
+			...(message === 'Error' && { hasFailed: true }),
+		};
+	});
 
 /** `GET /os-migrations`, the newest first. */
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>
 	[...parseMigrationList(value, key).migrations]
 		.sort((a, b) => b.id - a.id)
-		.flatMap(({ instance_uuid: vm, status, dest_compute: to, created_at }) => {
-			const createdAt = timeOf(created_at);
+		.flatMap(({ id, instance_uuid: vm, status, dest_compute: to, created_at, updated_at }) => {
+			const [createdAt, updatedAt] = [timeOf(created_at), timeOf(updated_at)];
+			const dates = { ...(createdAt && { createdAt }), ...(updatedAt && { updatedAt }) };
 			if (vm === null) return [];
-			return [{ vm, status: status ?? 'unknown', to, ...(createdAt && { createdAt }) }];
+			return [{ id, vm, status: status ?? 'unknown', to, ...dates }];
 		});

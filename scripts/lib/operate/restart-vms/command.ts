@@ -2,6 +2,7 @@
 
 import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { isPattern } from '#core/decide/network/host-match.ts';
+import { allVmsIn } from '#core/decide/vms/reading.ts';
 import { countText, nameListText, pauseText } from '#core/messages/text.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { awaitsListing } from '#core/model/vm-list.ts';
@@ -22,49 +23,64 @@ import { printToStdout } from '../../cli/terminal.ts';
 import { diskLossLines } from '../capacity.ts';
 import {
 	downVmsIn,
-	masakariProgressOf,
+	type HostVms,
 	maxHostsAtOnce,
 	storedHostVms,
 	withFreshReadings,
 } from '../vms/down-vms.ts';
 import { acknowledgedLines, gapsOf } from '../vms/list-command.ts';
-import { printable, vmName } from '../vms/vm-texts.ts';
+import { otherVmLines, printable, vmNamerFor } from '../vms/vm-texts.ts';
 import { type HostPlan, planHost, type RestartContext, readSurroundings } from './plan.ts';
-import {
-	failureText,
-	type Outcome,
-	type Progress,
-	readingLimitSeconds,
-	restartHost,
-} from './restart.ts';
+import { failureText, type Outcome } from './request.ts';
+import { type Progress, readingLimitSeconds, restartHost } from './restart.ts';
+import { selectVms } from './selection.ts';
 import { isAction, planOutput } from './texts.ts';
 
 async function openRestartContext(call: Call, values: Values<typeof options>) {
 	const operator = await call.open(call, values);
 	const nova = (await operator.openOwnNova?.()) ?? operator.patientNova ?? operator.nova;
 	if (!nova) throw new InputError('this cloud has no Nova');
-	// As before an automatic start, each VM's action log is read again: its owner may have stopped it.
-	const settings = { ...operator.settings, startsVms: true as const };
-	return { ...operator, settings, nova, isDeclaredOff: values['is-off'] === true };
+	return {
+		...operator,
+		nova,
+		isDeclaredOff: values['is-off'] === true,
+		takesAcknowledged: !!values.vm && !values.project,
+	};
 }
 
-async function readPlan(operands: readonly string[], world: World, context: RestartContext) {
+/** Returns all listed VMs. A list cuts long names, so they are Nova's where that has been read. */
+const listedVmsOf = ({ list, reading }: HostVms) => {
+	const shown = new Map((reading ? allVmsIn(reading) : []).map((vm) => [vm.id, vm]));
+	return (list.vms ?? []).map((vm) => shown.get(vm.id) ?? vm);
+};
+
+async function readPlan(
+	{ values, operands }: Arguments<typeof options>,
+	world: World,
+	context: RestartContext,
+) {
 	const names = operands.length > 0 ? resolveHosts(operands, knownHosts(world)) : undefined;
 	const surroundings = await readSurroundings(world, context);
 	if (!surroundings.ok)
 		throw new MasakariError(
 			`Nova cannot be read: ${failureText(surroundings)}. Nothing was changed.`,
 		);
-	const stored = storedHostVms(world, names);
+	const stored = storedHostVms(world, names).map((one) =>
+		context.takesAcknowledged ? { ...one, isAcknowledged: false } : one,
+	);
 	const hosts = await withFreshReadings(stored, world, context, readingLimitSeconds);
-	const down = downVmsIn(hosts);
+	const allDown = new Map(downVmsIn(hosts).map((one) => [one.vm.id, one]));
+	const chosen = allDown.size > 0 ? selectVms(values, hosts.flatMap(listedVmsOf)) : [];
+	const down = chosen.flatMap((id) => allDown.get(id) ?? []);
 	const affected = [...new Set(down.map(({ of }) => of))];
 	const plans = await mapWithLimit(affected, maxHostsAtOnce, (of) => {
 		const vms = down.filter((one) => one.of === of);
-		return planHost(of, vms, masakariProgressOf(of.facts, world), surroundings.value, context);
+		return planHost(of, vms, surroundings.value, context);
 	});
-	return { hosts, plans };
+	return { hosts, plans, leftOut: allDown.size - down.length };
 }
+
+const namerOf = (plans: readonly HostPlan[]) => vmNamerFor(plans.map(({ of }) => of));
 
 function requireOffHosts(plans: readonly HostPlan[]): void {
 	const refusals = plans.flatMap(({ of, proof }) =>
@@ -88,7 +104,7 @@ function consentFor(
 	const pauses = Object.entries(stored.paused?.value.pauses ?? {})
 		.filter(([, said]) => isInForce(said, now))
 		.map(([pause, said]) => `A pause does not stop this command: ${pauseText({ pause, said })}`);
-	const names = nameListText(withDisk.map(({ vm }) => vmName(vm)));
+	const names = nameListText(withDisk.map(({ vm }) => vm).map(namerOf(plans)));
 	return {
 		warnings: [
 			...pauses,
@@ -122,6 +138,7 @@ async function carryOut(
 ): Promise<Outcome[]> {
 	const { printProgress = printToStdout, signal, env } = call;
 	const total = plans.flatMap(({ steps }) => steps.filter(isAction)).length;
+	const vmName = namerOf(plans);
 	const outcomes: Outcome[] = [];
 	const progress: Progress = {
 		signal,
@@ -150,6 +167,20 @@ async function carryOut(
 
 const options = {
 	all: { replacesOperands: true, help: 'all hosts that have VMs down' },
+	vm: {
+		value: 'VM',
+		isRepeatable: true,
+		help: [
+			'only these VMs, in this order, even if they are acknowledged. VM is a name, an id, a',
+			"pattern such as 'db-*', or a list with commas",
+		],
+	},
+	project: {
+		value: 'ID',
+		isRepeatable: true,
+		help: 'only the VMs of these projects, after those of --vm',
+	},
+	except: { value: 'VM', isRepeatable: true, help: 'leave these VMs down' },
 	'is-off': {
 		help: [
 			'you have seen that the host has no power. This replaces the confirmation of its BMC. It',
@@ -174,7 +205,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const why = parseOptionalReason(values.reason);
 	const context = await openRestartContext(call, values);
 	const world = await observe(context);
-	const { hosts, plans } = await readPlan(operands, world, context);
+	const { hosts, plans, leftOut } = await readPlan({ values, operands }, world, context);
 	if (context.isDeclaredOff) requireOffHosts(plans);
 
 	const steps = plans.flatMap((plan) => plan.steps);
@@ -185,10 +216,16 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	);
 	const exitIf = (isAnyDown: boolean) => (isAnyDown || hasUnread ? { exit: 1 as const } : {});
 	const { warnings, conditions } = consentFor(plans, operands, world, context);
-	const notes = [...gaps, ...acknowledgedLines(hosts), ...(count > 0 ? warnings : [])];
-	const shown: Output = spaced([...plans.map(planOutput), notes]);
+	const notes = [
+		...gaps,
+		...(leftOut > 0 ? [`Your selection leaves ${countText(leftOut, 'other VM')} down.`] : []),
+		...otherVmLines(hosts),
+		...acknowledgedLines(hosts),
+		...(count > 0 ? warnings : []),
+	];
+	const shown: Output = spaced([...plans.map((plan) => planOutput(plan, namerOf(plans))), notes]);
 	if (count === 0) {
-		const last = steps.length > 0 ? 'Nothing was changed.' : 'No VM is listed as down.';
+		const last = steps.length + leftOut > 0 ? 'Nothing was changed.' : 'No VM is listed as down.';
 		return { output: spaced([shown, last]), ...exitIf(steps.length > 0) };
 	}
 	const needsYes = conditions.length > 0 && !values.yes;
@@ -222,8 +259,8 @@ export const restartVms = defineCommand({
 	summary: 'start or evacuate the VMs that are still down after a failure',
 	options,
 	operands: { usage: 'HOST...', offers: 'hosts' },
-	usage: ({ all, 'is-off': isOff, yes, reason, 'dry-run': dryRun }, hosts) => {
-		const common = [yes, reason, dryRun].map((label) => `[${label}]`);
+	usage: ({ all, vm, project, except, 'is-off': isOff, yes, reason, 'dry-run': dryRun }, hosts) => {
+		const common = [vm, project, except, yes, reason, dryRun].map((label) => `[${label}]`);
 		return [
 			[hosts, `[${isOff}]`, ...common],
 			[all, ...common],
@@ -237,11 +274,12 @@ export const restartVms = defineCommand({
 			'Brings back the VMs that `hostmonitor vms` lists. On a healthy host it starts them. From',
 			'a failed host it evacuates those that Masakari has given up or lost, but only while that',
 			'host is proven off by its BMC or blocked in Ceph. It leaves a VM that is being moved,',
-			'that may run elsewhere, or that Masakari skips on purpose.',
+			'that may run elsewhere, or that Masakari skips on purpose, and prints the step that helps.',
 		],
 		[
-			'It shows its plan, asks on a terminal, and works on five VMs of a host at a time. It is',
-			'safe to interrupt and to repeat. The exit code is 1 if a VM is still down. The command',
+			'It shows its plan, and asks on a terminal. It does not ask if its input or output is piped,',
+			'as with `| tee log`. It works on five VMs of a host at a time, and is safe to interrupt and',
+			'to repeat. The exit code is 1 if a chosen VM is still down. The command',
 			'needs the credentials of an OpenStack administrator, in OS_CLOUD or the other OS_*',
 			'variables.',
 		],

@@ -1,7 +1,7 @@
 /** Decides what `restart-vms` does with one VM that is down. No rule may let a VM run twice. */
 
-import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
 import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
+import { isInMigration, vmConditionOf } from '#core/model/vm-condition.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
 import type { HostFacts, Stored } from '#core/model/world.ts';
 import type { MasakariProgress } from '../vms/down-vms.ts';
@@ -26,13 +26,15 @@ export function conditionOf(
 export interface VmCase {
 	readonly state: ListedVm['state'];
 	/** As Nova has just shown it. */
-	readonly vm: Pick<Vm, 'status' | 'task'> | undefined;
+	readonly vm: Pick<Vm, 'status' | 'task' | 'power' | 'isLocked'> | undefined;
 	/** Whether it has left the failed host. */
 	readonly hasMoved: boolean;
 	/** The condition of the host on which Nova has it. */
 	readonly host: HostCondition;
-	/** Its newest evacuation from the failed host in this outage. */
-	readonly evacuation: Evacuation | undefined;
+	/** Its evacuations from the failed host in this outage. */
+	readonly evacuations: readonly Pick<Evacuation, 'status'>[];
+	/** Two of them have overlapped, and no operator has looked for the second guest yet. */
+	readonly hasOverlap: boolean;
 	/** A host that is up has not removed its copy from an earlier evacuation. */
 	readonly hasLiveOldCopy: boolean;
 	readonly masakari: MasakariProgress;
@@ -46,6 +48,10 @@ export type Obstacle =
 	| 'unknown'
 	| 'moving'
 	| 'busy'
+	| 'migrating'
+	| 'needs-confirmation'
+	| 'needs-reset'
+	| 'overlap'
 	| 'old-copy'
 	| Exclude<HostCondition, 'healthy'>
 	| 'not-notified'
@@ -60,28 +66,52 @@ export type Decision =
 const leave = (obstacle: Obstacle): Decision => ({ kind: 'leave', obstacle });
 
 /** A pending evacuation forbids no start, because Nova refuses to evacuate a host that is up. */
-function decideStart({ state, hasMoved, host, evacuation, isFenced }: VmCase): Decision {
+function decideStart({
+	state,
+	vm,
+	hasMoved,
+	host,
+	evacuations,
+	masakari,
+	isFenced,
+}: VmCase): Decision {
 	if (host !== 'healthy') return leave(host);
+	if (state === 'starting' || vm?.task) return leave('busy');
 	if (state !== 'stopped') return leave('unknown');
-	// Its old host removes the copy only when nova-compute starts, and then completes the record.
-	const mayRunOnOldHost = hasMoved && evacuation && evacuation.status !== 'completed';
+	// Masakari may be about to stop or to reset a VM that it has moved, and unlocks it afterwards.
+	if (hasMoved && vm?.isLocked && masakari === 'working') return leave('masakari-works');
+	if (vm?.status === 'VERIFY_RESIZE') return leave('needs-confirmation');
+	// Its old host removes the copy only when nova-compute starts, and then completes a record.
+	const mayRunOnOldHost = hasMoved && evacuations.length > 0 && !isCleanedUp(evacuations);
 	return mayRunOnOldHost && !isFenced ? leave('unfenced') : { kind: 'start' };
 }
 
-function decideEvacuation({ masakari, evacuation, isWanted, isFenced }: VmCase): Decision {
+const isCleanedUp = (newestFirst: VmCase['evacuations']): boolean =>
+	newestFirst.find((record) => !hasFailed(record))?.status === 'completed';
+
+const hasFailed = ({ status }: Pick<Evacuation, 'status'>) =>
+	status === 'error' || status === 'failed';
+
+/** A task is no obstacle, because a host that is off never ends it. */
+function decideEvacuation({ vm, masakari, evacuations, isWanted, isFenced }: VmCase): Decision {
 	if (masakari === 'not-notified') return leave('not-notified');
 	if (masakari === 'working') return leave('masakari-works');
 	// Masakari can finish although Nova has failed to move a VM. It has not skipped that one.
-	const wasTried = evacuation?.status === 'error' || evacuation?.status === 'failed';
+	const wasTried = evacuations.some(({ status }) => status !== 'completed');
 	if (!isWanted || (masakari === 'finished' && !wasTried)) return leave('skipped');
-	return isFenced ? { kind: 'evacuate' } : leave('unfenced');
+	if (!isFenced) return leave('unfenced');
+	if (vm && isInMigration(vm)) return leave('migrating');
+	return vm?.status === 'VERIFY_RESIZE' ? leave('needs-reset') : { kind: 'evacuate' };
 }
 
 export function decideRestart(one: VmCase): Decision {
-	const { state, vm, hasMoved, host, evacuation, hasLiveOldCopy } = one;
-	if (vm === undefined || vm.status === 'UNKNOWN') return leave('unknown');
-	if (state === 'moving' || (evacuation && isOpenEvacuation(evacuation))) return leave('moving');
-	if (state === 'starting' || vm.task) return leave('busy');
+	const { state, vm, hasMoved, host, masakari, hasOverlap, hasLiveOldCopy } = one;
+	const isOnFailedHost = host === 'failed' && !hasMoved;
+	if (hasOverlap) return leave('overlap');
+	// The power state is judged by `state`, since that of a failed host is out of date.
+	if (vm === undefined || vmConditionOf({ ...vm, power: 'running' }) === 'unknown')
+		return leave('unknown');
+	if (state === 'moving') return leave(masakari === 'working' ? 'masakari-works' : 'moving');
 	if (hasLiveOldCopy) return leave('old-copy');
-	return host === 'failed' && !hasMoved ? decideEvacuation(one) : decideStart(one);
+	return isOnFailedHost ? decideEvacuation(one) : decideStart(one);
 }

@@ -2,11 +2,12 @@
 
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { currentEvacuations, isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
+import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
 import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
+import { openOverlapsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/observe.ts';
 import { hostsInKv } from '../../cli/host-arguments.ts';
@@ -15,6 +16,7 @@ import {
 	type DownVm,
 	type HostVms,
 	type MasakariProgress,
+	masakariProgressOf,
 	maxHostsAtOnce,
 } from '../vms/down-vms.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
@@ -25,6 +27,8 @@ export type RestartContext = OperatorContext & {
 	readonly nova: Nova;
 	/** `--is-off` */
 	readonly isDeclaredOff: boolean;
+	/** `--vm` names VMs one by one, so it also takes those that are acknowledged. */
+	readonly takesAcknowledged: boolean;
 };
 
 export interface Step extends DownVm {
@@ -36,7 +40,10 @@ export interface Step extends DownVm {
 
 export interface HostPlan {
 	readonly of: HostVms;
+	readonly world: World;
 	readonly masakari: MasakariProgress;
+	/** The records of this outage, newest first. */
+	readonly evacuations: readonly Evacuation[];
 	/** Absent if no decision depends on it. */
 	readonly proof: FencingProof | undefined;
 	readonly steps: readonly Step[];
@@ -87,18 +94,28 @@ function isWantedByMasakari(vm: Vm | undefined, { config: { capacity } }: Restar
 	return vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key) === true;
 }
 
+/** A Masakari that does not answer may have begun its retry, so it counts as working. */
+export async function readMasakariProgress(
+	of: HostVms,
+	world: World,
+	{ masakari }: RestartContext,
+): Promise<MasakariProgress> {
+	const [stored, uuid] = [masakariProgressOf(of, world), of.facts.incident?.uuid];
+	if (uuid === undefined || (stored !== 'working' && stored !== 'lost')) return stored;
+	const answer = await masakari.readNotificationStatus(uuid);
+	return answer.ok ? masakariProgressOf(of, world, answer.status) : 'working';
+}
+
 /** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
 export async function planHost(
 	of: HostVms,
 	down: readonly DownVm[],
-	masakari: MasakariProgress,
 	{ world, services, liveOldCopies }: Surroundings,
 	context: RestartContext,
 ): Promise<HostPlan> {
 	const { facts, list, reading } = of;
-	// The list's reading has no records unless Masakari was notified, but an operator can evacuate too.
-	const records = reading && (await context.nova.readEvacuations(list.name));
-	const evacuations = records?.ok ? currentEvacuations(records.value, list) : [];
+	const evacuations = reading?.evacuations ?? [];
+	const masakari = await readMasakariProgress(of, world, context);
 	const conditionOfHost = (name: string | undefined) => {
 		const [host, service] = [...services].find(([, one]) => one.host === name) ?? [];
 		return host ? conditionOf(evaluateHost(host, world), service, world.stored) : 'unready';
@@ -106,7 +123,7 @@ export async function planHost(
 	const cases = down.map((one) => {
 		const { id, state } = one.vm;
 		const onHost = reading?.onHost.find((vm) => vm.id === id);
-		const inNova = records?.ok ? (onHost ?? reading?.elsewhere.get(id) ?? undefined) : undefined;
+		const inNova = onHost ?? reading?.elsewhere.get(id) ?? undefined;
 		const copyOn = liveOldCopies.get(id);
 		const oldCopyOn = copyOn === (onHost ? list.name : inNova?.host) ? undefined : copyOn;
 		const vmCase: Omit<VmCase, 'isFenced'> = {
@@ -116,7 +133,8 @@ export async function planHost(
 			host: onHost
 				? conditionOf(facts, reading?.service, world.stored)
 				: conditionOfHost(inNova?.host),
-			evacuation: evacuations.find(({ vm }) => vm === id),
+			evacuations: evacuations.filter(({ vm }) => vm === id),
+			hasOverlap: openOverlapsOf(list).some((overlap) => overlap.id === id),
 			hasLiveOldCopy: oldCopyOn !== undefined,
 			masakari,
 			isWanted: isWantedByMasakari(inNova, context),
@@ -136,5 +154,5 @@ export async function planHost(
 		needsProof || isDeclaredOff
 			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
 			: undefined;
-	return { of, masakari, proof, steps: stepsIf(isProven(proof)) };
+	return { of, world, masakari, evacuations, proof, steps: stepsIf(isProven(proof)) };
 }

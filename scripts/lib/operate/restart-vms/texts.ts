@@ -1,29 +1,70 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
+import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
+import { lostAtOf } from '#core/decide/vms/masakari-activity.ts';
 import { countText, fixes } from '#core/messages/text.ts';
+import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
-import { printable, stoppedText, vmName } from '../vms/vm-texts.ts';
+import { printable, stoppedText, type VmNamer } from '../vms/vm-texts.ts';
 import type { Obstacle } from './decision.ts';
 import type { HostPlan, Step } from './plan.ts';
 
+const resetCommand = (id: string) => `openstack server set --state error ${id}`;
+const evacuateCommand = (id: string) =>
+	`openstack --os-compute-api-version 2.14 server evacuate ${id}`;
+export const resetText = (id: string): string =>
+	`run \`${resetCommand(id)}\`, and then this command again.`;
+const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`;
+
+function movingText({ vm: { id } }: Step, { of: { list }, evacuations, world }: HostPlan): string {
+	const open = openEvacuationsOf(id, evacuations);
+	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
+	const leftMs = (open[0]?.createdAt ?? 0) + timersMs.rebuild - world.now;
+	if (leftMs > 0)
+		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
+	if (!hosts)
+		return `its rebuild hangs in Nova, and no other host has begun it. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
+	return `its rebuild hangs on ${hosts}. Restart nova-compute there. Only if virsh then lists no guest of it there, and ${list.name} is off, run: ${resetCommand(id)} && ${evacuateCommand(id)}`;
+}
+
+function masakariText({ of: { facts, list }, world }: HostPlan): string {
+	const leftMs = lostAtOf(facts.incident, list, world.settings) - world.now;
+	if (leftMs <= 0)
+		return 'its API has not confirmed that the recovery has stalled. Check masakari-api, and try again.';
+	if (leftMs === Infinity)
+		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine.';
+	return `wait for the end of its recovery. That counts as stalled if it begins no further move for ${minutesText(leftMs)}.`;
+}
+
 /** Why a VM is left down, and what to do about it. */
-export function obstacleText(obstacle: Obstacle, step: Step, { of, proof }: HostPlan): string {
-	const { name } = of.list;
+export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
+	const { of, proof, masakari } = plan;
+	const [{ name }, { id }, task] = [
+		of.list,
+		step.vm,
+		printable(step.inNova?.task ?? 'powering-on'),
+	];
+	const isRecoveryOpen = !step.vm.on && (masakari === 'working' || masakari === 'lost');
 	const host = step.vm.on ?? name;
 	const unproven = proof && 'why' in proof ? printable(proof.why) : 'it was not checked';
 	const declaration = `Only if you have seen that it has no power, run: ${fixes.restartVms({ name })} --is-off`;
 	const texts: Readonly<Record<Obstacle, string>> = {
-		unknown: `Nova does not show yet whether it runs${of.error ? ` (${printable(of.error)})` : ''}. Try again in a few minutes.`,
-		moving: 'Nova is moving it, or has an open record of its evacuation.',
-		busy: `Nova is ${step.inNova?.task ? `busy with it (${printable(step.inNova.task)})` : 'starting it'}.`,
+		unknown: `Nova does not show yet whether it runs${of.error ? ` (${printable(of.error)})` : ''}. Try again in 3 min. If that stays, check nova-compute on ${host}, and the VM with \`openstack server show\`.`,
+		moving: movingText(step, plan),
+		busy: `Nova is busy with it (${task}). If that lasts 5 min, ${resetText(id)}`,
+		migrating: `it was being migrated (${task}). \`openstack server migration list --server ${id}\` names the other host. Only if virsh lists no guest of it there, ${resetText(id)}`,
+		'needs-confirmation': `Nova cannot start it before its resize is confirmed. If its owner agrees, run \`openstack server resize confirm ${id}\`, and then this command again.`,
+		'needs-reset': `Nova does not evacuate it while its resize is unconfirmed. To keep the new size, as Masakari would, ${resetText(id)}`,
+		overlap: `two hosts may have a guest of it. Use virsh to destroy any that is not on ${host}. Then run \`${fixes.acknowledge({ name })}\`, and this command again.`,
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed its old copy. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
-		'out-of-service': `${host} is blocked in Ceph or forced down in Nova. First run: ${fixes.return({ name: host })}`,
+		'out-of-service': isRecoveryOpen
+			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`
+			: `${host} is blocked in Ceph or forced down in Nova. First run: ${fixes.return({ name: host })}`,
 		unready: `${host} is not yet up on all networks and in Nova, or its incident is still open. Try again in a few minutes.`,
-		failed: `it is on ${host}, which has failed too.`,
+		failed: `it is on ${host}, which has failed too. Try again once that host is back or evacuated: ${fixes.explain({ name: host })}`,
 		'not-notified': `Masakari has not been notified of ${name}. To see why, run \`${fixes.explain({ name })}\`. Such a host is evacuated by \`hostmonitor recover\`.`,
-		'masakari-works':
-			'Masakari may still move it. Try again once its recovery has failed or stalled.',
-		skipped: `Masakari skips it on purpose. It can be started once ${name} is back.`,
+		'masakari-works': `Masakari may still move it: ${masakariText(plan)}`,
+		skipped: `Masakari skips it on purpose. It can be started once ${name} is back. Only if that is off, and its owner wants it moved, run: ${evacuateCommand('ID')}`,
 		unfenced: `it may still run on ${name}, which is not proven off: ${unproven}. ${proof?.kind === 'running' ? 'Power it off first.' : declaration}`,
 	};
 	return texts[obstacle];
@@ -35,25 +76,25 @@ const proofTexts = {
 	'declared-off': 'You declare that it is off.',
 };
 
-function actionRow(step: Step, { masakari }: HostPlan): string[] {
+function actionRow(step: Step, { masakari }: HostPlan, nameOf: VmNamer): string[] {
 	const { vm, decision, inNova } = step;
 	const why =
 		decision.kind === 'start'
 			? stoppedText(step)
 			: `Masakari has ${masakari === 'lost' ? 'stalled' : 'given up'}${inNova?.bootsFromVolume ? '' : '; boots from an image'}`;
-	return [`${decision.kind}${vm.on ? ` on ${vm.on}` : ''}`, vmName(vm), why];
+	return [`${decision.kind}${vm.on ? ` on ${vm.on}` : ''}`, nameOf(vm), why];
 }
 
 /** VMs that are left down for the same reason share a paragraph. */
-export function planOutput(plan: HostPlan): Output {
+export function planOutput(plan: HostPlan, nameOf: VmNamer): Output {
 	const { of, proof, steps } = plan;
 	const namesByText = new Map<string, string[]>();
 	for (const step of steps) {
 		if (step.decision.kind !== 'leave') continue;
 		const text = obstacleText(step.decision.obstacle, step, plan);
-		namesByText.set(text, [...(namesByText.get(text) ?? []), vmName(step.vm)]);
+		namesByText.set(text, [...(namesByText.get(text) ?? []), nameOf(step.vm)]);
 	}
-	const rows = steps.filter(isAction).map((step) => actionRow(step, plan));
+	const rows = steps.filter(isAction).map((step) => actionRow(step, plan, nameOf));
 	const fenced = proof && !('why' in proof) ? ` ${proofTexts[proof.kind]}` : '';
 	return [
 		`${of.list.name}: ${countText(steps.length, 'VM is', 'VMs are')} down.${fenced}`,

@@ -2,19 +2,14 @@
 
 import { readVmList } from '#core/act/update-vm-list.ts';
 import type { Context } from '#core/context.ts';
+import { runsUnseenByConsul } from '#core/decide/gates/nova.ts';
 import { evaluateHost, evaluateHosts } from '#core/decide/host/evaluate.ts';
-import { lostAtMs, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import { currentVmList } from '#core/decide/vms/lifecycle.ts';
-import type { VmReading } from '#core/decide/vms/states.ts';
+import { lostAtOf } from '#core/decide/vms/masakari-activity.ts';
+import type { VmReading } from '#core/decide/vms/reading.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { isAcknowledged, vmLists } from '#core/model/stored-vm-lists.ts';
-import {
-	awaitsListing,
-	downVmsOf,
-	isUnsettled,
-	type ListedVm,
-	type VmList,
-} from '#core/model/vm-list.ts';
+import { downVmsOf, type ListedVm, mayChange, type VmList } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 
 /** A host's list. Without a `reading` it is the stored one, and `error` says why if Nova has failed. */
@@ -22,6 +17,8 @@ export interface HostVms {
 	readonly facts: HostFacts;
 	readonly list: VmList;
 	readonly isAcknowledged: boolean;
+	/** Only Consul has lost the host, so the VMs that are left on it probably run. */
+	readonly sendsHeartbeats: boolean;
 	readonly reading?: VmReading;
 	readonly error?: string;
 }
@@ -32,14 +29,17 @@ export interface HostVms {
  */
 export type MasakariProgress = 'not-notified' | 'working' | 'finished' | 'given-up' | 'lost';
 
-export function masakariProgressOf({ host, incident }: HostFacts, world: World): MasakariProgress {
+/** `status` is that of Masakari's notification, if the caller has just read it. */
+export function masakariProgressOf(
+	{ facts: { incident }, list }: HostVms,
+	{ settings, now }: World,
+	status = incident?.ended_as ?? incident?.masakari_status,
+): MasakariProgress {
 	if (incident?.state !== 'notified') return 'not-notified';
-	const { masakari_status: status } = incident;
 	if (status === 'finished') return status;
 	if (status === 'failed' || status === 'ignored') return 'given-up';
 	// A notification that is `new` or in `error` is taken up as soon as an engine runs.
-	const problem = recoveryProblem(incident, world.now, lostAtMs(host, world));
-	return status === 'running' && problem === 'stalled' ? 'lost' : 'working';
+	return status === 'running' && now >= lostAtOf(incident, list, settings) ? 'lost' : 'working';
 }
 
 /** Returns the lists of these hosts, by default of all, as they are before Nova is read. */
@@ -49,7 +49,10 @@ export function storedHostVms(world: World, hosts?: readonly string[]): HostVms[
 	return [...new Set(names)].sort().flatMap((host) => {
 		const facts = evaluateHost(host, world);
 		const list = currentVmList(facts, world);
-		return list ? [{ facts, list, isAcknowledged: isAcknowledged(host, list, stored) }] : [];
+		const sendsHeartbeats = runsUnseenByConsul(facts, world);
+		return list
+			? [{ facts, list, isAcknowledged: isAcknowledged(host, list, stored), sendsHeartbeats }]
+			: [];
 	});
 }
 
@@ -69,9 +72,7 @@ export function withFreshReadings(
 	const requestStartDeadline = context.clock.uptime() + limitSeconds;
 	return mapWithLimit(all, maxHostsAtOnce, async (one) => {
 		const { list } = one;
-		const mayChange =
-			awaitsListing(list) || list.back_at === undefined || list.vms?.some(isUnsettled);
-		if (one.isAcknowledged || !mayChange) return one;
+		if (one.isAcknowledged || (list.back_at !== undefined && !mayChange(list))) return one;
 		if (context.clock.uptime() > requestStartDeadline) return { ...one, error: 'Nova is too slow' };
 		const read = await readVmList(one, world, { ...context, requestStartDeadline });
 		if (read === null) return { ...one, error: 'hostmonitor has no credentials for Nova' };
@@ -92,6 +93,7 @@ export function downVmsIn(all: readonly HostVms[]): DownVm[] {
 	const byId = new Map<string, DownVm>();
 	for (const of of all.filter((one) => !one.isAcknowledged))
 		for (const vm of downVmsOf(of.list))
-			if (!byId.has(vm.id) || !vm.on) byId.set(vm.id, { vm, of });
+			if (!(of.sendsHeartbeats && vm.state === 'left') && (!byId.has(vm.id) || !vm.on))
+				byId.set(vm.id, { vm, of });
 	return [...byId.values()];
 }

@@ -3,9 +3,10 @@
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
+import { namedVmOf } from '#core/decide/vms/reading.ts';
 import { currentSweep } from '#core/decide/vms/sweep.ts';
 import { countText, nameListText, timeText } from '#core/messages/text.ts';
-import { awaitsListing, downVmsOf } from '#core/model/vm-list.ts';
+import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { observe, readServices } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
@@ -21,7 +22,7 @@ import {
 	storedHostVms,
 	withFreshReadings,
 } from './down-vms.ts';
-import { printable, vmName, whyDownText } from './vm-texts.ts';
+import { otherVmLines, printable, type VmNamer, vmNamerFor, whyDownText } from './vm-texts.ts';
 
 const readingLimitSeconds = 120;
 
@@ -93,16 +94,25 @@ async function readHosts(stored: readonly HostVms[], world: World, operator: Ope
 	return { hosts: stored, gaps: [gap, ...gapsOf(stored, world)] };
 }
 
-function headline(count: number, isComplete: boolean, hasAcknowledged: boolean): string {
-	const verb = count === 1 ? 'is' : 'are';
+function headline(
+	vms: readonly { state: string }[],
+	isComplete: boolean,
+	hasAcknowledged: boolean,
+): string {
+	const count = vms.length;
+	const verb = vms.every(({ state }) => state === 'unknown')
+		? 'may be'
+		: count === 1
+			? 'is'
+			: 'are';
 	if (count > 0) return `${isComplete ? '' : 'Listed: '}${countText(count, 'VM')} ${verb} down.`;
 	if (!isComplete) return 'Cannot tell whether VMs are down.';
 	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
 }
 
-function vmTable(vms: readonly ReturnType<typeof describeVm>[]): Output {
+function vmTable(vms: readonly ReturnType<typeof describeVm>[], nameOf: VmNamer): Output {
 	const rows = vms.map((vm) => [
-		vmName(vm),
+		nameOf(vm),
 		printable(vm.project ?? '-'),
 		printable(vm.host),
 		compactDurationText(vm.down_seconds),
@@ -117,7 +127,7 @@ function vmTable(vms: readonly ReturnType<typeof describeVm>[]): Output {
 const options = {
 	json: {
 		help: [
-			'print {vms, is_complete, gaps, unlisted_hosts, acknowledged_hosts}. Each VM has its id.',
+			'print {vms, is_complete, gaps, unlisted_hosts, acknowledged_hosts, paused_vms, locked_vms}.',
 			'`is_complete` is false if VMs may be missing or out of date, and `gaps` says why',
 		],
 	},
@@ -147,7 +157,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const acknowledged = acknowledgedLines(hosts);
 	const hostsWhere = (matches: (one: HostVms) => boolean) =>
 		hosts.filter(matches).map(({ facts }) => facts.host);
-	const needsOperator = vms.some(({ state }) => state === 'stopped' || state === 'left');
+	const needsOperator = vms.some(({ state }) => state !== 'unknown');
 	const output = values.json
 		? // JSON.stringify leaves DEL and the C1 controls as they are, which terminals obey.
 			jsonText({
@@ -156,10 +166,13 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 				gaps,
 				unlisted_hosts: hostsWhere((one) => !one.isAcknowledged && awaitsListing(one.list)),
 				acknowledged_hosts: hostsWhere((one) => one.isAcknowledged),
+				paused_vms: hosts.flatMap(({ list }) => stoppedPausedVmsOf(list).map(namedVmOf)),
+				locked_vms: hosts.flatMap(({ list }) => list.locked ?? []),
 			}).replace(/[\x7f-\x9f]/g, (char) => `\\u00${char.charCodeAt(0).toString(16)}`)
 		: spaced([
-				[headline(vms.length, isComplete, acknowledged.length > 0), gaps, acknowledged],
-				vmTable(vms),
+				[headline(vms, isComplete, acknowledged.length > 0), gaps, acknowledged],
+				vmTable(vms, vmNamerFor(hosts)),
+				otherVmLines(hosts),
 				needsOperator
 					? `To see which can be brought back, run: hostmonitor restart-vms ${names?.join(' ') ?? '--all'} --dry-run`
 					: [],

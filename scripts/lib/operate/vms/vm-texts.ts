@@ -1,15 +1,61 @@
 /** Says in plain words why a VM is down. */
 
 import { shorten } from '#core/messages/text.ts';
-import { isHitByFailure, type ListedVm } from '#core/model/vm-list.ts';
+import {
+	isHitByFailure,
+	type ListedVm,
+	openOverlapsOf,
+	stoppedPausedVmsOf,
+} from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import { type DownVm, type MasakariProgress, masakariProgressOf } from './down-vms.ts';
+import {
+	type DownVm,
+	type HostVms,
+	type MasakariProgress,
+	masakariProgressOf,
+} from './down-vms.ts';
 
 /** Users choose the names of their VMs, and Nova quotes them in its errors. */
 export const printable = (text: string, maxLength = 200): string => shorten(text, maxLength);
 
-export const vmName = ({ name, id }: Pick<ListedVm, 'name' | 'id'>): string =>
-	printable(name, 40) || id;
+type NamedVm = Pick<ListedVm, 'name' | 'id'>;
+export type VmNamer = (vm: NamedVm) => string;
+
+/** Returns how to print the VMs of these hosts. A name that is cut, or that two of them have, gets the id. */
+export function vmNamerFor(hosts: readonly HostVms[]): VmNamer {
+	const shortNameOf = ({ name }: NamedVm) => printable(name, 40);
+	const idsByName = new Map<string, Set<string>>();
+	for (const vm of hosts.flatMap(({ list }) => [...(list.vms ?? []), ...(list.paused ?? [])]))
+		idsByName.set(shortNameOf(vm), (idsByName.get(shortNameOf(vm)) ?? new Set()).add(vm.id));
+	return (vm) => {
+		const name = shortNameOf(vm);
+		const isClear = name !== '' && !name.endsWith('…') && (idsByName.get(name)?.size ?? 1) === 1;
+		return isClear ? name : `${name} (${vm.id})`.trim();
+	};
+}
+
+/** Returns what there is to say about VMs that do not count as down. */
+export function otherVmLines(hosts: readonly HostVms[]): string[] {
+	const nameOf = vmNamerFor(hosts);
+	return hosts.flatMap(({ list, isAcknowledged, sendsHeartbeats }) => {
+		const [{ name, locked = [] }, paused] = [list, stoppedPausedVmsOf(list)];
+		const lines = [
+			sendsHeartbeats &&
+				`Consul has lost ${name}, but it sends heartbeats, so its VMs probably run.`,
+			paused.length > 0 &&
+				`The outage of ${name} has also stopped VMs that were paused, in rescue or in ERROR. They are left to their owners: ${paused.map(nameOf).join(', ')}`,
+			locked.length > 0 &&
+				`Masakari has left ${locked.map(nameOf).join(', ')} locked, which no owner can undo. Unless you want that, run: openstack server unlock ${locked.map(({ id }) => id).join(' ')}`,
+		];
+		return [
+			...openOverlapsOf(list).map(
+				(vm) =>
+					`${nameOf(vm)} was evacuated twice at once, and may run on ${printable(vm.hosts.join(' and '))}.`,
+			),
+			...(isAcknowledged ? [] : lines.filter((line) => line !== false)),
+		];
+	});
+}
 
 const leftTexts: Readonly<Record<MasakariProgress, string>> = {
 	'not-notified': 'Masakari has not been notified',
@@ -21,18 +67,21 @@ const leftTexts: Readonly<Record<MasakariProgress, string>> = {
 
 const errorText = ({ fault }: ListedVm) => `in ERROR${fault ? `: ${printable(fault)}` : ''}`;
 
-function leftText({ vm, of: { facts, list } }: DownVm, world: World): string {
+function leftText({ vm, of }: DownVm, world: World): string {
+	const { facts, list } = of;
 	if (list.back_at !== undefined) return 'its host is back, and Nova has not shown it since';
 	if (vm.status === 'ERROR') return `left on the failed host, ${errorText(vm)}`;
 	if (facts.verdict === 'none') return 'its host is up again, but its incident is still open';
 	if (!isHitByFailure(vm, list)) return 'left on its host, which was shut down';
-	return `left on the failed host: ${leftTexts[masakariProgressOf(facts, world)]}`;
+	return `left on the failed host: ${leftTexts[masakariProgressOf(of, world)]}`;
 }
 
 export function stoppedText({ vm, of: { list } }: DownVm): string {
 	if (vm.status === 'ERROR') return errorText(vm);
 	if (vm.on) return `moved from ${list.name}, and stopped`;
 	const cause = isHitByFailure(vm, list) ? 'the failure' : "its host's shutdown";
+	if (vm.is_doubtful) return `stopped by ${cause}, or from within`;
+	if (vm.status !== 'SHUTOFF') return `${printable(vm.status)}, but its guest does not run`;
 	return vm.is_stopped_by_nova ? `stopped by ${cause}` : `may be stopped by ${cause}`;
 }
 
@@ -44,5 +93,5 @@ export function whyDownText(down: DownVm, world: World): string {
 	if (state === 'left') return leftText(down, world);
 	return status === 'UNKNOWN'
 		? 'Nova cannot reach its cell'
-		: 'its host is back, and Nova has yet to check whether it runs';
+		: `${printable(status)}, but Nova has yet to show that it runs`;
 }

@@ -1,6 +1,6 @@
 /** Questions about the ground truth that several oracles ask. */
 
-import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import type { Period } from '../world/history.ts';
 import type { World } from '../world/world.ts';
 

@@ -1,7 +1,7 @@
 /** The oracle `two-writers`: a VM has two writers although a proof is configured, or no page says so. */
 
 import type { Action } from '#cli/simulator/journal.ts';
-import type { VirtualVm } from '#cli/simulator/virtual-nova.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import type { World } from '../world/world.ts';
 import {
 	areAllClocksWrong,

@@ -74,6 +74,7 @@ export type MachineCondition =
 	| 'maintenance-cleared'
 	| 'recover'
 	| 'acknowledged'
+	| 'evacuated-by-hand'
 	| 'disabled-by-hand'
 	| 'enabled-by-hand';
 

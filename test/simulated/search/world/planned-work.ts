@@ -18,6 +18,22 @@ export function migrateVms({ nova, hosts }: World, host: string, seconds: number
 	if (to) for (const vm of nova.vmsOn(host)) migrateLive(nova, vm, to, seconds);
 }
 
+/** Runs `restart-vms` while VMs are down, until the returned function is called. `--is-off` is true. */
+export function restartVmsRepeatedly(world: World, host: string): () => void {
+	let isOver = false;
+	const run = async () => {
+		if (isOver) return;
+		const isOff = world.machine(host).state === 'off';
+		if (world.downVms.size > 0)
+			await world.command(['restart-vms', host, ...(isOff ? ['--is-off'] : [])]);
+		world.cloud.time.after(patienceSeconds, run);
+	};
+	void run();
+	return () => {
+		isOver = true;
+	};
+}
+
 export function disableInNova({ nova, history }: World, host: string, reason: string): void {
 	if (history('nova-away').isTrue) return;
 	history('disabled-by-hand', host).mark();

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { type Feature, networks, type Setup } from '../story.ts';
+import { type Feature, networks, rackSize, type Setup } from '../story.ts';
 
 const configs = new Map<string, Config>();
 
@@ -30,6 +30,7 @@ export async function loadConfigFor(
 		hosts: { servers: features.includes('converged') },
 		...(features.includes('auto-return') && { return_to_service: 'auto' }),
 		...(features.includes('local-disks') && { vm_disks: 'ask' }),
+		...(features.includes('auto-start') && { start_vms: 'auto' }),
 		...otherSettings,
 	});
 	const known = configs.get(text);
@@ -55,6 +56,8 @@ export function applySetup(cloud: Cloud, { features }: Setup): void {
 	nova.resumesVms = has('resumes-vms');
 	if (has('rare-heartbeats')) [nova.reportSeconds, nova.downSeconds] = [60, 180];
 	if (has('slow-evacuations')) nova.moveSeconds = 90;
+	for (const host of has('several-vms') ? hosts.slice(0, rackSize) : [])
+		while (nova.vmsOn(host).length < 4) nova.addVm(host);
 	for (const vm of nova.vms)
 		vm.hasLocalDisk = has('local-disks') && [first, second].includes(vm.host);
 	engine.waitSeconds = has('no-wait') ? 1 : 180;

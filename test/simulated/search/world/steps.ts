@@ -1,11 +1,13 @@
 /** What each verb of the vocabulary does to the world. */
 
+import { addEarlierEvacuations } from '#cli/simulator/evacuation.ts';
 import type { FaultKind } from '#cli/simulator/links.ts';
 import type { MachineState } from '#cli/simulator/machine.ts';
+import { requestOnVm, type VmRequest } from '#cli/simulator/vm-requests.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import type { CloudCondition, Condition } from './history.ts';
-import { disableInNova, migrateVms, retireHost } from './planned-work.ts';
+import { disableInNova, migrateVms, restartVmsRepeatedly, retireHost } from './planned-work.ts';
 import type { CommandLine, World } from './world.ts';
 
 export type Ending = () => void;
@@ -121,6 +123,12 @@ function replaceKv(world: World, change: () => void, orders: readonly Condition[
 	world.applyFaults();
 }
 
+const byOwner = (request: VmRequest): Effect =>
+	once(({ nova }, name) => {
+		const vm = nova.vmsOn(name).find(({ stopper }) => !stopper);
+		if (vm && !nova.isAway && nova.isListed(name)) requestOnVm(nova, vm, request, 'owner');
+	});
+
 export const effects: Readonly<Record<VerbName, Effect>> = {
 	crash,
 	panic: (world, name) =>
@@ -187,9 +195,9 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	}),
 	'cell-down': (world, name) => holding(world, [world.history('cell-down', name)]),
 	'evacuation-hangs': (world, name) => holding(world, [world.history('evacuation-hangs', name)]),
-	'evacuated-long-ago': once(({ nova }, name) => nova.addEarlierEvacuations(name)),
+	'evacuated-long-ago': once(({ nova }, name) => addEarlierEvacuations(nova, name)),
 	'evacuated-long-ago-at-second-attempt': once(({ nova }, name) =>
-		nova.addEarlierEvacuations(name, { hasAbandonedAttempt: true }),
+		addEarlierEvacuations(nova, name, { hasAbandonedAttempt: true }),
 	),
 	'ceph-monitors-away': outageOf('ceph-monitors-away'),
 	'ceph-cannot-write': outageOf('ceph-cannot-write'),
@@ -296,4 +304,15 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'add-host': once(({ cloud }, name) => cloud.addHost(name)),
 	'retire-host': once(retireHost),
 	'clear-in-masakari': once(({ cloud }, name) => cloud.masakari.endMaintenance(name)),
+	'restart-vms': restartVmsRepeatedly,
+
+	'owner-stops-vm': byOwner('stop'),
+	'owner-reboots-vm': byOwner('reboot'),
+	'owner-deletes-vm': byOwner('delete'),
+	'guest-shuts-down': once(({ nova }, name) => {
+		const vm = nova
+			.vmsOn(name)
+			.find(({ copies, state, task }) => copies.has(name) && state === 'active' && !task);
+		if (vm && nova.sendsHeartbeats(name)) nova.stopVm(vm, 'guest');
+	}),
 };

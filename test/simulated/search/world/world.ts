@@ -7,6 +7,7 @@ import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge, forget } from '#cli/operate/incidents.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
 import { shuttingDown } from '#cli/operate/shutting-down.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
@@ -15,7 +16,8 @@ import type { Machine } from '#cli/simulator/machine.ts';
 import { noFaults } from '#cli/simulator/process.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { isUnfinished, type VirtualRow } from '#cli/simulator/virtual-masakari.ts';
-import type { VirtualNova, VirtualVm } from '#cli/simulator/virtual-nova.ts';
+import type { VirtualNova } from '#cli/simulator/virtual-nova.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import {
 	controllersOf,
@@ -36,6 +38,7 @@ const commands = {
 	pause,
 	resume,
 	recover,
+	'restart-vms': restartVms,
 	return: returnHost,
 	'shutting-down': shuttingDown,
 };
@@ -162,7 +165,7 @@ export class World {
 		history('blocked', name).set(cloud.ceph.isBlocked(name));
 		for (const vm of nova.vms) {
 			const isServing = vm.copies.get(vm.host)?.isBroken === false && nova.canWrite(vm.host);
-			if (isServing || vm.status === 'DELETED') this.downVms.delete(vm);
+			if (isServing || vm.stopper || vm.status === 'DELETED') this.downVms.delete(vm);
 			else if (!this.downVms.has(vm)) this.downVms.set(vm, { since: now, host: vm.host });
 		}
 	}
@@ -315,7 +318,10 @@ export class World {
 	startVms(host: string): void {
 		const { nova, downVms } = this;
 		if (!nova.canStartVms(host) || nova.isAway) return;
-		for (const vm of nova.vmsOn(host))
-			if (downVms.has(vm) && vm.status !== 'REBUILD') nova.startVm(vm);
+		for (const vm of nova.vmsOn(host)) {
+			if (!downVms.has(vm) || vm.status === 'REBUILD') continue;
+			nova.logAction(vm, 'reboot', 'admin');
+			nova.startVm(vm);
+		}
 	}
 }

@@ -68,6 +68,7 @@ export const migrationFields = ({ id, server, from, to, status, createdAt }: Eva
 	source_compute: from,
 	dest_compute: to,
 	created_at: timeText(createdAt),
+	updated_at: timeText(createdAt),
 	status,
 });
 

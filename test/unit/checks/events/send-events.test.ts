@@ -205,7 +205,10 @@ test("a recovery's event lists the VMs that stayed or moved, and no other VM of 
 		worldOf(notifiedWorld({})),
 		{
 			readVms: async (host) => ({ ok: true, value: (host === 'n1' ? ['a'] : ['b', 'c']).map(vm) }),
-			readEvacuations: async () => ({ ok: true, value: [{ vm: 'b', status: 'done', to: 'n2' }] }),
+			readEvacuations: async () => ({
+				ok: true,
+				value: [{ id: 1, vm: 'b', status: 'done', to: 'n2' }],
+			}),
 		},
 	);
 	assert.deepEqual(

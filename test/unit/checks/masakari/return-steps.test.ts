@@ -27,7 +27,7 @@ const disabled: ComputeService = {
 };
 const inService = { ...disabled, isForcedDown: false, isEnabled: true, disabledReason: null };
 const alive = { updated_at: now, flags: '', after: 0, received: 1, missed: 0, witnesses: {} };
-const moved = (status: string): Evacuation => ({ vm: 'vm-1', status, to: 'n2' });
+const moved = (status: string): Evacuation => ({ id: 1, vm: 'vm-1', status, to: 'n2' });
 
 interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { needsFollowUp } from '#core/decide/recovery/follow-up.ts';
 import { hasMasakariWaitedNeedlessly, recoveryProblem } from '#core/decide/recovery/problems.ts';
 import type { VmCount } from '#core/model/incident.ts';
-import { wasRunning } from '#core/model/vm-list.ts';
+import { wasRunning } from '#core/model/vm-condition.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { notifiedIncidentOf, now } from '#test/support/memory/world.ts';
 

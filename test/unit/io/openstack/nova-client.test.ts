@@ -119,6 +119,7 @@ test("a dead host's service, VMs and evacuations are read", async (t) => {
 	});
 	assert.deepEqual(await nova.readService('n3'), { ok: true, value: parsedService });
 	const { id } = vm;
+	const updatedAt = Date.UTC(2026, 11, 17, 11, 3, 43, 26);
 	const createdAt = Date.parse('2026-12-17T11:03:36.499Z');
 	assert.deepEqual(await nova.readVms('n3'), {
 		ok: true,
@@ -127,8 +128,8 @@ test("a dead host's service, VMs and evacuations are read", async (t) => {
 	assert.deepEqual(await nova.readEvacuations('n3'), {
 		ok: true,
 		value: [
-			{ vm: id, status: 'done', to: 'n1', createdAt },
-			{ vm: id, status: 'error', to: null, createdAt },
+			{ id: 2, vm: id, status: 'done', to: 'n1', createdAt, updatedAt },
+			{ id: 1, vm: id, status: 'error', to: null, createdAt, updatedAt },
 		],
 	});
 });
@@ -192,34 +193,19 @@ test('stopped VMs are read in pages, from a time in UTC', async (t) => {
 	assert.deepEqual(requests, [`${call}&${rest}`, `${call}&marker=${vm.id}&${rest}`]);
 });
 
-const byOwner = (action: string) => ({ action, user_id: 'ann', message: null });
-const byMasakari = (action: string) => ({ ...byOwner(action), user_id: 'masakari' });
-const failed = (action: string) => ({ ...byOwner(action), message: 'Error' });
-const novasStop = { action: 'stop', user_id: null, message: null };
-for (const [what, newestFirst, expected] of [
-	["Nova's own stop", [novasStop, byOwner('create')], 'nova'],
-	["an owner's stop", [byOwner('stop'), byOwner('create')], 'user'],
-	['a stop and a start', [byOwner('start'), novasStop], null],
-	['a stop and a hard reboot', [byOwner('reboot'), novasStop], null],
-	['a stop and a start that failed', [failed('start'), novasStop], 'nova'],
-	['a stop and a lock', [byOwner('lock'), novasStop], 'nova'],
-	["an owner's stop that Nova repeated", [novasStop, byOwner('stop')], 'user'],
-	["an owner's stop that failed, and Nova's", [novasStop, failed('stop')], 'nova'],
-	[
-		"an owner's stop and start, and Nova's stop",
-		[novasStop, byOwner('start'), byOwner('stop')],
-		'nova',
-	],
-	["Masakari's evacuation and stop", [byMasakari('stop'), byMasakari('evacuate')], null],
-	["an evacuation and an owner's stop", [byOwner('stop'), byMasakari('evacuate')], 'user'],
-	['no action', [], null],
-] as const) {
-	test(`after ${what}, the stopper is ${expected}`, async (t) => {
-		const call = `GET servers/${vm.id}/os-instance-actions`;
-		const { nova } = await open(t, 93, { [call]: [200, { instanceActions: newestFirst }] });
-		assert.deepEqual(await nova.readStopper(vm.id), { ok: true, value: expected });
+test('an action has its user, its time in UTC, and whether it has failed', async (t) => {
+	const stop = {
+		action: 'stop',
+		user_id: null,
+		message: 'Error',
+		start_time: '1970-01-01T00:00:01.000000',
+	};
+	const { nova } = await open(t, 93, {
+		[`GET servers/${vm.id}/os-instance-actions`]: [200, { instanceActions: [stop] }],
 	});
-}
+	const value = [{ name: 'stop', user: null, at: 1000, hasFailed: true }];
+	assert.deepEqual(await nova.readActions(vm.id), { ok: true, value });
+});
 
 const actionCall = `POST servers/${vm.id}/action`;
 const start = (nova: Nova) => nova.startVm({ id: vm.id, status: 'SHUTOFF' });

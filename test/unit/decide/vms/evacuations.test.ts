@@ -2,15 +2,26 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { countOldCopies, isAnyVmMoving } from '#core/decide/vms/evacuations.ts';
+import {
+	countOldCopies,
+	isAnyVmMoving,
+	overlappingDestinations,
+} from '#core/decide/vms/evacuations.ts';
 
 const recordsOf = (statuses: readonly string[]) =>
-	statuses.map((status) => ({ vm: 'a', status, to: 'n2' }));
+	statuses.map((status, i) => {
+		const to = status === 'accepted' || status === 'error' ? null : `n${i}`;
+		return { id: statuses.length - i, vm: 'a', status, to };
+	});
 
 for (const [statuses, status, expected] of [
 	[['accepted'], 'REBUILD', true],
 	[['pre-migrating', 'error'], 'REBUILD', true],
 	[['pre-migrating'], 'ERROR', true],
+	[['pre-migrating'], 'ACTIVE', true],
+	[['error', 'pre-migrating'], 'ERROR', true],
+	[['accepted', 'error'], 'ERROR', false],
+	[['completed', 'pre-migrating'], 'ACTIVE', false],
 	[['error', 'accepted'], 'ERROR', false],
 	[['done', 'pre-migrating'], 'elsewhere', false],
 	[['accepted'], 'elsewhere', false],
@@ -31,5 +42,21 @@ for (const [statuses, expected] of [
 ] as const) {
 	test(`the records ${statuses} leave ${expected} old copies`, () => {
 		assert.equal(countOldCopies(recordsOf(statuses)), expected);
+	});
+}
+
+for (const [first, updatedAt, expected] of [
+	['pre-migrating', 1, ['n0', 'n1']],
+	['failed', 3, ['n0', 'n1']],
+	['failed', 2, undefined],
+	['accepted', 1, undefined],
+] as const) {
+	test(`a move that begins at 2 ${expected ? 'overlaps' : 'follows'} one that is ${first} at ${updatedAt}`, () => {
+		const records = recordsOf(['done', first]).map((one) => ({
+			...one,
+			createdAt: one.id,
+			updatedAt,
+		}));
+		assert.deepEqual(overlappingDestinations(records).get('a'), expected);
 	});
 }

@@ -1,0 +1,35 @@
+/** What one reading of Nova shows of a host's VMs, and under which circumstances it was made. */
+
+import { shorten } from '../../messages/text.ts';
+import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
+import type { ActionLog } from './action-log.ts';
+
+export interface VmReading {
+	readonly service: ComputeService;
+	readonly onHost: readonly Vm[];
+	/** All records of this outage, newest first. They are read only if there may be any. */
+	readonly evacuations: readonly Evacuation[];
+	/** By id, the VMs that have left the host, and null for a deleted one. The others were not read. */
+	readonly elsewhere: ReadonlyMap<string, Vm | null>;
+	/** By id, the action logs that were needed, and could be read. */
+	readonly logs: ReadonlyMap<string, ActionLog>;
+}
+
+export interface Circumstances {
+	/** Whether Masakari was notified of the outage, and whether it may still move VMs. */
+	readonly recovery: 'none' | 'evacuating' | 'over';
+	/** When Masakari counts as having lost the recovery, by the readings before this one. */
+	readonly lostAt: number;
+	readonly now: number;
+}
+
+export const allVmsIn = ({ onHost, elsewhere }: Pick<VmReading, 'onHost' | 'elsewhere'>): Vm[] => [
+	...onHost,
+	...[...elsewhere.values()].filter((vm) => vm !== null),
+];
+
+/** Returns a VM as a list names it. Its owner has chosen the name, which may be of any length. */
+export const namedVmOf = ({ id, name }: Pick<Vm, 'id' | 'name'>) => ({
+	id,
+	name: shorten(name, 60),
+});

@@ -1,0 +1,193 @@
+/** Updates a list of VMs with one reading of Nova, and says which action logs that takes. */
+
+import type { ComputeService, Vm } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import {
+	hasIdleGuest,
+	isStoppedOrBroken,
+	vmConditionOf,
+	wasRunning,
+} from '../../model/vm-condition.ts';
+import {
+	awaitsListing,
+	isDown,
+	isUnsettled,
+	type ListedVm,
+	type PausedVm,
+	type VmList,
+} from '../../model/vm-list.ts';
+import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
+import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
+import { overlappingDestinations } from './evacuations.ts';
+import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
+import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './reading.ts';
+import { stopCauseOf, withEvidence } from './states.ts';
+
+type ReadingWithoutLogs = Omit<VmReading, 'logs'>;
+
+/** Returns the VMs on the host that join its list. Once Masakari has changed them, it is too late. */
+function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {
+	const { at, vms, stopped_after = Infinity, back_at } = list;
+	const isFirstReading = awaitsListing(list);
+	if (!isFirstReading && (back_at !== undefined || recovery !== 'none')) return [];
+	// A failed evacuation also leaves a VM in ERROR that was stopped.
+	const isStoppedByOutage = ({ status, power, updatedAt }: Vm) =>
+		status === 'ERROR' && recovery !== 'none' && power !== 'shut-down'
+			? (updatedAt ?? at) >= at
+			: (updatedAt ?? 0) >= stopped_after;
+	const known = new Set(vms?.filter(isDown).map(({ id }) => id));
+	return onHost.filter(
+		(vm) =>
+			!known.has(vm.id) &&
+			(wasRunning(vm) || (isFirstReading && isStoppedOrBroken(vm) && isStoppedByOutage(vm))),
+	);
+}
+
+/** Returns the VMs that have left the host before its first reading. Those that arrived stopped were so. */
+function movedBeforeFirstReading(list: VmList, { elsewhere }: ReadingWithoutLogs): Vm[] {
+	const isNew = ({ id }: Vm) => awaitsListing(list) && !list.vms?.some((vm) => vm.id === id);
+	const moved = allVmsIn({ onHost: [], elsewhere }).filter(isNew);
+	return moved.filter((vm) => wasRunning(vm) || vm.status === 'ERROR');
+}
+
+const lastOfEach = <T extends { readonly id: string }>(vms: readonly T[]): T[] => [
+	...new Map(vms.map((vm) => [vm.id, vm])).values(),
+];
+
+function withJoiningVms(
+	list: VmList,
+	reading: ReadingWithoutLogs,
+	circumstances: Circumstances,
+): ListedVm[] {
+	const joining = [
+		...newVmsOn(list, reading.onHost, circumstances),
+		...movedBeforeFirstReading(list, reading),
+	];
+	const listed = joining.map(
+		({ id, name }): ListedVm => ({ id, name, state: 'left', status: 'ACTIVE' }),
+	);
+	return lastOfEach([...(list.vms ?? []), ...listed]);
+}
+
+/** Returns the ids of the VMs whose action logs could change the list, the most urgent first. */
+export function logsToRead(
+	list: VmList,
+	reading: ReadingWithoutLogs,
+	circumstances: Circumstances,
+): string[] {
+	const listed = withJoiningVms(list, reading, circumstances);
+	const unsettled = new Map(listed.filter(isUnsettled).map((vm) => [vm.id, vm]));
+	const mayHaveNewStop = (vm: Vm) =>
+		unsettled.has(vm.id) &&
+		isStoppedOrBroken(vm) &&
+		(unsettled.get(vm.id)?.logged_at ?? 0) !== vm.updatedAt;
+	const { stopped, running } = newStopsOn(listed, reading.onHost);
+	const mayBeStarted = ({ updatedAt = 0 }: Vm) => stopped.length > 0 && updatedAt >= list.at;
+	const vms = [
+		...running.filter(mayBeStarted),
+		...allVmsIn(reading).filter(mayHaveNewStop),
+		...allVmsIn(reading).filter(({ isLocked }) => isLocked && searchesLocks(list, circumstances)),
+	];
+	const isLost = circumstances.now >= circumstances.lostAt;
+	const records = isLost ? uncountedRecords(list, reading.evacuations) : [];
+	return [...records.map(({ vm }) => vm), ...vms.map(({ id }) => id)];
+}
+
+/** Returns the VMs that had a guest, but did not simply run. One that runs again is dropped. */
+function pausedVmsAfter(
+	list: VmList,
+	listed: readonly ListedVm[],
+	reading: VmReading,
+	{ recovery }: Circumstances,
+): PausedVm[] {
+	const shown = new Map(allVmsIn(reading).map((vm) => [vm.id, vm]));
+	const isNew = (vm: Vm) =>
+		awaitsListing(list) && hasIdleGuest(vm) && !listed.some(({ id }) => id === vm.id);
+	const found = [
+		...reading.onHost.filter(isNew),
+		...listed.filter((vm) => stopCauseOf(vm, list, reading) === 'pause'),
+	];
+	return lastOfEach<PausedVm>([...(list.paused ?? []), ...found.map(namedVmOf)]).flatMap((last) => {
+		const [vm, stopped] = [shown.get(last.id), { ...last, is_stopped: true }];
+		if (recovery !== 'none' && (list.back_at === undefined || !vm)) return [stopped];
+		if (!vm || vmConditionOf(vm) === 'running') return [];
+		return [hasIdleGuest(vm) ? namedVmOf(last) : stopped];
+	});
+}
+
+/** An overlap stays when its records are deleted with the VM, because the second guest is not. */
+function overlapsAfter(
+	{ overlaps = [] }: VmList,
+	listed: readonly ListedVm[],
+	{ evacuations }: VmReading,
+) {
+	const found = [...overlappingDestinations(evacuations)].map(([id, hosts]) => {
+		const known = overlaps.find((one) => one.id === id && one.hosts.length >= hosts.length);
+		return known ?? { id, name: listed.find((vm) => vm.id === id)?.name ?? id, hosts };
+	});
+	return lastOfEach([...overlaps, ...found]);
+}
+
+/** Returns when nova-compute was first seen to send a heartbeat. It reports nothing while it is lost. */
+function heardAt(list: VmList, service: ComputeService, now: number): number | undefined {
+	if (list.back_at === undefined || (!service.isUp && !service.isForcedDown)) return undefined;
+	const hasHeartbeat = list.service !== undefined && isHeartbeat(list.service, readingOf(service));
+	return list.heard_at ?? (hasHeartbeat ? now : undefined);
+}
+
+/** Returns the list with what a reading shows of its host. */
+function withService(last: VmList, service: ComputeService, now: number): VmList {
+	const { service: _, heard_at: __, is_disabled, ...rest } = last;
+	const list = { ...rest, name: service.host };
+	if (last.back_at === undefined) return list;
+	const heard_at = heardAt(last, service, now);
+	const followsGap =
+		now - (last.checked_at ?? 0) >= timersMs.vmReadingAge && last.running_at === undefined;
+	return {
+		...list,
+		...(heard_at ? { heard_at } : { service: readingOf(service) }),
+		...(followsGap && { readable_at: now }),
+		...(!service.isEnabled && { is_disabled: true }),
+	};
+}
+
+export function withReading(
+	last: VmList,
+	reading: VmReading,
+	circumstances: Circumstances,
+): VmList {
+	const { now } = circumstances;
+	const {
+		running_at,
+		stopped_at,
+		paused: _,
+		locked: __,
+		...kept
+	} = withService(last, reading.service, now);
+	const { is_partial, is_unlistable, stopped_after, ...list } = kept;
+
+	const listed = withJoiningVms(last, reading, circumstances);
+	const notByOwners = listed.filter((vm) => (stopCauseOf(vm, list, reading) ?? 'nova') === 'nova');
+	const newStops = judgeNewStops(notByOwners, list, reading, now);
+	const evidence = { ...circumstances, list, reading, newStops };
+	const onHost = new Map(reading.onHost.map((vm) => [vm.id, vm]));
+	const vms = listed.map((vm) => withEvidence(vm, onHost.get(vm.id), evidence));
+
+	const moves = movesAfter(last, reading, circumstances);
+	// A Masakari that still works removes its locks by itself.
+	const isAtWork = circumstances.recovery === 'evacuating' && moves?.last === now;
+	const locked = !isAtWork && locksAfter(last, reading, circumstances);
+	const paused = pausedVmsAfter(last, listed, reading, circumstances);
+	const overlaps = overlapsAfter(last, vms, reading);
+	const hasStopped = stopped_at !== undefined || vms.some(({ state }) => state === 'stopped');
+	return {
+		...list,
+		vms,
+		...(moves && { moves }),
+		...(locked && { locked }),
+		...(paused.length > 0 && { paused }),
+		...(overlaps.length > 0 && { overlaps }),
+		...(hasStopped && { stopped_at: stopped_at ?? now }),
+		...(!vms.some(isDown) && { running_at: running_at ?? now }),
+	};
+}

@@ -1,0 +1,120 @@
+/** Asks Nova to start or evacuate one VM, after a last look at it, and waits for the result. */
+
+import { stopCauseIn } from '#core/decide/vms/action-log.ts';
+import { currentEvacuations, isBeingEvacuated } from '#core/decide/vms/evacuations.ts';
+import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
+import type { Vm } from '#core/model/openstack.ts';
+import { vmConditionOf } from '#core/model/vm-condition.ts';
+import { isSameJson } from '#core/model/world.ts';
+import { printable } from '../vms/vm-texts.ts';
+import { type HostPlan, type RestartContext, readMasakariProgress, type Step } from './plan.ts';
+import { resetText } from './texts.ts';
+
+const pollIntervalMs = 3000;
+/** How long Nova may work on a VM, and how long it may show no sign of that. */
+const [maxWorkSeconds, maxIdleSeconds] = [600, 30];
+
+/** `gone`: it was deleted, or stopped by its owner. */
+export type Outcome =
+	| { readonly kind: 'running'; readonly host: string }
+	| { readonly kind: 'gone' }
+	| { readonly kind: 'down'; readonly why: string };
+
+export const stillDown = (why: string): Outcome => ({ kind: 'down', why });
+
+export const failureText = ({ status, error }: NovaFailure): string =>
+	status === 401 || status === 403
+		? `your OpenStack credentials lack the right, which by default takes the role admin (${printable(error)})`
+		: printable(error);
+
+const essentialsOf = (vm: Vm | null | undefined) =>
+	vm && [vm.status, vm.task, vm.host, vm.isLocked];
+
+/**
+ * Returns why a step of this batch must not be taken after all, or null. Nova refuses neither a second
+ * evacuation nor one against an owner's will, and the proof of fencing may have taken a while.
+ */
+export async function readLastObjection(
+	step: Step,
+	batch: HostPlan,
+	context: RestartContext,
+): Promise<Outcome | 'changed' | null> {
+	const { nova } = context;
+	const { vm, of, inNova, decision } = step;
+	const isEvacuation = decision.kind === 'evacuate';
+	if (isEvacuation && (await readMasakariProgress(of, batch.world, context)) !== batch.masakari)
+		return 'changed';
+	const [shown, log, all] = await Promise.all([
+		nova.readVm(vm.id),
+		nova.readActions(vm.id),
+		nova.readEvacuations(of.list.name),
+	]);
+	if (!shown.ok) return stillDown(failureText(shown));
+	if (!shown.value || !isSameJson(essentialsOf(shown.value), essentialsOf(inNova)))
+		return 'changed';
+	if (!log.ok) return stillDown(failureText(log));
+	if (!all.ok) return stillDown(failureText(all));
+	const records = currentEvacuations(all.value, of.list);
+	if ((stopCauseIn(log.value, vm.since ?? of.list.at) ?? 'nova') !== 'nova')
+		return { kind: 'gone' };
+	if (!isEvacuation) return isBeingEvacuated(shown.value, records) ? 'changed' : null;
+	const known = new Set(batch.evacuations.map(({ id }) => id));
+	const isOfBatch = (id: string) => batch.steps.some((other) => other.vm.id === id);
+	const hasOtherMover = records.some(
+		(record) => !known.has(record.id) && (record.vm === vm.id || !isOfBatch(record.vm)),
+	);
+	return hasOtherMover ? 'changed' : null;
+}
+
+type Result = Outcome | 'arrived-stopped';
+
+/** Returns what has become of a request. `idle`: Nova shows neither work nor a result. */
+async function readResult(
+	{ vm: { id }, of, decision }: Step,
+	{ nova }: RestartContext,
+): Promise<Result | 'working' | 'idle'> {
+	const read = await nova.readVm(id);
+	if (!read.ok) return 'working';
+	const vm = read.value;
+	if (vm === null) return 'idle';
+	const [condition, { fault, host = of.list.name }] = [vmConditionOf(vm), vm];
+	if (vm.task || condition === 'moving' || condition === 'starting') return 'working';
+	const isEvacuation = decision.kind === 'evacuate';
+	if (isEvacuation && host === of.list.name) {
+		const records = await nova.readEvacuations(host);
+		if (!records.ok || isBeingEvacuated(vm, currentEvacuations(records.value, of.list)))
+			return 'working';
+	} else if (condition === 'running') return { kind: 'running', host };
+	else if (condition === 'stopped' && isEvacuation) return 'arrived-stopped';
+	if (vm.status !== 'ERROR' || !fault) return 'idle';
+	return stillDown(
+		`${printable(fault).replace(/\.?$/, '.')} Mend that, and run this command again.`,
+	);
+}
+
+export async function request(
+	step: Step,
+	context: RestartContext,
+	signal: AbortSignal,
+): Promise<Result> {
+	const { nova, clock } = context;
+	const { id, status } = step.vm;
+	const isEvacuation = step.decision.kind === 'evacuate';
+	const answer = await (isEvacuation ? nova.evacuateVm(id) : nova.startVm({ id, status }));
+	// Before Zed, Nova evacuates no VM that has a task.
+	if (!answer.ok && answer.status === 409 && step.inNova?.task)
+		return stillDown(`Nova refuses because of its task. To end that, ${resetText(id)}`);
+	if (!answer.ok) return stillDown(failureText(answer));
+	const askedAt = clock.uptime();
+	for (let workedAt = askedAt; clock.uptime() - askedAt < maxWorkSeconds; ) {
+		await clock.sleep(pollIntervalMs, signal);
+		const result = await readResult(step, context);
+		if (result === 'working') workedAt = clock.uptime();
+		else if (result !== 'idle') return result;
+		else if (clock.uptime() - workedAt >= maxIdleSeconds)
+			return stillDown(
+				`Nova has not ${isEvacuation ? 'moved' : 'started'} it. To see why, run: openstack server event list ${id}`,
+			);
+	}
+	return stillDown('Nova shows no result after 10 min. For the next step, run this command again.');
+}

@@ -1,0 +1,112 @@
+/** Simulates the evacuation of one VM, also beside another evacuation of it. */
+
+import type { VirtualNova } from './virtual-nova.ts';
+import type { Evacuation, VirtualVm } from './virtual-vm.ts';
+
+/** Nova stores ACTIVE this long before the new host. */
+const hostLagSeconds = 0.3;
+const earlierOutageSeconds = 30 * 86_400;
+
+function addRecord(nova: VirtualNova, vm: VirtualVm, createdAt: number): Evacuation {
+	const dates = { createdAt, updatedAt: createdAt };
+	const record: Evacuation = {
+		id: ++nova.recordCount,
+		vm,
+		from: vm.host,
+		to: null,
+		...dates,
+		status: 'accepted',
+		isAbandoned: true,
+	};
+	nova.evacuations.push(record);
+	return record;
+}
+
+/**
+ * Gives each VM of a host the records of an outage a month ago: a move to a host that Nova no
+ * longer has, and before it perhaps an attempt that was abandoned.
+ */
+export function addEarlierEvacuations(
+	nova: VirtualNova,
+	from: string,
+	{ hasAbandonedAttempt = false } = {},
+): void {
+	const createdAt = nova.cloud.time.seconds - earlierOutageSeconds;
+	for (const vm of nova.vmsOn(from)) {
+		const prepend = (to: string | null, status: Evacuation['status']) => {
+			const id = Math.min(0, nova.evacuations[0]?.id ?? 0) - 1;
+			nova.evacuations.unshift({
+				id,
+				vm,
+				from,
+				to,
+				createdAt,
+				updatedAt: createdAt,
+				status,
+				isAbandoned: !to,
+			});
+		};
+		prepend('retired', 'completed');
+		if (hasAbandonedAttempt) prepend(null, 'accepted');
+	}
+}
+
+function pickDestination(nova: VirtualNova, from: string): string | null {
+	const targets = nova.cloud.hosts
+		.filter((host) => host !== from && nova.isSchedulable(host) && !nova.fullHosts.has(host))
+		.filter((host) => !nova.picksOnlyWorkingHosts || nova.canStartVms(host));
+	return nova.cloud.randomOf(`scheduler ${from}`).pick(targets) ?? null;
+}
+
+/** A destination starts its guest first, and only then notices that the VM has lost its task. */
+function rebuild(nova: VirtualNova, record: Evacuation, wasStopped: boolean): void {
+	const { time, ceph, journal } = nova.cloud;
+	const { vm, from, to } = record;
+	const end = (status: Evacuation['status']) => {
+		Object.assign(record, { status, updatedAt: nova.clockSeconds });
+		journal.emit('change', from);
+	};
+	if (vm.state === 'deleted') return;
+	if (nova.heldRebuilds.has(`${vm.id} ${to}`)) {
+		time.after(1, () => rebuild(nova, record, wasStopped));
+		return;
+	}
+	const canStart = to !== null && nova.canStartVms(to);
+	if (canStart && !wasStopped) vm.copies.set(to, { isBroken: !ceph.vmsMayBlocklist });
+	if (!canStart || vm.task !== 'rebuilding') {
+		nova.failAction(vm, 'error', to ? 'Build aborted.' : 'No valid host was found.');
+		end(to ? 'failed' : 'error');
+		return;
+	}
+	nova.update(
+		vm,
+		wasStopped
+			? { state: 'stopped', task: null }
+			: { state: 'active', task: null, power: 'running' },
+	);
+	time.after(hostLagSeconds, () => {
+		if (!wasStopped && vm.task === null) vm.stopper = null;
+		nova.update(vm, { host: to, arrivedAt: nova.clockSeconds });
+		end('done');
+	});
+}
+
+/** Returns the HTTP status. Nova accepts it despite any task, even that of another evacuation. */
+export function evacuate(nova: VirtualNova, vm: VirtualVm, user: string): 200 | 400 | 409 {
+	const { host: from, state } = vm;
+	if (state !== 'active' && state !== 'stopped' && state !== 'error') return 409;
+	if (nova.isUp(from)) return 400;
+	nova.logAction(vm, 'evacuate', user);
+	const own = addRecord(nova, vm, nova.clockSeconds);
+	nova.update(vm, { task: 'rebuilding' });
+	if (nova.hostsWithHangingEvacuations.has(from) || nova.isBrokerAway) return 200;
+	// The conductor takes any record that is `accepted`, which leaves this one open.
+	const isFree = (one: Evacuation) =>
+		one.vm === vm && one.from === from && one.isAbandoned && one.id > 0;
+	const record = nova.evacuations.find(isFree) ?? own;
+	const to = pickDestination(nova, from);
+	Object.assign(record, { to, isAbandoned: false, status: to ? 'pre-migrating' : 'accepted' });
+	const seconds = nova.cloud.randomOf(`scheduler ${from}`).between(0.6, 1) * nova.moveSeconds;
+	nova.cloud.time.after(seconds - hostLagSeconds, () => rebuild(nova, record, state === 'stopped'));
+	return 200;
+}

@@ -1,0 +1,67 @@
+/** A simulated VM: what Nova has stored of it, and where it really runs. */
+
+import type { PowerState, VmAction } from '#core/model/openstack.ts';
+
+/** By `vm_state`. */
+const statuses = {
+	active: 'ACTIVE',
+	stopped: 'SHUTOFF',
+	error: 'ERROR',
+	paused: 'PAUSED',
+	suspended: 'SUSPENDED',
+	rescued: 'RESCUE',
+	resized: 'VERIFY_RESIZE',
+	deleted: 'DELETED',
+} as const;
+export type VmState = keyof typeof statuses;
+
+export class VirtualVm {
+	readonly id: string;
+	name: string;
+	project: string | undefined;
+	hasLocalDisk = false;
+	host: string;
+	state: VmState = 'active';
+	task: string | null = null;
+	/** What its host has last reported. */
+	power: PowerState = 'running';
+	fault: string | null = null;
+	isLocked = false;
+	/** In seconds by Nova's clock, as are the times of its actions. */
+	updatedAt: number;
+	arrivedAt: number;
+	/** Newest first. */
+	readonly actions: VmAction[];
+	/** Who really wants it stopped, whatever Nova shows. */
+	stopper: 'user' | 'guest' | null = null;
+	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
+	readonly copies = new Map<string, { isBroken: boolean }>();
+
+	constructor(id: string, host: string, at: number) {
+		[this.id, this.name, this.host, this.updatedAt, this.arrivedAt] = [id, id, host, at, at];
+		this.actions = [{ name: 'create', user: 'owner', at }];
+		this.copies.set(host, { isBroken: false });
+	}
+
+	get status() {
+		const { state, task } = this;
+		if (task === 'rebuilding') return 'REBUILD';
+		if (task === 'migrating') return 'MIGRATING';
+		return task === 'rebooting_hard' && state === 'active' ? 'HARD_REBOOT' : statuses[state];
+	}
+}
+
+/** The record of one attempt to move a VM. It stays for as long as the VM exists. */
+export interface Evacuation {
+	readonly id: number;
+	readonly vm: VirtualVm;
+	readonly from: string;
+	to: string | null;
+	/** In seconds by Nova's clock. */
+	readonly createdAt: number;
+	updatedAt: number;
+	/** `error`: no destination was found. `failed`: the destination has failed. */
+	status: 'accepted' | 'pre-migrating' | 'done' | 'completed' | 'error' | 'failed';
+	/** No service works on it, so it stays `accepted`. */
+	isAbandoned: boolean;
+}

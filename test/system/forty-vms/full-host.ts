@@ -1,0 +1,73 @@
+/** The forty VMs of a story's host, and what the stories ask about them. */
+
+import assert from 'node:assert/strict';
+import type { Lab, LabEvent, Project, Request } from './lab.ts';
+
+/** By name, the VMs that are not simply running, with the request and the `vm_state` that make them so. */
+const specialVms: Readonly<Record<string, readonly [Request, string]>> = {
+	'is-stopped': ['stop', 'stopped'],
+	'is-paused': ['pause', 'paused'],
+	'is-suspended': ['suspend', 'suspended'],
+	'is-rescued': ['rescue', 'rescued'],
+	'is-in-error': ['resetState', 'error'],
+	'is-resized': ['resize', 'resized'],
+	'is-locked': ['lock', 'active'],
+};
+const plainVms: Readonly<Record<string, Project>> = { web: 'shop', db: 'bank', wiki: 'school' };
+
+/** A failure stops these, and only their owners can tell what should become of them. */
+export const pausedVms = ['is-paused', 'is-rescued', 'is-in-error'];
+export const idleVms = ['is-stopped', 'is-suspended', ...pausedVms];
+
+export const untilBooted = (lab: Lab, count: number) =>
+	lab.until(
+		`${count} VMs`,
+		async () => (await lab.readVms()).filter(({ state }) => state === 'active').length === count,
+	);
+
+export const untilState = (lab: Lab, name: string, state: string) =>
+	lab.until(`${name} ${state}`, async () =>
+		(await lab.readVms()).find((vm) => vm.name === name && vm.state === state && !vm.task),
+	);
+
+/** Masakari moves the newest VMs first, and so the special ones last. */
+export async function fillHost(lab: Lab): Promise<void> {
+	for (const name of Object.keys(specialVms)) await lab.createVms(name, 'school', 1);
+	let count = Object.keys(specialVms).length;
+	for (const [name, project] of Object.entries(plainVms)) {
+		await lab.createVms(name, project, 11);
+		count += 11;
+		await untilBooted(lab, count);
+	}
+	for (const [name, [request]] of Object.entries(specialVms)) await lab.request(name, request);
+	for (const [name, [, state]] of Object.entries(specialVms)) await untilState(lab, name, state);
+}
+
+export const readStoppedNames = async (lab: Lab): Promise<string[]> =>
+	(await lab.readVms()).flatMap(({ name, runsOn }) => (runsOn.length === 0 ? name : [])).sort();
+
+export const assertAllRunExcept = async (lab: Lab, names: readonly string[]): Promise<void> =>
+	assert.deepEqual(await readStoppedNames(lab), names.toSorted());
+
+/** By Nova's own records, no evacuation of a VM has begun before the previous one had ended. */
+export async function assertOneMoverAtATime(lab: Lab): Promise<void> {
+	const records = await lab.readEvacuations();
+	const overlapping = records.filter(({ vm, beganAt }, i) =>
+		records.slice(0, i).some((earlier) => earlier.vm === vm && earlier.endedAt > beganAt),
+	);
+	assert.deepEqual(overlapping, []);
+}
+
+export const pagesOf = (lab: Lab): LabEvent[] =>
+	lab.readEvents().filter(({ level }) => level === 'critical');
+
+/** Waits until hostmonitor has listed the VMs of an outage that goes on. */
+export const untilListed = (lab: Lab) =>
+	lab.until('the list of VMs', async () => {
+		const list = await lab.readList();
+		return list?.vms && !list.is_partial && list.back_at === undefined;
+	});
+
+export function assertNames(text: string, names: readonly string[]): void {
+	for (const name of names) assert.match(text, new RegExp(`\\b${name}\\b`));
+}

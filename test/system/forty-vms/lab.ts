@@ -1,0 +1,103 @@
+/**
+ * What a story about a full host can do and observe. `real-lab.ts` and `simulated-lab.ts` both offer it,
+ * so the same stories hold the simulator against the real Nova and Masakari.
+ */
+
+import type { VmList } from '#core/model/vm-list.ts';
+import type { NotFound } from '#test/support/clusters/until-found.ts';
+
+/** Each story has one of the `sources` for itself. VMs are evacuated to the `spares`. */
+export const [sources, spares] = [['n1', 'n2', 'n3', 'n4'] as const, ['s1', 's2'] as const];
+export const projects = ['shop', 'bank', 'school'] as const;
+export type Project = (typeof projects)[number];
+
+/** Masakari's `wait_period_after_service_update` and `wait_period_after_evacuation`. */
+export const [masakariWaitSeconds, moveTimeoutSeconds] = [1, 35];
+export const timeoutSeconds = 1200;
+
+/** The grace period outlasts a quick boot, and Nova's `service_down_time`. */
+export const settings = {
+	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s` },
+	grace_period: '70s',
+	storm: { at_once: 100, per_hour: 100 },
+	start_vms: 'auto',
+	vm_disks: 'shared',
+};
+
+/** An owner makes these requests, apart from `resetState`, by which an administrator sets `ERROR`. */
+export type Request =
+	| 'stop'
+	| 'reboot'
+	| 'delete'
+	| 'pause'
+	| 'suspend'
+	| 'rescue'
+	| 'resize'
+	| 'confirmResize'
+	| 'lock'
+	| 'resetState';
+
+/** A VM as Nova's database and the hypervisors have it. */
+export interface LabVm {
+	readonly id: string;
+	readonly name: string;
+	readonly projectId: string;
+	/** Its `vm_state` and `task_state`. */
+	readonly state: string;
+	readonly task: string | null;
+	readonly isLocked: boolean;
+	/** The hosts on which a guest of it runs. */
+	readonly runsOn: readonly string[];
+}
+
+export interface LabEvacuation {
+	/** The VM's name. */
+	readonly vm: string;
+	readonly status: string;
+	readonly to: string | null;
+	/** In seconds. `endedAt` is Infinity while it is open. */
+	readonly beganAt: number;
+	readonly endedAt: number;
+}
+
+export interface LabEvent {
+	readonly kind: string;
+	readonly level: string;
+	readonly code: string | null;
+	readonly text: string;
+}
+
+/** One host of a healthy cloud. All VMs, records and events are those of this host. */
+export interface Lab {
+	readonly host: string;
+	/** Asks again and again, until the answer is truthy. */
+	until<T>(what: string, find: () => T | NotFound | Promise<T | NotFound>): Promise<T>;
+
+	/** Begins to boot VMs. Several are called `NAME-1`, `NAME-2` and so on. */
+	createVms(name: string, project: Project, count: number): Promise<void>;
+	/** Resolves when Nova has accepted it. */
+	request(vm: string, request: Request): Promise<void>;
+	shutDownFromWithin(vm: string): Promise<void>;
+	readVms(): Promise<readonly LabVm[]>;
+	/** Oldest first. */
+	readEvacuations(): Promise<readonly LabEvacuation[]>;
+
+	crash(): Promise<void>;
+	stopAgents(): Promise<void>;
+	/** Undoes either. */
+	start(): Promise<void>;
+	/** Lets only these spares take the VMs. At first none does. */
+	setRoom(hosts: readonly string[]): Promise<void>;
+	/** Lets a VM's rebuild on a spare hang, until the returned function is called. */
+	holdRebuild(vm: string, spare: string): Promise<() => void>;
+	restartEngine(): Promise<void>;
+
+	readList(): Promise<VmList | undefined>;
+	readEvents(): readonly LabEvent[];
+	/** Runs a command about the host as an administrator, who presses Ctrl-C at `interruptAt`. */
+	run(
+		command: 'vms' | 'restart-vms',
+		options?: readonly string[],
+		interruptAt?: RegExp,
+	): Promise<{ readonly ok: boolean; readonly text: string }>;
+}

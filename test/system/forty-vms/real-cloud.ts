@@ -1,0 +1,76 @@
+/** Starts what the stories share: OpenStack with three projects, and Consul with one controller. */
+
+import assert from 'node:assert/strict';
+import { after } from 'node:test';
+import { observeCloud } from '#test/support/clusters/installed-cloud.ts';
+import { startCloud } from '#test/support/consul/cloud.ts';
+import { healthyPipelinePattern } from '#test/support/findings.ts';
+import { passwordOf } from '#test/support/openstack/backends.ts';
+import { type OpenStack, startOpenStack } from '#test/support/openstack/openstack.ts';
+import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
+import { openNova } from '#test/support/openstack/with-consul.ts';
+import {
+	masakariWaitSeconds,
+	moveTimeoutSeconds,
+	projects,
+	settings,
+	sources,
+	spares,
+} from './lab.ts';
+
+/** Makes the user `owner` a member of each project. Returns its tokens, by the projects' names and ids. */
+async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Map<string, string>> {
+	const create = async (kind: string, fields: object) => {
+		const body = { [kind]: { domain_id: 'default', ...fields } };
+		return textAt(await rest('POST', `${authUrl}/${kind}s`, body), kind, 'id');
+	};
+	const role = textAt(listAt(await rest('GET', `${authUrl}/roles?name=member`), 'roles')[0], 'id');
+	const user = await create('user', { name: 'owner', password: passwordOf('owner') });
+	const tokens = new Map<string, string>();
+	for (const name of projects) {
+		const id = await create('project', { name });
+		await rest('PUT', `${authUrl}/projects/${id}/users/${user}/roles/${role}`);
+		const token = await issueToken('owner', name);
+		tokens.set(name, token).set(id, token);
+	}
+	return tokens;
+}
+
+const closers: (() => Promise<void>)[] = [];
+after(async () => {
+	for (const close of closers.reverse()) await close();
+});
+
+async function start() {
+	const computes = [...sources, ...spares];
+	const openstack = await startOpenStack({
+		computes,
+		masakariWaitSeconds,
+		hasDefaultNovaTimeouts: true,
+		novaOptions: { compute_driver: 'file_driver.FileDriver', allow_resize_to_same_host: 'true' },
+		// Nova's API has one worker, which Masakari would otherwise ask about each VM every second.
+		masakariOptions: { wait_period_after_evacuation: moveTimeoutSeconds, verify_interval: 4 },
+	});
+	closers.push(openstack.close);
+	const [{ imageId }, tokens] = [await openNova(openstack), await addProjects(openstack)];
+	const env = { OS_CLIENT_CONFIG_FILE: openstack.cloudsFile };
+	const cloud = await startCloud({ controllers: 1, computes, gossip: 'default', env });
+	closers.push(cloud.close);
+	const [controller = assert.fail()] = cloud.controllers;
+	const eventsFile = openstack.site.write('log/events.jsonl', '');
+	const events = { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] };
+	await cloud.install(controller, { settings: { ...settings, events, cache_dir: 'cache' } });
+	const observer = observeCloud(cloud);
+	await observer.untilCheckMatches(controller, healthyPipelinePattern(computes.length));
+	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile };
+}
+
+export type RealCloud = Awaited<ReturnType<typeof start>>;
+
+let started: Promise<RealCloud> | undefined;
+
+/** Starts the cloud on the first call. */
+export function openRealCloud(): Promise<RealCloud> {
+	started ??= start();
+	return started;
+}

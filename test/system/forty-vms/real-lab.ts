@@ -1,0 +1,189 @@
+/**
+ * Runs a story on the real Nova and Masakari. Its VMs need a trait that only their own host has, so
+ * that each story decides where they find room, and all can run at once.
+ */
+
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { fromRoot } from '#cli/repository.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { eventually } from '#test/support/eventually.ts';
+import type { OpenStack } from '#test/support/openstack/openstack.ts';
+import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
+import {
+	type Lab,
+	type LabEvacuation,
+	type LabVm,
+	type Request,
+	spares,
+	timeoutSeconds,
+} from './lab.ts';
+import { openRealCloud, type RealCloud } from './real-cloud.ts';
+
+/** Nova's power states. */
+const [running, shutDown] = ['1', '4'];
+
+async function setTrait(
+	{ rest, placementUrl }: OpenStack,
+	host: string,
+	trait: string,
+	isSet: boolean,
+) {
+	const request = (method: string, path: string, body?: object) =>
+		rest(method, `${placementUrl}${path}`, body, { 'openstack-api-version': 'placement 1.29' });
+	await request('PUT', `/traits/${trait}`);
+	const found = await request('GET', `/resource_providers?name=${host}`);
+	const path = `/resource_providers/${textAt(listAt(found, 'resource_providers')[0], 'uuid')}/traits`;
+	// Placement refuses the PUT if the provider has changed since the GET.
+	await eventually(async () => {
+		const before = await request('GET', path);
+		const traits = [
+			...listAt(before, 'traits').filter((one) => one !== trait),
+			...(isSet ? [trait] : []),
+		];
+		return await request('PUT', path, Object.assign({}, before, { traits }));
+	});
+}
+
+/** Reads the database, because each request would keep Nova's only worker from Masakari. */
+async function readVms({ sql, site }: OpenStack, source: string): Promise<LabVm[]> {
+	const rows = await sql(
+		'nova',
+		`select uuid, task_state, display_name, project_id, vm_state, locked from instances
+		where display_description = '${source}' and deleted = 0 order by id`,
+	);
+	return rows.map(([id = '', task, name = '', projectId = '', state = '', locked]) => {
+		const runsOn = [source, ...spares].filter((host) => {
+			const guest = site.path('state', host, 'guests', id);
+			return existsSync(guest) && readFileSync(guest, 'utf8') === running;
+		});
+		return { id, name, projectId, state, task: task || null, isLocked: locked === 't', runsOn };
+	});
+}
+
+async function readEvacuations({ sql }: OpenStack, source: string): Promise<LabEvacuation[]> {
+	const rows = await sql(
+		'nova',
+		`select display_name, dest_compute, extract(epoch from m.created_at), extract(epoch from m.updated_at), status
+		from migrations m join instances i on i.uuid = instance_uuid
+		where migration_type = 'evacuation' and source_compute = '${source}' order by m.id`,
+	);
+	return rows.map(([vm = '', to, began, updated, status = '']) => {
+		const endedAt = ['accepted', 'pre-migrating'].includes(status) ? Infinity : Number(updated);
+		return { vm, status, to: to || null, beganAt: Number(began), endedAt };
+	});
+}
+
+async function runCommand(
+	{ openstack, controller }: RealCloud,
+	argv: readonly string[],
+	interruptAt?: RegExp,
+) {
+	const env = {
+		HOSTMONITOR_CONFIG: join(controller.dir, 'hostmonitor.yaml'),
+		OS_CLIENT_CONFIG_FILE: openstack.cloudsFile,
+		OS_CLOUD: 'admin',
+	};
+	const child = execa(process.execPath, [fromRoot('dist/scripts/hostmonitor.js'), ...argv], {
+		...({ env, stdin: 'ignore', all: true, reject: false } as const),
+		timeout: timeoutSeconds * 1000,
+	});
+	child.stdout.on('data', (lines) => {
+		if (interruptAt?.test(String(lines)) && !child.killed) child.kill('SIGINT');
+	});
+	const { exitCode, all } = await child;
+	return { ok: exitCode === 0, text: all };
+}
+
+export async function openLab(host: string): Promise<Lab> {
+	const real = await openRealCloud();
+	const { openstack, cloud, observer, imageId, tokens, eventsFile } = real;
+	const { rest, novaUrl, site, service } = openstack;
+	const [trait, compute] = [`CUSTOM_${host.toUpperCase()}`, service(`nova-compute-${host}`)];
+	await setTrait(openstack, host, trait, true);
+	for (const [id, ram] of [
+		[host, 64],
+		[`${host}-large`, 128],
+	]) {
+		await rest('POST', `${novaUrl}/flavors`, { flavor: { id, name: id, ram, vcpus: 1, disk: 1 } });
+		const extra_specs = { [`trait:${trait}`]: 'required' };
+		await rest('POST', `${novaUrl}/flavors/${id}/os-extra_specs`, { extra_specs });
+	}
+	const asOwnerOf = (project: string) => ({
+		'x-auth-token': tokens.get(project) ?? assert.fail(project),
+		'openstack-api-version': 'compute 2.53',
+	});
+	const find = async (name: string) =>
+		(await readVms(openstack, host)).find((vm) => vm.name === name) ?? assert.fail(name);
+	const bodies: Partial<Record<Request, object>> = {
+		stop: { 'os-stop': null },
+		reboot: { reboot: { type: 'HARD' } },
+		resize: { resize: { flavorRef: `${host}-large` } },
+		resetState: { 'os-resetState': { state: 'error' } },
+	};
+	return {
+		host,
+		until: (what, look) =>
+			eventually(async () => (await look()) || null, {
+				what,
+				timeoutMs: timeoutSeconds * 1000,
+				everyMs: 3000,
+			}),
+		createVms: async (name, project, min_count) => {
+			const server = {
+				name,
+				min_count,
+				description: host,
+				imageRef: imageId,
+				flavorRef: host,
+				networks: 'none',
+			};
+			await rest('POST', `${novaUrl}/servers`, { server }, asOwnerOf(project));
+		},
+		request: async (name, request) => {
+			const { id, projectId } = await find(name);
+			const [url, headers] = [
+				`${novaUrl}/servers/${id}`,
+				request === 'resetState' ? {} : asOwnerOf(projectId),
+			];
+			if (request === 'delete') await rest('DELETE', url, undefined, headers);
+			else await rest('POST', `${url}/action`, bodies[request] ?? { [request]: null }, headers);
+		},
+		shutDownFromWithin: async (name) =>
+			void site.write(`state/${host}/power-off/${(await find(name)).id}`, ''),
+		readVms: () => readVms(openstack, host),
+		readEvacuations: () => readEvacuations(openstack, host),
+		crash: async () => {
+			await Promise.all([cloud.host(host).kill(), compute.kill()]);
+			for (const id of readdirSync(site.path('state', host, 'guests')))
+				site.write(`state/${host}/guests/${id}`, shutDown);
+		},
+		stopAgents: () => cloud.host(host).kill(),
+		start: async () => {
+			await cloud.host(host).start();
+			if (compute.pid === undefined) await compute.start();
+		},
+		setRoom: async (hosts) => {
+			for (const spare of spares) await setTrait(openstack, spare, trait, hosts.includes(spare));
+		},
+		holdRebuild: async (name, spare) => {
+			mkdirSync(site.path('state', spare, 'held'), { recursive: true });
+			const file = site.write(`state/${spare}/held/${(await find(name)).id}`, '');
+			return () => rmSync(file);
+		},
+		restartEngine: async () => {
+			await service('masakari-engine').kill();
+			await service('masakari-engine').start();
+		},
+		readList: async () => vmListOf(host, await observer.until('KV', (stored) => stored)),
+		readEvents: () =>
+			readFileSync(eventsFile, 'utf8')
+				.split('\n')
+				.flatMap((line) => (line === '' ? [] : JSON.parse(line)))
+				.filter((event) => (event.hosts ?? [event.host]).includes(host)),
+		run: (command, options = [], interruptAt) =>
+			runCommand(real, [command, host, ...options], interruptAt),
+	};
+}

@@ -1,0 +1,102 @@
+/** Runs a story about a full host on the simulator. Its time passes while the story waits. */
+
+import assert from 'node:assert/strict';
+import type { Call } from '#cli/cli/command.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
+import { Cloud } from '#cli/simulator/cloud.ts';
+import { Programs } from '#cli/simulator/programs.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { DeadlineError } from '#core/base/errors.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { parseStored } from '#core/schema/kv/stored.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+import { finish, untilOn } from '#test/support/simulator/waiting.ts';
+import {
+	type Lab,
+	type LabEvent,
+	masakariWaitSeconds,
+	moveTimeoutSeconds,
+	settings,
+	spares,
+	timeoutSeconds,
+} from './lab.ts';
+
+export async function openLab(host: string): Promise<Lab> {
+	const config = await loadConfigFor({ fencing: 'none', features: [] }, settings);
+	const cloud = new Cloud(1, [host, ...spares], config.settings);
+	const { nova, engine, networks, kv, time } = cloud;
+	const [programs, machine] = [new Programs(cloud, config), cloud.machine(host)];
+	const events: LabEvent[] = [];
+	programs.startChecks((event) => event.host === host && events.push(event));
+	Object.assign(engine, { waitSeconds: masakariWaitSeconds, moveTimeoutSeconds });
+	[cloud.skipsIdleCycles, nova.resumesVms, nova.fullHosts] = [true, false, new Set(spares)];
+	for (const vm of nova.vms) nova.deleteVm(vm);
+	await time.runUntil(120);
+	const find = (name: string) => nova.vms.find((vm) => vm.name === name) ?? assert.fail(name);
+
+	const run: Lab['run'] = async (name, options = [], interruptAt) => {
+		const aborter = new AbortController();
+		let isAnyDown = false;
+		const onTerminal = async (call: Call) => {
+			const printProgress = (line: string) => {
+				call.printProgress?.(line);
+				if (interruptAt?.test(line)) aborter.abort(new DeadlineError('interrupted by SIGINT'));
+			};
+			const result = await (name === 'vms' ? vms : restartVms).run({
+				...call,
+				signal: aborter.signal,
+				printProgress,
+			});
+			isAnyDown = result.exit === 1;
+			return result;
+		};
+		const { ok, text } = await finish(
+			cloud,
+			programs.runCommand('c1', { run: onTerminal }, [host, ...options]),
+		);
+		return { ok: ok && !isAnyDown, text };
+	};
+	return {
+		host,
+		run,
+		until: untilOn(cloud, timeoutSeconds),
+		createVms: async (name, project, count) => {
+			for (let i = 1; i <= count; i++)
+				Object.assign(nova.addVm(host), { name: count > 1 ? `${name}-${i}` : name, project });
+		},
+		request: async (name, request) =>
+			assert.ok(
+				requestOnVm(nova, find(name), request, request === 'resetState' ? 'admin' : 'owner'),
+			),
+		shutDownFromWithin: async (name) => nova.stopVm(find(name), 'guest'),
+		readVms: async () =>
+			nova.vms
+				.filter(({ state }) => state !== 'deleted')
+				.map(({ id, name, project = '', state, task, isLocked, copies }) => {
+					const runsOn = state === 'paused' ? [] : [...copies.keys()].sort();
+					return { id, name, projectId: project, state, task, isLocked, runsOn };
+				}),
+		readEvacuations: async () =>
+			nova.evacuations.map(({ vm, status, to, createdAt, updatedAt }) => {
+				const endedAt = status === 'accepted' || status === 'pre-migrating' ? Infinity : updatedAt;
+				return { vm: vm.name, status, to, beganAt: createdAt, endedAt };
+			}),
+		crash: async () => machine.enter('off'),
+		stopAgents: async () => networks.cut(host, time.seconds, Infinity, undefined, 'hang'),
+		start: async () =>
+			machine.state === 'off'
+				? machine.enter('running')
+				: networks.reconnect(host, undefined, 'hang'),
+		setRoom: async (hosts) => {
+			nova.fullHosts = new Set(spares.filter((spare) => !hosts.includes(spare)));
+		},
+		holdRebuild: async (name, spare) => {
+			nova.heldRebuilds.add(`${find(name).id} ${spare}`);
+			return () => nova.heldRebuilds.clear();
+		},
+		restartEngine: async () => engine.restart(),
+		readList: async () => vmListOf(host, parseStored(kv.readAll().entries, kv.readAll().index)),
+		readEvents: () => events,
+	};
+}
