@@ -40,18 +40,28 @@ export interface Screen {
 	readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
 }
 
-async function confirm(question: string): Promise<boolean> {
-	process.stderr.write(question);
-	const lines = createInterface({ input: process.stdin });
+/** Throws the signal's reason if the command is interrupted at the question. */
+export async function confirm(
+	question: string,
+	signal: AbortSignal,
+	input: NodeJS.ReadableStream = process.stdin,
+	output: NodeJS.WritableStream = process.stderr,
+): Promise<boolean> {
+	output.write(question);
+	const lines = createInterface({ input, signal });
 	const { value = '' } = await lines[Symbol.asyncIterator]().next();
 	lines.close();
+	if (signal.aborted) output.write('\n');
+	signal.throwIfAborted();
 	return /^y(es)?$/i.test(value.trim());
 }
 
-export const openScreen = (): Screen => ({
+export const openScreen = (signal: AbortSignal): Screen => ({
 	terminal: terminalOf(process.stdout),
 	confirm:
-		process.stdout.isTTY && process.stderr.isTTY && process.stdin.isTTY ? confirm : undefined,
+		process.stdout.isTTY && process.stderr.isTTY && process.stdin.isTTY
+			? (question) => confirm(question, signal)
+			: undefined,
 	showProgress: (text) => {
 		const terminal = terminalOf(process.stderr);
 		if (terminal === null || process.env['TERM'] === 'dumb') return;

@@ -4,9 +4,11 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { execa } from 'execa';
+import { confirm } from '#cli/cli/terminal.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { hostsInRacks, writeInventedCloud } from '#test/support/page/invented-cloud.ts';
@@ -50,3 +52,10 @@ test(
 		assert.match(output, /^4 hosts in 2 racks.*\n(.*\n)*.{110}/);
 	},
 );
+
+test('an interruption ends the wait for an answer', async () => {
+	const aborter = new AbortController();
+	const answer = confirm('Go on? ', aborter.signal, new PassThrough(), new PassThrough());
+	aborter.abort(new Error('interrupted by SIGINT'));
+	await assert.rejects(answer, /interrupted by SIGINT/);
+});
