@@ -1,4 +1,4 @@
-/** The decisions that come before the plan, from KV alone: whether to run a cycle, and to read Masakari. */
+/** The decisions that come before the plan, from KV alone: whether to run a cycle, read Masakari, or log in again. */
 
 import { isUpNowhere } from '../model/health.ts';
 import { isEvacuationOver } from '../model/incident.ts';
@@ -8,12 +8,39 @@ import type { Stored, World } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { isEvacuated } from './host/out-of-service.ts';
 import { isRecoverActive } from './host/recover-override.ts';
-import { isLastKnownFailed } from './host/state.ts';
+import { isLastKnownFailed, liveViews } from './host/state.ts';
 import { currentSnapshots, vectorsOf } from './network/snapshot.ts';
 import { pendingStartedNotifications } from './recovery/closing.ts';
 import { mustStayOff } from './recovery/early-return.ts';
 import { isFencingInProgress } from './recovery/fencing.ts';
 import { recentRecoveries } from './recovery/follow-up.ts';
+
+/** Returns the failed hosts that are not reported, unless they are held whatever Masakari answers. */
+const hostsWaitingForMasakari = (stored: Stored, self: string): string[] =>
+	[...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) => {
+		const isHeldAnyway = state.holds.some(({ gate }) => !gates[gate].keepsReadingMasakari);
+		const isReported = stored.incidents[host]?.value.state === 'notified';
+		return isLastKnownFailed(state) && !isHeldAnyway && !isReported ? host : [];
+	});
+
+/** How urgent it is to try a password again that Keystone has refused. */
+export interface LoginNeed {
+	readonly waitingHosts: readonly string[];
+	/**
+	 * The failures of all controllers add up, so only the first one finds out whether the refusal has
+	 * passed. The others follow once any of them works.
+	 */
+	readonly retriesEarly: boolean;
+}
+
+export function decideLoginNeed(stored: Stored, self: string): LoginNeed {
+	const peers = liveViews({ stored }).flatMap(([name]) => (name === self ? [] : name));
+	return {
+		waitingHosts: hostsWaitingForMasakari(stored, self),
+		retriesEarly:
+			peers.every((peer) => self < peer) || peers.some((peer) => !stored.notifyFaults[peer]),
+	};
+}
 
 /**
  * Whether this cycle needs Masakari's lists or its clock. Only KV can decide that, because the
@@ -27,10 +54,9 @@ export function needsMasakari({
 	now,
 }: Pick<World, 'stored' | 'self' | 'settings' | 'now'>): boolean {
 	const states = [...(stored.views[self]?.value.hosts ?? [])];
-	const hasWaitingHost = states.some(([host, state]) => {
-		const isHeldAnyway = state.holds.some(({ gate }) => !gates[gate].keepsReadingMasakari);
-		return isLastKnownFailed(state) && !isHeldAnyway && !stored.incidents[host];
-	});
+	const hasWaitingHost = hostsWaitingForMasakari(stored, self).some(
+		(host) => !stored.incidents[host],
+	);
 	const incidents = [
 		...Object.values(stored.incidents).map(({ value }) => value),
 		...recentRecoveries({ stored, now }).map(({ record }) => record),

@@ -2,6 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { foreignBmcOwners } from '../decide/host/vote.ts';
+import { decideLoginNeed } from '../decide/needs.ts';
 import { hostsOfConsul } from '../decide/network/host-match.ts';
 import { openCeph } from '../io/ceph/ceph.ts';
 import {
@@ -29,6 +30,7 @@ import { openNovaRecord } from '../io/openstack/nova-record.ts';
 import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
 import { startDetached } from '../io/own-program.ts';
 import { openDeviceLocks } from '../kv/device-lock.ts';
+import { readStored } from '../kv/store.ts';
 import { hostIdOf, hostNameOfNode } from '../model/names.ts';
 import type { RequestLimits } from '../model/time-limits.ts';
 import { timersMs } from '../model/timers.ts';
@@ -75,10 +77,6 @@ export async function openContext(
 	if (hubAddress === undefined) throw new Error(`no agent of the hub ${settings.hub}`);
 	const hub = consulAgentOf(settings.hub);
 	const fenceTimeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
-	const authorize = openConfiguredAuthorize(config, env, {
-		signal,
-		timeoutMs: limits.masakariGetMs,
-	});
 	const node = await readNodeName(hub);
 	const self = hostIdOf(hostNameOfNode(node, settings.nodeNames[settings.hub]));
 	const bootId = readBootId();
@@ -91,6 +89,12 @@ export async function openContext(
 	const kv = openKv(hub, kvPrefix);
 	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
 	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
+	const authorize = openConfiguredAuthorize(
+		config,
+		env,
+		{ signal, timeoutMs: limits.masakariGetMs },
+		{ readLoginNeed: async () => decideLoginNeed(await readStored({ kv }), self) },
+	);
 	const novaOptions = {
 		signal,
 		...novaLimits,

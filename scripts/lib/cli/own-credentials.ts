@@ -1,26 +1,102 @@
 /** The operator's own OpenStack credentials, for what the monitor's credentials may not do. */
 
-import { UsageError } from '#core/base/errors.ts';
+import { ConfigError, UsageError } from '#core/base/errors.ts';
+import { orNullOnError } from '#core/io/failures.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openAuthorize } from '#core/io/openstack/keystone-client.ts';
 import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
 import type { Run } from '#core/process/run.ts';
+import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 
-/** Loads the cloud that OS_CLOUD or the other OS_* variables name. */
+/** Loads the cloud that OS_CLOUD or the other OS_* variables name, as `openstack` does. */
 export function loadOwnCloud(env: Run['env']) {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
 		throw new UsageError(
-			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file',
+			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file. With sudo, use sudo -E',
 		);
 	}
-	return loadCloud(undefined, env).cloud;
+	return loadCloud(undefined, env, undefined, 'operator').cloud;
 }
 
-/** Logs in, and throws if Keystone refuses. The token is never written to the monitor's cache. */
-export async function openOwnNova({ env, signal }: Run): Promise<Nova> {
-	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
-	const authorize = openAuthorize(loadOwnCloud(env), noTokenFile, requestOptions);
-	await authorize();
-	return openNova(authorize, requestOptions);
+/**
+ * The same, but variables do not change a cloud that is complete in its files. `protect` copies the
+ * addresses into the monitor's clouds.yaml, and the playbook runs it in whatever shell it was given.
+ */
+export const loadOwnCloudPreferringFiles = (env: Run['env']): CloudConfig =>
+	orNullOnError(() => loadCloud(undefined, env).cloud) ?? loadOwnCloud(env);
+
+const regionOf = (cloud: CloudConfig | null) => (cloud?.nova ?? cloud)?.region;
+
+function placeText(cloud: CloudConfig): string {
+	const region = regionOf(cloud);
+	return `${region ? `region ${region} of ` : ''}${new URL(cloud.authUrl).host}`;
+}
+
+export const otherCloudError = (own: CloudConfig, monitor: CloudConfig | null) =>
+	new ConfigError(
+		`your credentials are for another region or cloud: their Nova, in ${placeText(own)}, is not the one that hostmonitor uses${monitor ? `, in ${placeText(monitor)}` : ''}. Nothing was changed. Check OS_REGION_NAME, OS_CLOUD and OS_AUTH_URL`,
+	);
+
+/** Returns a client whose token is never written to the monitor's cache. */
+export function openNovaOf(cloud: CloudConfig, signal: AbortSignal, timeoutMs = 60_000) {
+	const requestOptions = { signal, timeoutMs, connectTimeoutMs: 3_000, now: Date.now };
+	// Any address of Masakari spares its look-up, which fails if it lacks this interface or region.
+	const authorize = openAuthorize(
+		{ ...cloud, endpoint: cloud.authUrl },
+		noTokenFile,
+		requestOptions,
+	);
+	return { authorize, nova: openNova(authorize, requestOptions) };
+}
+
+/**
+ * Whether two clients reach one Nova; null if that cannot be read. Addresses differ between
+ * interfaces, and regions may have equal host names, but the uuids of services are unique. One in common
+ * is enough, because a cell may be missing from either list.
+ */
+export async function isSameNova(own: Nova, monitor: Nova | null): Promise<boolean | null> {
+	const expected = await monitor?.readServices();
+	if (!expected?.ok || expected.value.length === 0) return null;
+	const found = await own.readServices();
+	if (!found.ok) return null;
+	const hostsById = new Map(expected.value.map(({ id, host }) => [id, host]));
+	return found.value.some(({ id, host }) => hostsById.get(id) === host);
+}
+
+/** Logs in. If the credentials name no region, and the catalog has several, it takes the monitor's. */
+async function logInToNova(
+	cloud: CloudConfig,
+	region: string | undefined,
+	signal: AbortSignal,
+): Promise<Nova> {
+	const { authorize, nova } = openNovaOf(cloud, signal);
+	if ((await authorize()).nova) return nova;
+	if (region && !cloud.region) return await logInToNova({ ...cloud, region }, region, signal);
+	throw new ConfigError(
+		`your credentials find no single Nova in ${placeText(cloud)}. Check OS_REGION_NAME, OS_INTERFACE and OS_PROJECT_NAME`,
+	);
+}
+
+/**
+ * Logs in, and throws if Keystone refuses, or if this is not the monitor's Nova: that would not know the
+ * VMs, which would pass for deleted. Broken credentials of the monitor must not keep VMs down, so
+ * without its Nova only the names of the regions are compared.
+ */
+export async function openOwnNova(
+	{ env, signal }: Pick<Run, 'env' | 'signal'>,
+	monitor: { readonly nova: Nova | null; readonly cloud: CloudConfig | null },
+	warn: (text: string) => void,
+): Promise<Nova> {
+	const cloud = loadOwnCloud(env);
+	const [ownRegion, region] = [regionOf(cloud), regionOf(monitor.cloud)];
+	const nova = await logInToNova(cloud, region, signal);
+	const isSame = await isSameNova(nova, monitor.nova);
+	if (isSame) return nova;
+	if (isSame === false || (ownRegion && region && ownRegion !== region))
+		throw otherCloudError(cloud, monitor.cloud);
+	warn(
+		`Your Nova, in ${placeText(cloud)}, could not be compared with hostmonitor's. In another region or cloud, the VMs would seem deleted.`,
+	);
+	return nova;
 }

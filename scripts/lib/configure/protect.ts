@@ -9,9 +9,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ConfigError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { configPath, loadConfig } from '#core/io/config/load-config.ts';
+import { orNullOnError } from '#core/io/failures.ts';
 import { request } from '#core/io/http/http.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
+import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-requests.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
@@ -20,7 +22,12 @@ import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { valueAt } from '#core/schema/validate.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
 import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
-import { loadOwnCloud } from '../cli/own-credentials.ts';
+import {
+	isSameNova,
+	loadOwnCloudPreferringFiles,
+	openNovaOf,
+	otherCloudError,
+} from '../cli/own-credentials.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 import { accessRules, type CredentialKind, type ServiceUrls } from './access-rules.ts';
 import { findMissingHosts } from './segment-names.ts';
@@ -43,7 +50,7 @@ interface AdminClient {
 
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
 async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<AdminClient> {
-	const cloud = loadOwnCloud(env);
+	const cloud = loadOwnCloudPreferringFiles(env);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
 	const { token, urls } = await openKeystoneSession(cloud, requestOptions);
@@ -75,6 +82,22 @@ async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<Admi
 			throw new MasakariError(`${method} ${url}: ${describeResponse(response)}`);
 		},
 	};
+}
+
+/**
+ * Throws if the administrator's Nova is not the monitor's. Before the first installation, and if its
+ * credentials no longer work, there is nothing to compare.
+ */
+async function requireMonitorsCloud(
+	own: CloudConfig,
+	loadMonitors: () => CloudConfig,
+	signal: AbortSignal,
+) {
+	const monitor = orNullOnError(loadMonitors);
+	if (!monitor) return;
+	const novaOf = (cloud: CloudConfig) => openNovaOf(cloud, signal, 10_000).nova;
+	if ((await isSameNova(novaOf(own), novaOf(monitor))) === false)
+		throw otherCloudError(own, monitor);
 }
 
 function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: string): string {
@@ -297,6 +320,12 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 		);
 	}
 	const admin = await openAdmin(call, isDryRun);
+	const name = masakari.cloud ?? 'monitor';
+	const loadMonitors = () =>
+		keysDirectory === undefined
+			? loadCloud(masakari.cloud, call.env, file).cloud
+			: loadCloud(name, { OS_CLIENT_CONFIG_FILE: join(keysDirectory, 'clouds.yaml') }).cloud;
+	await requireMonitorsCloud(admin.cloud, loadMonitors, call.signal);
 	const changes = await addHostsToSegment(admin, hosts, segment);
 	const kinds: AcceptedKinds = settings.startsVms
 		? ['starts-vms']
@@ -304,9 +333,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			? ['default']
 			: ['default', '0.5.0'];
 	if (keysDirectory !== undefined)
-		changes.push(
-			...(await ensureCloudsFile(admin, masakari.cloud ?? 'monitor', keysDirectory, kinds)),
-		);
+		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, kinds)));
 	return {
 		output:
 			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',

@@ -117,6 +117,8 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 	handle(request: ApiRequest): ApiResponse {
 		if (request.method === 'POST' && request.path === '/v3/auth/tokens') {
 			const identity = valueAt(request.body, 'auth', 'identity');
+			if (valueAt(identity, 'methods', 0) === 'token')
+				return this.#logInByToken(valueAt(identity, 'token', 'id'));
 			return valueAt(identity, 'methods', 0) === 'password'
 				? this.#logInByPassword(valueAt(identity, 'password', 'user'))
 				: this.#logInByCredential(valueAt(identity, 'application_credential'));
@@ -174,6 +176,11 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 		return user.password === valueAt(sent, 'password')
 			? this.#newTokenResponse(user)
 			: refusal(401, passwordExpiredMessage(user.name));
+	}
+
+	#logInByToken(token: unknown): ApiResponse {
+		const user = this.#userByToken.get(String(token));
+		return user ? this.#newTokenResponse(user) : refusal(404, 'Failed to validate token');
 	}
 
 	#logInByCredential(sent: unknown): ApiResponse {

@@ -10,11 +10,13 @@ import { ConfigError } from '../../base/errors.ts';
 import {
 	type CloudConfig,
 	type CloudKeys,
+	type CloudUser,
 	cloudKeys,
 	cloudsYamlOptions,
 	deprecatedNamesIn,
 	environmentKeys,
 	toCloud,
+	variablesBeside,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
 import { parseYaml, readOperatorFile } from '../config/yaml.ts';
@@ -36,6 +38,8 @@ export interface FoundCloud {
 interface Source extends OperatorFile {
 	readonly mode: number;
 }
+
+const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
 
 const unverifiedWarning = 'the certificates of Keystone and Masakari are not verified';
 
@@ -87,6 +91,7 @@ function loadFromFiles(
 	env: Env,
 	home: string,
 	extraFolders: readonly string[],
+	user: CloudUser,
 ): FoundCloud {
 	const folders = [...extraFolders, join(home, '.config/openstack'), '/etc/openstack'];
 	const clouds = loadFirstFile('clouds', env['OS_CLIENT_CONFIG_FILE'], folders);
@@ -104,7 +109,8 @@ function loadFromFiles(
 		);
 	}
 	try {
-		return mergeCloudSources(name, sources, home, folders);
+		const variables = user === 'operator' ? environmentKeys(env) : {};
+		return mergeCloudSources(name, sources, home, folders, { user, variables });
 	} catch (error) {
 		if (!(error instanceof ConfigError)) throw error;
 		const hints = sources.flatMap(({ file, contentProblem, invisibleProblems }) =>
@@ -127,6 +133,7 @@ function mergeCloudSources(
 	sources: readonly Source[],
 	home: string,
 	folders: readonly string[],
+	{ user, variables }: { readonly user: CloudUser; readonly variables: CloudKeys },
 ): FoundCloud {
 	const found = keysIn(sources, name);
 	if (found.length === 0) {
@@ -143,11 +150,14 @@ function mergeCloudSources(
 	const fileOf = (key: string) =>
 		(found.findLast((match) => key in match.keys) ?? found[0])?.source.file;
 	const files = found.map(({ source }) => source.file).join(', ');
+	const ofShell = variablesBeside(keys, variables);
+	const suffix = Object.keys(ofShell).length > 0 ? ', with the OS_* variables' : '';
 	const cloud = toCloud(
-		`cloud ${name} in ${files}`,
-		keys,
+		`cloud ${name} in ${files}${suffix}`,
+		{ ...keys, ...ofShell },
 		home,
-		(key) => `${fileOf(key)}: cloud ${name}: ${key}`,
+		(key) => (key in ofShell ? variableOf(key) : `${fileOf(key)}: cloud ${name}: ${key}`),
+		user,
 	);
 	return {
 		cloud,
@@ -162,10 +172,9 @@ function mergeCloudSources(
 	};
 }
 
-function fromEnvironment(env: Env, home: string): FoundCloud {
+function fromEnvironment(env: Env, home: string, user: CloudUser): FoundCloud {
 	const keys = environmentKeys(env);
-	const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
-	const cloud = toCloud('the OS_* variables', keys, home, variableOf);
+	const cloud = toCloud('the OS_* variables', keys, home, variableOf, user);
 	const warnings = cloud.tls.insecure ? [`OS_INSECURE is set: ${unverifiedWarning}`] : [];
 	const deprecationNotes = deprecatedNamesIn(keys).map((names) =>
 		names.map(variableOf).join(' is now called '),
@@ -176,23 +185,34 @@ function fromEnvironment(env: Env, home: string): FoundCloud {
 /**
  * Loads the configured cloud, or else the one that OS_CLOUD or the other OS_* variables define. A
  * clouds.yaml next to the configuration file takes precedence over the standard locations. Errors
- * never contain a secret.
+ * never contain a secret. Variables change a cloud of a file only for an operator.
  */
 export function loadCloud(
 	configured: string | undefined,
-	env: Env,
+	rawEnv: Env,
 	configFile?: string,
+	user: CloudUser = 'monitor',
 ): FoundCloud {
+	// A shell keeps the carriage returns of an openrc file with Windows line ends.
+	const env: Env = Object.fromEntries(
+		Object.entries(rawEnv).map(([name, value]) => [name, value?.replaceAll('\r', '')]),
+	);
 	const home = env['HOME'] || homedir();
 	const name = configured ?? (env['OS_CLOUD'] || undefined);
 	const envCloudName = env['OS_CLOUD_NAME'] || 'envvars';
 	if (name !== undefined && name !== envCloudName) {
-		return loadFromFiles(name, env, home, configFile === undefined ? [] : [dirname(configFile)]);
+		return loadFromFiles(
+			name,
+			env,
+			home,
+			configFile === undefined ? [] : [dirname(configFile)],
+			user,
+		);
 	}
 	if (name === undefined && !env['OS_AUTH_URL']) {
 		throw new ConfigError(
 			'no OpenStack credentials are configured. Set masakari.cloud, OS_CLOUD or OS_AUTH_URL',
 		);
 	}
-	return fromEnvironment(env, home);
+	return fromEnvironment(env, home, user);
 }

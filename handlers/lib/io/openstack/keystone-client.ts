@@ -15,7 +15,7 @@ import {
 	type TokenDetails,
 	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
-import type { CloudConfig } from '../../schema/files/clouds-file.ts';
+import { type CloudConfig, tokenCommand } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
@@ -23,6 +23,12 @@ import type { HttpResponse } from '../http/http.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import { type Authorize, jsonBody, type RequestOptions } from './api-request.ts';
 import { type Env, loadCloud } from './credentials.ts';
+import {
+	type LoginBackoff,
+	noBackoff,
+	openLoginBackoff,
+	type ReadLoginNeed,
+} from './login-backoff.ts';
 import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './token-file.ts';
 
 /**
@@ -34,6 +40,10 @@ function authBodyOf({ identity, secret }: CloudConfig): object {
 	if (method === 'password') {
 		const password = { user: { ...identity.user, password: secret } };
 		return { identity: { methods: [method], password }, scope: { project: identity.project } };
+	}
+	if (method === 'token') {
+		const scope = identity.project && { scope: { project: identity.project } };
+		return { identity: { methods: [method], token: { id: secret } }, ...scope };
 	}
 	const { method: _, ...credential } = identity;
 	return { identity: { methods: [method], [method]: { ...credential, secret } } };
@@ -54,7 +64,11 @@ function refusalError({ description, identity }: CloudConfig, response: HttpResp
 		statusText,
 		json: quotableStatuses.includes(status) ? json : undefined,
 	});
-	if (status === 401)
+	if (identity.method === 'token' && json !== undefined && [401, 404].includes(status))
+		return new Error(
+			`rejected the token with ${status}: it has expired, or is not for this cloud or project. With your usual login, run: ${tokenCommand}`,
+		);
+	if (status === 401 && identity.method !== 'token')
 		return new CredentialsError(
 			identity.method,
 			`rejected the credentials of ${description}: ${detail}`,
@@ -235,6 +249,7 @@ export function openAuthorize(
 	cloud: CloudConfig,
 	file: TokenFile,
 	requestOptions: RequestOptions,
+	withBackoff: LoginBackoff = noBackoff,
 ): Authorize {
 	const refusedTokens = new Set<string>();
 	let inMemory: CachedToken | null = null;
@@ -243,7 +258,7 @@ export function openAuthorize(
 
 	async function issue(options: RequestOptions): Promise<CachedToken> {
 		tokenRequestedAt = requestOptions.now();
-		const issued = await issueToken(cloud, options);
+		const issued = await withBackoff(() => issueToken(cloud, options));
 		file.write(issued);
 		return issued;
 	}
@@ -315,13 +330,13 @@ const defaultRequestOptions = { timeoutMs: 10_000, connectTimeoutMs: 3_000, now:
 
 /**
  * Returns the `Authorize` function for this configuration, or undefined if Masakari needs no token.
- * With `useCache: false` the token cache is not used.
+ * With `useCache: false` the token cache is not used, and a refused password is tried again at once.
  */
 export function openConfiguredAuthorize(
 	{ masakari, cacheDir, file: configFile }: Config,
 	env: Env,
 	requestOptions: Pick<RequestOptions, 'signal'> & Partial<RequestOptions>,
-	options: { readonly useCache?: boolean } = {},
+	options: { readonly useCache?: boolean; readonly readLoginNeed?: ReadLoginNeed } = {},
 ): Authorize | undefined {
 	if (masakari.auth === 'none') return undefined;
 	let authorize: Authorize | undefined;
@@ -329,8 +344,18 @@ export function openConfiguredAuthorize(
 	return async () => {
 		if (authorize === undefined) {
 			const { cloud } = loadCloud(masakari.cloud, env, configFile);
-			const file = options.useCache === false ? noTokenFile : openTokenFile(cacheDir, cloud);
-			authorize = openAuthorize(cloud, file, { ...defaultRequestOptions, ...requestOptions });
+			const isTest = options.useCache === false;
+			const file = isTest ? noTokenFile : openTokenFile(cacheDir, cloud);
+			const backoff = openLoginBackoff(cacheDir, cloud, {
+				isTest,
+				readNeed: options.readLoginNeed,
+			});
+			authorize = openAuthorize(
+				cloud,
+				file,
+				{ ...defaultRequestOptions, ...requestOptions },
+				backoff,
+			);
 		}
 		return await authorize();
 	};

@@ -55,6 +55,20 @@ const cachedTokenShape = shape.object({
 	nova: shape.orNull({ ...shape.text, minLength: 1 }),
 });
 
+/** The last login with a password that Keystone has refused, as `cache_dir` has it. */
+export type RefusedLogin = shape.TypeOf<typeof refusedLoginShape>;
+const refusedLoginShape = shape.object({
+	/** Of the password. */
+	checksum: shape.text,
+	at: shape.time,
+	/** The refusals since `hosts` has last grown. */
+	count: shape.count,
+	/** The failed hosts for which it has been tried again. */
+	hosts: shape.listOf(shape.text),
+	error: shape.text,
+});
+export const parseRefusedLogin = parserOf('refused-login', refusedLoginShape);
+
 /** The response to `POST /v3/auth/tokens`. The token itself is in a header. */
 export const parseTokenResponse = parserOf(
 	'keystone-token',

@@ -3,7 +3,7 @@
  * of openstacksdk.
  */
 
-import { isAbsolute, join } from 'node:path';
+import { isAbsolute, join, resolve } from 'node:path';
 import { ConfigError } from '../../base/errors.ts';
 import type { EndpointInterface, EndpointSelector } from '../answers/keystone-answers.ts';
 import { expectedEndpointText, parseEndpoint } from '../primitives.ts';
@@ -18,7 +18,7 @@ export interface CloudConfig extends EndpointSelector {
 	/** Keystone's address, ending in `/v3`. */
 	readonly authUrl: string;
 	readonly identity: Identity;
-	/** The password, or the secret of the application credential. */
+	/** The password, the token, or the secret of the application credential. */
 	readonly secret: string;
 	/** Absent if Nova is looked up with Masakari's region and interface. */
 	readonly nova?: EndpointSelector;
@@ -38,6 +38,7 @@ type KeystoneRef = { readonly id: string } | { readonly name: string; readonly d
  */
 type Identity =
 	| { readonly method: 'password'; readonly user: KeystoneRef; readonly project: KeystoneRef }
+	| { readonly method: 'token'; readonly project?: KeystoneRef }
 	| { readonly method: 'application_credential'; readonly id: string }
 	| {
 			readonly method: 'application_credential';
@@ -58,6 +59,9 @@ export const cloudsYamlOptions: YamlOptions = {
 	omittableSections: [/^\/clouds\/[^/]+$/],
 	staysText: () => true,
 };
+
+/** Whose credentials these are. Only an operator may use a token, which expires within hours. */
+export type CloudUser = 'monitor' | 'operator';
 
 type ReportProblem = (key: string, message: string) => void;
 type GetText = (key: string) => string | undefined;
@@ -127,6 +131,20 @@ export function environmentKeys(env: Readonly<Record<string, string | undefined>
 	);
 	return Object.fromEntries(variables.map(([name, value]) => [name.slice(3).toLowerCase(), value]));
 }
+
+/** Beside OS_CLOUD, `openstack` prefers these variables to the file. */
+const overridingKeys =
+	/^(auth_(url|type)|username|user_id|password|application_credential_\w+|region_name|interface|cacert|cert|key|default_domain(_id|_name)?)$/;
+/** It takes these only if the file lacks them, and ignores all others. */
+const completingKeys = /^(token|(project|tenant|(user_|project_)?domain)_(id|name))$/;
+
+/** Returns the variables that take effect beside these keys of a file, by the rules of osc-lib. */
+export const variablesBeside = (fileKeys: CloudKeys, variables: CloudKeys): CloudKeys =>
+	Object.fromEntries(
+		Object.entries(variables).filter(
+			([key]) => overridingKeys.test(key) || (completingKeys.test(key) && !(key in fileKeys)),
+		),
+	);
 
 /** Returns an address, with `{region_name}` replaced by the region. */
 const addressOf = (key: string, getText: GetText) =>
@@ -198,12 +216,13 @@ function selectorOf(
  * Returns the TLS settings. `insecure` is set only on request: by `verify: false` or `insecure:
  * true`.
  */
-function tlsOf(getText: GetText, home: string, report: ReportProblem): TlsFiles {
+function tlsOf(getText: GetText, home: string, report: ReportProblem, user: CloudUser): TlsFiles {
 	const path = (key: string) => {
 		const value = getText(key);
 		if (value === undefined) return undefined;
 		const file = value.startsWith('~/') ? join(home, value.slice(2)) : value;
 		if (isAbsolute(file)) return file;
+		if (user === 'operator') return resolve(file);
 		// openstacksdk would resolve it against the working directory, which is / for a Consul agent.
 		report(key, 'is a relative path, expected an absolute one');
 		return undefined;
@@ -261,23 +280,41 @@ function keystoneRefOf(
 	return { name: name ?? '', domain: domain ?? { id: '' } };
 }
 
+const methodsByAuthType = new Map<string, Identity['method']>([
+	['password', 'password'],
+	['v3password', 'password'],
+	['v3applicationcredential', 'application_credential'],
+	['token', 'token'],
+	['v3token', 'token'],
+]);
+
+const secretKeys = {
+	application_credential: 'application_credential_secret',
+	password: 'password',
+	token: 'token',
+} as const;
+
+export const tokenCommand =
+	'export OS_TOKEN=$(openstack token issue -f value -c id) OS_AUTH_TYPE=token';
+
 /**
- * Returns the authentication method. Without `auth_type`, an application credential's secret
- * selects that method. openstacksdk would default to a password, which is never what is meant.
+ * Returns the authentication method, or undefined if this user has no such method. Without `auth_type`,
+ * the secret selects it. openstacksdk would default to a password, which is never what is meant.
  */
-function methodOf(getText: GetText, report: ReportProblem): Identity['method'] {
-	const hasCredentialSecret = getText('application_credential_secret') !== undefined;
+function methodOf(getText: GetText, user: CloudUser): Identity['method'] | undefined {
+	const allowed: Identity['method'][] = ['application_credential', 'password'];
+	if (user === 'operator') allowed.push('token');
 	const type = getText('auth_type')?.toLowerCase();
-	if (type === undefined) return hasCredentialSecret ? 'application_credential' : 'password';
-	if (type === 'v3applicationcredential') return 'application_credential';
-	if (type !== 'password' && type !== 'v3password') {
-		report('auth_type', 'expected one of: password, v3password, v3applicationcredential');
-	}
-	return 'password';
+	if (type !== undefined) return allowed.find((method) => method === methodsByAuthType.get(type));
+	return allowed.find((method) => getText(secretKeys[method]) !== undefined) ?? 'password';
 }
 
-function identityOf(getText: GetText, report: ReportProblem): Identity {
-	const method = methodOf(getText, report);
+function identityOf(method: Identity['method'], getText: GetText, report: ReportProblem): Identity {
+	if (method === 'token') {
+		// Without a project, Keystone takes the user's default one.
+		const hasProject = (getText('project_id') ?? getText('project_name')) !== undefined;
+		return { method, ...(hasProject && { project: keystoneRefOf('project', getText, report) }) };
+	}
 	if (method === 'password') {
 		// A token without a project has no catalog.
 		return {
@@ -305,8 +342,12 @@ export function toCloud(
 	rawKeys: CloudKeys,
 	home: string,
 	describeKey: (key: string) => string,
+	user: CloudUser,
 ): CloudConfig {
-	const keys = applyRegion(rawKeys);
+	// The command `openstack` has this default, and openstacksdk has none.
+	const keys = applyRegion(
+		user === 'operator' ? { default_domain: 'default', ...rawKeys } : rawKeys,
+	);
 	const problems = new Set<string>();
 	const report: ReportProblem = (key, message) => problems.add(`${describeKey(key)}: ${message}`);
 	const getText: GetText = (current) => {
@@ -316,10 +357,18 @@ export function toCloud(
 		report(key, 'must be text. Put it in quotes');
 		return '';
 	};
-	const identity = identityOf(getText, report);
-	const secretKey = identity.method === 'password' ? 'password' : 'application_credential_secret';
+	const method = methodOf(getText, user);
+	if (!method && user === 'operator')
+		throw new ConfigError(
+			`${describeKey('auth_type')}: hostmonitor cannot log in with this method. To use a token instead, run: ${tokenCommand}`,
+		);
+	if (!method)
+		report('auth_type', 'expected one of: password, v3password, v3applicationcredential');
+	const identity = identityOf(method ?? 'password', getText, report);
+	const secretKey = secretKeys[identity.method];
 	const secret = getText(secretKey);
-	if (secret === undefined) report(secretKey, 'is missing');
+	const hint = user === 'operator' ? `. Export it as OS_${secretKey.toUpperCase()}` : '';
+	if (secret === undefined) report(secretKey, `is missing${hint}`);
 	const masakari = selectorOf(['instance_ha', 'ha'], keys, getText, report);
 	const hasOwnEndpointKeys = (service: string) =>
 		Object.keys(keys).some((key) =>
@@ -339,7 +388,7 @@ export function toCloud(
 		...(hasOwnEndpointKeys('placement') && {
 			placement: selectorOf(['placement'], keys, getText, () => {}),
 		}),
-		tls: tlsOf(getText, home, report),
+		tls: tlsOf(getText, home, report, user),
 	};
 	if (problems.size > 0) throw new ConfigError([...problems].map((message) => ({ message })));
 	return cloud;
