@@ -172,6 +172,24 @@ const serviceNameShape = shape.object({
 	is_unread: shape.optional(shape.boolean),
 });
 
+/** The worst of a check's findings with one code, with the parts of its message. */
+export type PublishedFinding = shape.TypeOf<typeof publishedFindingShape>;
+const publishedFindingShape = shape.object({
+	code: shape.text,
+	/** Up to 20 of the hosts that have it. */
+	hosts: shape.listOf(shape.string),
+	is_critical: shape.boolean,
+	fix: shape.orNull(shape.string),
+	parts: shape.object({
+		summary: shape.string,
+		evidence: shape.string,
+		outlook: shape.string,
+		next: shape.string,
+		more: shape.string,
+		details: shape.string,
+	}),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -196,6 +214,12 @@ export const annotationShapes = {
 		answered_at: shape.optional(shape.recordOf(shape.time)),
 	}),
 	'early-return': earlyReturnShape,
+	/** KV `findings/<controller>/`: by check, what needs an event and follows from no other key. */
+	findings: shape.kvValue({
+		checks: shape.recordOf(
+			shape.object({ at: shape.time, findings: shape.listOf(publishedFindingShape) }),
+		),
+	}),
 	/** KV `forgotten/<host>/`: an operator has run `forget`, so the host is retired and not lost. */
 	forgotten: shape.kvValue({ at: shape.time }),
 	/** KV `full-disk/<controller>/`: a directory of that controller whose file system is full. */

@@ -225,6 +225,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			'dark-hosts': {},
 			'early-return': {},
 			forgotten: {},
+			findings: {},
 			'full-disk': {},
 			heartbeats: {},
 			'must-run': {},

@@ -101,8 +101,11 @@ export function isQuorumLossExcused(world: World): boolean {
 	const lostAt = history('hub').periods.at(-1)?.to ?? 0;
 	// A fault of a controller that recurs within ten minutes causes no second event.
 	const isPaged = events.some(
-		({ at, kind, level }) =>
-			kind === 'controller-fails' && level === 'critical' && at > lostAt - 600,
+		({ at, kind, level, code }) =>
+			kind === 'controller-fails' &&
+			code !== 'bmc-unreadable' &&
+			level === 'critical' &&
+			at > lostAt - 600,
 	);
 	return isPaged || !controllers.some((name) => history('running', name).isTrue);
 }

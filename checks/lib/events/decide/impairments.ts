@@ -1,0 +1,179 @@
+/**
+ * Collects the cloud's findings that may end protection. What several controllers or hosts share is
+ * one impairment. `controller-triggers.ts` makes their events.
+ */
+
+import { liveViews } from '#core/decide/host/state.ts';
+import { controllersWithoutView } from '#core/decide/host/vote.ts';
+import { addressIn } from '#core/decide/network/snapshot.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { dependsOn } from '#core/model/matrix.ts';
+import type { View } from '#core/model/view.ts';
+import { pausesInForce, type World } from '#core/model/world.ts';
+import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/controllers.ts';
+import { lineOf, reworded, sentences } from '../../messages/parts.ts';
+import { type Code, type Finding, type Level, levels } from '../../model/finding.ts';
+import {
+	alertCodes,
+	apiRestartSeconds,
+	findingTraits,
+	sourceOf,
+} from '../../model/finding-traits.ts';
+import { isDownForMostHosts } from '../../report/findings/cut-off-hosts.ts';
+import { finding } from '../../report/findings/findings.ts';
+import { fullDiskFindings } from '../../report/findings/limit-findings.ts';
+import {
+	needsProtection,
+	publishedCodes,
+	publishedLifetimeMs,
+} from '../../report/findings/published-findings.ts';
+import { unfenceableFinding } from '../../report/status/protection.ts';
+
+/** An `undecided` one sends neither an event nor an all-clear: another failure explains or hides it. */
+export type Impairment =
+	| {
+			readonly kind: 'found';
+			readonly found: Omit<Finding, 'why'>;
+			/** The controller, network or segment, if each has its own event. */
+			readonly about: readonly string[];
+			/** In place of its code's. */
+			readonly graceMs?: number;
+	  }
+	| { readonly kind: 'undecided'; readonly code: Code };
+
+export const impairmentOf = (found: Omit<Finding, 'why'>, ...about: string[]) =>
+	({ kind: 'found', found, about }) as const;
+const undecided = (code: Code): Impairment => ({ kind: 'undecided', code });
+
+/** An impairment is critical if it prevents all evacuations that would otherwise happen. */
+const levelOf = (isTotal: boolean | undefined, world: World): Level =>
+	isTotal && pausesInForce(world).length === 0 ? levels.critical : levels.warning;
+
+/** Returns the facts of the first live controller that has an error, or null if none has. */
+function firstAffected(world: World, errorOf: (name: string, view: View) => string | null) {
+	const views = liveViews(world);
+	const affected = views.flatMap(([controller, view]) => {
+		const error = errorOf(controller, view);
+		return error ? [{ controller, error }] : [];
+	});
+	const [first] = affected;
+	return first
+		? { ...first, ...(affected.length === views.length && { all: true as const }) }
+		: null;
+}
+
+function ofControllers(world: World): Impairment[] {
+	const { stored, settings } = world;
+	const silent = controllersWithoutView(world);
+	const cannotNotify = firstAffected(
+		world,
+		(name) => stored.notifyFaults[name]?.value.faults[0] ?? null,
+	);
+	return [
+		...silent.map((controller) =>
+			impairmentOf(finding('controller-silent', levels.warning, { controller }), controller),
+		),
+		...fullDiskFindings(world).map((found) => impairmentOf(found, found.why.controller ?? '')),
+		...(silent.some((name) => stored.annotations['full-disk'][name])
+			? [undecided('disk-full')]
+			: []),
+		...(cannotNotify ? [cannotNotify] : []).map((facts) =>
+			impairmentOf(finding('controller-cannot-notify', levelOf(facts.all, world), facts)),
+		),
+		...settings.networks.flatMap((network) => {
+			const facts = firstAffected(world, (_, view) => view.networkErrors[network] ?? null);
+			if (!facts) return [];
+			// The event about the hosts names that trouble, of which this is only a symptom.
+			if (isDownForMostHosts(network, world)) return undecided('network-unreadable');
+			const level = levelOf(facts.all && dependsOn(settings.matrix, network), world);
+			return impairmentOf(finding('network-unreadable', level, { ...facts, network }), network);
+		}),
+		...(stored.annotations['no-spare']['masakari']?.value.segments ?? []).map((segment) =>
+			impairmentOf(finding('no-reserved-host', levels.warning, { segment }), segment),
+		),
+	];
+}
+
+/** A published finding is critical only once the end that it foretold has come. */
+function ofChecks({ world, hosts }: Plan): Impairment[] {
+	const { stored, now } = world;
+	const silent = controllersWithoutView(world);
+	const published = Object.entries(stored.annotations.findings).flatMap(([controller, { value }]) =>
+		Object.values(value.checks).flatMap(({ at, findings }) => {
+			const isCurrent = !!stored.views[controller] && Math.abs(now - at) < publishedLifetimeMs;
+			return findings.map((found) => ({ ...found, controller, isCurrent }));
+		}),
+	);
+	return publishedCodes.flatMap((code) => {
+		const all = published.filter((one) => one.code === code);
+		const current = all.filter(({ isCurrent }) => isCurrent);
+		const worst = current.find(({ is_critical }) => is_critical) ?? current[0];
+		// An expired certificate may be what has stopped its controller.
+		const isHidden =
+			sourceOf(code) === 'check' && all.some(({ controller }) => silent.includes(controller));
+		if (!worst) return isHidden ? undecided(code) : [];
+		const hasFailed = (host: string) => hosts.get(host)?.verdict === 'recovery';
+		if (worst.hosts.length > 0 && worst.hosts.every(hasFailed)) return undecided(code);
+		const finders = foundByText(current.map(({ controller }) => controller));
+		const parts = { ...worst.parts, evidence: sentences(finders, worst.parts.evidence) };
+		const level = levelOf(worst.is_critical && findingTraits[code].effect === 'foretells', world);
+		return impairmentOf({ ...parts, code, level, host: null, fix: worst.fix, text: lineOf(parts) });
+	});
+}
+
+/** Merges the findings of each code. A host that has failed, or is just back, has its own events. */
+function merged(findings: readonly Finding[], { view, world }: Plan): Impairment[] {
+	const { settings, snapshots } = world;
+	return alertCodes.flatMap((code): Impairment | [] => {
+		const all = findings.filter(
+			(one) => one.code === code && (!one.host || needsProtection(one.host, world)),
+		);
+		const [first, ...others] = all.filter(({ host }) => !host || !view.hosts.has(host));
+		if (!first) return all.length > 0 ? undecided(code) : [];
+		if (code !== 'bmc-unreadable') {
+			const evidence = sentences(first.evidence, alsoFoundText(others));
+			return impairmentOf(reworded(first, { ...first, evidence }));
+		}
+		const affected = new Set(all.map(({ host }) => host));
+		const { up, down } = snapshots[settings.hub] ?? {};
+		const isAll = Object.keys({ ...up, ...down }).every(
+			(host) => affected.has(host) || !needsProtection(host, world),
+		);
+		const level = levelOf(isAll && settings.mode === 'act', world);
+		const found = { ...reworded(first, unfenceableWording(first, others, isAll)), level };
+		// One BMC may miss a reading by chance, but not all of them.
+		return { ...impairmentOf(found), ...(isAll && { graceMs: apiRestartSeconds * 1000 }) };
+	});
+}
+
+/** Reports the monitored hosts that no controller can fence. */
+function unfenceableFindings({ world }: Plan): Finding[] {
+	const { stored, snapshots } = world;
+	const faulty = new Set(
+		Object.values(stored.bmcs).flatMap(({ value }) => Object.keys(value.faults)),
+	);
+	return [...faulty]
+		.filter((host) => Object.values(snapshots).some((one) => addressIn(one, host) !== undefined))
+		.flatMap((host) => unfenceableFinding(host, host, world) ?? []);
+}
+
+/** `findings` are those of this cycle. */
+export function decideImpairments(findings: readonly Finding[], plan: Plan): Impairment[] {
+	const { world } = plan;
+	const ofCycle = merged(
+		findings.filter(({ code }) => sourceOf(code) === 'cycle'),
+		plan,
+	);
+	if (liveViews(world).length === 0)
+		return [
+			impairmentOf(finding('no-controller-works', levels.critical, {})),
+			...ofCycle,
+			...alertCodes.map(undecided),
+		];
+	return [
+		...ofControllers(world),
+		...ofCycle,
+		...merged(unfenceableFindings(plan), plan),
+		...ofChecks(plan),
+	];
+}

@@ -1,0 +1,50 @@
+/** Decides which findings a check publishes in KV, because the events check could not find them. */
+
+import { isEvacuated } from '#core/decide/host/out-of-service.ts';
+import { shorten } from '#core/messages/text.ts';
+import type { PublishedFinding } from '#core/model/annotations.ts';
+import { isInForce, type World } from '#core/model/world.ts';
+import { alsoFoundText } from '../../messages/controllers.ts';
+import { sentences } from '../../messages/parts.ts';
+import { type Finding, levels } from '../../model/finding.ts';
+import { alertCodes, sourceOf } from '../../model/finding-traits.ts';
+import { worstFirst } from './findings.ts';
+
+/** Published findings expire, because their check may have been removed or rolled back. */
+export const [publishedRenewalMs, publishedLifetimeMs] = [1_200_000, 3_600_000];
+
+/** False for a host in maintenance, and for one that is reported or evacuated, which has had its event. */
+export function needsProtection(
+	host: string,
+	{ stored, now }: Pick<World, 'stored' | 'now'>,
+): boolean {
+	const maintenance = stored.maintenance[host]?.value;
+	if (maintenance && isInForce(maintenance, now)) return false;
+	if (Object.values(stored.snapshots).some(({ value }) => value.maintenance.includes(host)))
+		return false;
+	return stored.incidents[host]?.value.state !== 'notified' && !isEvacuated(host, stored);
+}
+
+export const publishedCodes = alertCodes.filter((code) =>
+	['check', 'openstack'].includes(sourceOf(code)),
+);
+
+/** Returns one finding for each code, so that the value does not grow with the cloud. */
+export function findingsToPublish(
+	findings: readonly Finding[],
+	cloud: Pick<World, 'stored' | 'now'>,
+): PublishedFinding[] {
+	return publishedCodes.flatMap((code) => {
+		const [worst, ...others] = worstFirst(
+			findings.filter(
+				(one) => one.code === code && (!one.host || needsProtection(one.host, cloud)),
+			),
+		);
+		if (!worst) return [];
+		const { level, fix, summary, outlook, next, more, details } = worst;
+		const evidence = sentences(shorten(worst.evidence, 300), alsoFoundText(others));
+		const parts = { summary, evidence, outlook, next, more, details };
+		const hosts = [worst, ...others].flatMap(({ host }) => host ?? []).slice(0, 20);
+		return { code, hosts, is_critical: level === levels.critical, fix, parts };
+	});
+}
