@@ -62,8 +62,13 @@ function applyRecovery(nova: Nova, { host, payload, status }: NotificationRow): 
 	if (payload['event'] !== 'STOPPED' || status === 'new') return;
 	nova.service(host.name).disabledReason ??= masakariDisabledReason;
 	if (status !== 'finished' && status !== 'error') return;
-	for (const server of nova.servers)
-		if (hostOf(server) === host.name) nova.evacuate(server, 'masakari');
+	for (const server of nova.servers.filter((one) => hostOf(one) === host.name)) {
+		const { isLocked, task } = server;
+		if (!isLocked) nova.setLock(server, 'lock', 'masakari');
+		if (task) nova.resetState(server, 'ERROR', 'masakari');
+		nova.evacuate(server, 'masakari');
+		if (!isLocked) nova.setLock(server, 'unlock', 'masakari');
+	}
 }
 
 /** Resolves when all services listen. */

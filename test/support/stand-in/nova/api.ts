@@ -181,7 +181,8 @@ function updateService(nova: Nova, service: Service, update: unknown): ApiRespon
 // Actions on a VM
 
 function actOnServer(server: Server, request: NovaRequest): ApiResponse {
-	const [name] = Object.keys(Object(request.body));
+	const { nova, user, body } = request;
+	const [name] = Object.keys(Object(body));
 	switch (name) {
 		case 'os-start':
 			return policyRefusal('servers:start', request) ?? setPower(server, 'start', request);
@@ -193,6 +194,19 @@ function actOnServer(server: Server, request: NovaRequest): ApiResponse {
 			return policyRefusal('servers:reboot', request) ?? setPower(server, 'reboot', request);
 		case 'evacuate':
 			return policyRefusal('os-evacuate', request) ?? evacuate(server, request);
+		case 'lock':
+		case 'unlock':
+			return (
+				policyRefusal(`os-lock-server:${name}`, request) ??
+				accepted(202, nova.setLock(server, name, user.name))
+			);
+		case 'os-resetState': {
+			const status = valueAt(body, name, 'state') === 'active' ? 'ACTIVE' : 'ERROR';
+			return (
+				policyRefusal('os-admin-actions:reset_state', request) ??
+				accepted(202, nova.resetState(server, status, user.name))
+			);
+		}
 		default:
 			return refusal(400, `There is no such action: ${name}`);
 	}

@@ -50,7 +50,8 @@ export const serverFields = (server: Server) => ({
 	name: server.name,
 	description: server.description,
 	tenant_id: projectId,
-	status: server.task === 'rebooting_hard' ? 'HARD_REBOOT' : server.status,
+	status:
+		server.task === 'rebooting_hard' && server.status === 'ACTIVE' ? 'HARD_REBOOT' : server.status,
 	updated: `${timeText(server.updatedAt).slice(0, 19)}Z`,
 	image: server.imageId === null ? '' : { id: server.imageId },
 	flavor: server.flavor,
@@ -58,7 +59,8 @@ export const serverFields = (server: Server) => ({
 	'OS-EXT-SRV-ATTR:host': hostOf(server),
 	'OS-EXT-STS:vm_state': vmStates[server.status],
 	'OS-EXT-STS:task_state': server.task,
-	'OS-EXT-STS:power_state': server.status === 'SHUTOFF' ? 4 : 1,
+	'OS-EXT-STS:power_state': server.status === 'SHUTOFF' || server.isResetWhileOff ? 4 : 1,
+	locked: server.isLocked,
 	...(server.status === 'ERROR' && { fault: { message: noValidHost } }),
 });
 
@@ -83,7 +85,7 @@ export const actionFields = (server: Server, action: Action, minorVersion: numbe
 	...(minorVersion >= 58 && { updated_at: timeText(action.at) }),
 });
 
-const eventNames = {
+const eventNames: Partial<Record<Action['name'], string>> = {
 	create: 'compute__do_build_and_run_instance',
 	start: 'compute_start_instance',
 	stop: 'compute_stop_instance',

@@ -27,7 +27,7 @@ export type PowerAction = keyof typeof taskOfAction;
 
 /** An entry of a VM's instance action log. */
 export interface Action {
-	readonly name: 'create' | PowerAction | 'evacuate';
+	readonly name: 'create' | PowerAction | 'evacuate' | 'lock' | 'unlock' | 'resetState';
 	readonly requestId: string;
 	/** Null if nova-compute has done it by itself. */
 	readonly user: string | null;
@@ -44,6 +44,9 @@ export interface Server {
 	hostsWithCopy: readonly string[];
 	status: 'ACTIVE' | 'SHUTOFF' | 'ERROR' | 'SOFT_DELETED' | 'DELETED';
 	task: (typeof taskOfAction)[PowerAction] | null;
+	/** It was stopped when its status was reset, which starts nothing. */
+	isResetWhileOff: boolean;
+	isLocked: boolean;
 	updatedAt: number;
 	/** Null if it boots from a volume. */
 	readonly imageId: string | null;
@@ -96,6 +99,8 @@ export function newServer(
 		hostsWithCopy: [host],
 		status: 'ACTIVE',
 		task: null,
+		isResetWhileOff: false,
+		isLocked: false,
 		updatedAt: at,
 		imageId: uuidOf(0),
 		flavor: { vcpus: 1, ram, disk: 10, ephemeral: 0, swap: 0, extra_specs: {} },
@@ -158,8 +163,20 @@ export class Nova {
 			server.task = taskOfAction[name];
 			return this.#record(server, { name, user, result: null });
 		}
+		server.isResetWhileOff = false;
 		server.status = name === 'stop' ? 'SHUTOFF' : 'ACTIVE';
 		return this.#record(server, { name, user, result: 'Success' });
+	}
+
+	setLock(server: Server, name: 'lock' | 'unlock', user: string): Action {
+		server.isLocked = name === 'lock';
+		return this.#record(server, { name, user, result: null });
+	}
+
+	resetState(server: Server, status: 'ACTIVE' | 'ERROR', user: string): Action {
+		server.isResetWhileOff ||= server.status === 'SHUTOFF';
+		[server.status, server.task] = [status, null];
+		return this.#record(server, { name: 'resetState', user, result: null });
 	}
 
 	/** Rebuilds a VM on another host, without checking whether the first copy still runs. */
@@ -183,6 +200,7 @@ export class Nova {
 			server.status = 'ERROR';
 		} else {
 			server.hostsWithCopy = [...server.hostsWithCopy, to];
+			server.isResetWhileOff = false;
 			if (server.status !== 'SHUTOFF') server.status = 'ACTIVE';
 		}
 		return this.#record(server, { name: 'evacuate', user, result: to ? 'Success' : 'Error' });
