@@ -24,6 +24,7 @@ import {
 import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
+import { hasPaused } from './playbook-output.ts';
 
 let workDir: string;
 let hosts: Hosts;
@@ -139,7 +140,9 @@ describe('day two with fencing, on Debian 13', slow, () => {
 		await setMainboard('h3', 3, '10.9.0.2');
 		const check = 'cd /usr/lib/hostmonitor; runuser -u consul -- bin/node checks/fencing.js; true';
 		assert.match(await hosts.sh('h1', check), /\[bmc-foreign\]/);
-		assert.match(await runPlaybook('newest', 0), /ok bmcs 3 of 3 proven/);
+		const output = await runPlaybook('newest', 0);
+		assert.match(output, /ok bmcs 3 of 3 proven/);
+		assert.ok(hasPaused(output.slice(0, output.indexOf('Write fencing.yaml'))), output);
 		await assertProtected('h2', 'h3', 'h4');
 	});
 

@@ -19,6 +19,7 @@ import { slow } from '#test/support/suites/slow.ts';
 import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
+import { hasPaused } from './playbook-output.ts';
 
 let workDir: string;
 let hosts: Hosts;
@@ -194,9 +195,10 @@ describe('fencing with the playbook', slow, () => {
 		assert.deepEqual(found, ['/etc/hostmonitor/fencing.yaml', '']);
 	});
 
-	test("a second run changes nothing, even with kolla-ansible's example and a host left out", async () => {
+	test("a second run changes and pauses nothing, even with kolla-ansible's example and a host left out", async () => {
 		const kolla = ['-i', pathOf('multinode'), '-e', `@${pathOf('kolla.yml')}`];
-		assert.deepEqual((await runPlaybook(0, ...kolla, '--limit', 'all:!compute-2')).changed, []);
+		const { changed, output } = await runPlaybook(0, ...kolla, '--limit', 'all:!compute-2');
+		assert.deepEqual([changed, hasPaused(output)], [[], false]);
 	});
 
 	test('hostmonitor_kdump gives the compute hosts the sender, and warns that they have no crash kernel', async () => {

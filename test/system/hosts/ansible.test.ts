@@ -24,6 +24,7 @@ import {
 	unevaluableVariables,
 } from './ansible-releases.ts';
 import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
+import { hasPaused } from './playbook-output.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-'));
 const controllers = ['h1', 'h2', 'h3'];
@@ -162,14 +163,14 @@ function writeInventory({ vars, children }: Inventory = kollaInventory(computes)
 
 const runPlaybook = (...args: readonly string[]) => runPlaybookWith('usual', ...args);
 
-async function runPlaybookWith(release: AnsibleRelease, ...args: readonly string[]) {
+function runPlaybookWith(release: AnsibleRelease, ...args: readonly string[]) {
 	const command = ['ansible-playbook', '-i', 'inventory.yml', 'hostmonitor.deploy.site', ...args];
 	const [file = '', ...rest] = hosts.commandOnBridge(
 		'env',
 		`PATH=${operatorPath(release)}`,
 		...command,
 	);
-	return await execa(file, rest, { cwd: workDir, env, input: '', all: true, reject: false });
+	return execa(file, rest, { cwd: workDir, env, input: '', all: true, reject: false });
 }
 
 async function installCollection(version: string): Promise<void> {
@@ -436,13 +437,16 @@ test('a cloud that was installed with other keys is left alone', slow, async () 
 });
 
 test(
-	"a second run changes nothing, even with openstack-ansible's files and a host in Masakari's maintenance",
+	"a second run changes nothing, sets no pause and ends that of an aborted run, even with openstack-ansible's files and a host in Masakari's maintenance",
 	slow,
 	async (t) => {
 		setMaintenance('set', 'h6');
 		t.after(() => setMaintenance('clear', 'h6'));
 		writeInventory(openstackAnsibleInventory(computes));
+		await hosts.sh('h1', 'hostmonitor pause --name ansible --for 30m --reason aborted');
 		const output = await runPlaybookOkWith('newest', '--tags', 'install');
+		assert.ok(!hasPaused(output), output);
+		assert.deepEqual(JSON.parse(await hosts.sh('h1', 'hostmonitor status --json')).paused, {});
 		assert.match(output, /WARNING: nova_nova_conf_overrides cannot be evaluated: .* kolla_url\./);
 		assert.match(output, /WARNING: \S+group_vars was not read, .* -i \S+_deploy\/inventory\.ini/);
 		assert.deepEqual(changedHosts(output), []);
@@ -455,6 +459,7 @@ test('the same playbook adds a compute host, and changes no other compute host',
 	const output = await runPlaybookOk();
 	// The first controller changes too, because it creates the new host's tokens.
 	assert.deepEqual(changedHosts(output), ['h1', addedHost]);
+	assert.ok(hasPaused(output.slice(0, output.indexOf('start: consul@'))), output);
 	await assertProtected(output, 4);
 });
 
@@ -494,9 +499,27 @@ test('a host that was shut down and removed from the inventory is forgotten', sl
 	await assertProtected(output, 3);
 });
 
-test('a compute host whose power is cut is reported once', async () => {
+/** Starts the playbook, and waits until it is past the point at which an upgrade pauses recoveries. */
+async function startUnchangedRun() {
+	const result = runPlaybook();
+	let output = '';
+	result.stdout.on('data', (chunk) => {
+		output += Buffer.from(chunk).toString();
+	});
+	const wait = { timeoutMs: 600_000, what: 'the task for the keys' };
+	await eventually(() => output.includes('Upload the keys'), wait);
+	return { result };
+}
+
+const during = slow.skip ? '' : ' during an unchanged run, which pauses nothing,';
+test(`a compute host whose power is cut${during} is reported once`, async (t) => {
+	const run = slow.skip ? null : await startUnchangedRun();
 	await hosts.powerOff('h4');
+	const cutAt = performance.now();
 	await eventually(() => openStackLog.includes('STOPPED h4'), { what: 'the notification' });
+	t.diagnostic(`reported after ${Math.round((performance.now() - cutAt) / 1000)} s`);
+	const output = (await run?.result)?.all ?? '';
+	assert.ok(!hasPaused(output), output);
 	// Waiting for the end of the recovery leaves the controllers time for a duplicate notification.
 	const hasRecoveryFinished = async () =>
 		/finished/.test(await hosts.sh('h1', 'hostmonitor status'));

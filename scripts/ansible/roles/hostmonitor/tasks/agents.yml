@@ -38,12 +38,34 @@
     quiet: true
   run_once: true
 
+- name: Pause recoveries if an installer will change anything
+  when: _hostmonitor_before.rc == 0 and _hostmonitor_paused is not defined and not ansible_check_mode
+  block:
+    # A host that has failed by now ends the run here, so that no pause delays its recovery.
+    - name: Ask the installers what they would change
+      ansible.builtin.import_tasks: install.yml
+      vars:
+        _hostmonitor_is_preview: true
+        _hostmonitor_expected: "{{ ansible_play_hosts_all }}"
+    - name: Note whether any installer has work to do
+      ansible.builtin.set_fact:
+        _hostmonitor_changes_agents: >-
+          {{ ansible_play_hosts_all | map('extract', hostvars, ['_hostmonitor_installed', 'stdout']) | select | list | length > 0 }}
+      run_once: true
+    - name: Check once more that no recovery is due
+      ansible.builtin.import_tasks: status.yml
+      when: _hostmonitor_changes_agents | bool
+    - name: Pause recoveries before the agents change
+      ansible.builtin.import_tasks: pause.yml
+      when: _hostmonitor_changes_agents | bool
+
 - name: Install the controllers' Consul agents, one host at a time
   ansible.builtin.include_tasks: install.yml
-  when: _hostmonitor_role == 'controller'
+  when: _hostmonitor_role == 'controller' and _hostmonitor_changes_agents | default(true) | bool
   vars:
     _hostmonitor_expected: "{{ hostmonitor_controllers }}"
 
+# With the same package and files, this only restores what is missing, which needs no pause.
 - name: Create the Consul ACL policies and tokens
   ansible.builtin.shell:
     cmd: |
@@ -69,7 +91,7 @@
 
 - name: Install the compute hosts' Consul agents, in batches
   ansible.builtin.include_tasks: install.yml
-  when: inventory_hostname in _hostmonitor_expected
+  when: inventory_hostname in _hostmonitor_expected and _hostmonitor_changes_agents | default(true) | bool
   loop: "{{ ansible_play_hosts_all | difference(hostmonitor_controllers) | batch(hostmonitor_batch | int) }}"
   loop_control:
     loop_var: _hostmonitor_expected

@@ -1,4 +1,5 @@
 # Installs the hostmonitor package on the controllers, and the files that its configuration refers to.
+# Whatever recoveries need must also be in compare.yml, or it is replaced without a pause.
 
 - name: Install the hostmonitor package (.deb)
   ansible.builtin.apt:
@@ -35,7 +36,7 @@
 - name: Copy the matrix
   ansible.builtin.copy:
     src: "{{ _hostmonitor_path.matrix }}"
-    dest: /etc/hostmonitor/matrix.yaml
+    dest: "{{ _hostmonitor_installed_matrix }}"
     owner: root
     group: consul
     mode: "0640"

@@ -6,6 +6,13 @@
   when: _hostmonitor_before.rc == 0
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
-  register: _hostmonitor_paused
+  register: _hostmonitor_pausing
   changed_when: false
-  failed_when: _hostmonitor_paused.rc | default(0) != 0 and hostmonitor_look_first | bool
+  failed_when: _hostmonitor_pausing.rc | default(0) != 0 and hostmonitor_look_first | bool
+
+# This file is imported twice, and a skipped task overwrites what it has registered.
+- name: Note the pause
+  ansible.builtin.set_fact:
+    _hostmonitor_paused: "{{ _hostmonitor_pausing }}"
+  when: _hostmonitor_pausing is not skipped
+  run_once: true

@@ -34,11 +34,17 @@
       when: _hostmonitor_has_fencing | bool
     - name: Install Consul on all hosts
       ansible.builtin.import_tasks: consul.yml
+    - name: Find out whether the package or its files will change
+      ansible.builtin.import_tasks: compare.yml
     - name: Retire removed hosts and old names
       ansible.builtin.import_tasks: retire.yml
 
-- name: Pause recoveries
+# Otherwise agents.yml decides, because only the installers show whether the agents will change.
+- name: Pause recoveries before the package, its files or the keys change
   ansible.builtin.import_tasks: pause.yml
+  when: >-
+    hostmonitor_rotate | default('', true) | length > 0
+    or hostmonitor_controllers | map('extract', hostvars, '_hostmonitor_compared') | map(attribute='rc', default=1) | select | list | length > 0
   tags: install
 
 - name: Change the hosts

@@ -22,9 +22,10 @@
       or _hostmonitor_final_validation.stderr_lines | reject('search', 'ceph-caps-missing') | list | length > 0
   changed_when: false
 
+# The pause may also be that of an aborted run. It is no error if there is none.
 - name: End the playbook's pause of recoveries
   ansible.builtin.command: hostmonitor resume ansible
-  when: _hostmonitor_paused.rc | default(1) == 0
+  when: _hostmonitor_before.rc == 0
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   changed_when: false

@@ -14,7 +14,7 @@
     that: _hostmonitor_dead | length == 0
     fail_msg: >-
       Failed, and not yet reported to Masakari: {{ _hostmonitor_dead | join(', ') }}. The configuration was not changed, because
-      the playbook pauses recoveries and would delay the evacuation. Run it again after the recovery. To follow the
+      a change pauses recoveries and would delay the evacuation. Run it again after the recovery. To follow the
       recovery, run on {{ _hostmonitor_first }}: hostmonitor status
     quiet: true
   vars:

@@ -64,6 +64,7 @@ _hostmonitor_python: "{{ ansible_facts.python.executable }}"
 _hostmonitor_etc: /etc
 _hostmonitor_installed_config: /etc/hostmonitor/hostmonitor.yaml
 _hostmonitor_installed_fencing: /etc/hostmonitor/fencing.yaml
+_hostmonitor_installed_matrix: /etc/hostmonitor/matrix.yaml
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
 _hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
