@@ -42,6 +42,26 @@
   any_errors_fatal: true
   tags: [preflight, install]
 
+# A deployment tool may have started it again since the installation, so the tag `verify` looks, too.
+- name: Look for Masakari's own host monitor
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      for unit in masakari-host-monitor masakari-hostmonitor kolla-masakari_hostmonitor-container; do
+        ! systemctl -q is-active $unit || echo "systemctl disable --now $unit"
+      done
+      for engine in docker podman; do
+        timeout 10 $engine ps -q --filter name=masakari_hostmonitor 2>/dev/null </dev/null | grep -q . &&
+          echo "$engine rm -f masakari_hostmonitor"
+      done
+      true
+  register: _hostmonitor_old_monitor
+  changed_when: false
+  check_mode: false
+  when: hostmonitor_state == 'present'
+  any_errors_fatal: true
+  tags: [preflight, install, verify]
+
 - name: Install or update hostmonitor
   ansible.builtin.include_tasks: present.yml
   when: hostmonitor_state == 'present'

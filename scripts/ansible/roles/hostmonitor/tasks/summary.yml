@@ -1,20 +1,4 @@
 # Prints what the role has derived from the inventory and the hosts, before anything is changed.
-- name: Look for Masakari's own host monitor
-  ansible.builtin.command:
-    cmd: sh
-    stdin: |
-      for unit in masakari-host-monitor masakari-hostmonitor kolla-masakari_hostmonitor-container; do
-        ! systemctl -q is-active $unit || echo "systemctl disable --now $unit"
-      done
-      for engine in docker podman; do
-        timeout 10 $engine ps -q --filter name=masakari_hostmonitor 2>/dev/null </dev/null | grep -q . &&
-          echo "$engine rm -f masakari_hostmonitor"
-      done
-      true
-  register: _hostmonitor_old_monitor
-  changed_when: false
-  check_mode: false
-
 - name: Read the settings of Nova and Masakari
   ansible.builtin.import_tasks: openstack-settings.yml
 
