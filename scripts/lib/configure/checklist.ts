@@ -14,6 +14,7 @@ import {
 	checksPoint,
 	hostsPoint,
 	monitorPoint,
+	quorumPoint,
 } from './checklist/monitoring.ts';
 import type { ChecklistFacts } from './checklist/point.ts';
 
@@ -29,6 +30,7 @@ const pointsByName = {
 	capacity: capacityPoint,
 	wait: waitPoint,
 	checks: checksPoint,
+	quorum: quorumPoint,
 };
 
 /** The key `online.checklist` of the JSON. `missing` has open points and critical findings' codes. */
