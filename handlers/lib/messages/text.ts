@@ -145,8 +145,7 @@ export const fixes = {
 	blockAgain: ({ address }: { readonly address: string }) =>
 		`ceph osd blocklist rm ${blocklistEntry(address)} && ceph osd blocklist add ${blocklistEntry(address)} 315360000`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
-	addToSegment: ({ name }: Named) =>
-		`openstack segment host create ${shellQuote(name)} COMPUTE SSH SEGMENT`,
+	addToSegment: ({ name }: Named) => `hostmonitor protect ${shellQuote(name)}`,
 	enableSegment: ({ segment }: { readonly segment: string }) =>
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };

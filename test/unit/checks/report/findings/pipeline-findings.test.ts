@@ -98,7 +98,7 @@ for (const { name, spec, level, expected } of [
 		name: 'it is in no failover segment',
 		spec: { ...dead, masakari: masakariOf([]) },
 		level: 2,
-		expected: 'held-by-masakari n1: openstack segment host create n1 COMPUTE SSH SEGMENT',
+		expected: 'held-by-masakari n1: hostmonitor protect n1',
 	},
 ] as const) {
 	test(`a host that failed an hour ago is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
