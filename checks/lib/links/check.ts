@@ -23,6 +23,7 @@ import type { LinkCacheFile } from './link-cache.ts';
 import { type LinkTools, PingError } from './link-tools.ts';
 import { measureLinks, type Result, smallPingBytes } from './measure-links.ts';
 import {
+	handshakesOf,
 	isSuspect,
 	type Link,
 	linksOf,
@@ -71,12 +72,19 @@ function isMeasurable({ key }: Link, { quirks }: Round): boolean {
 	return !quirk?.is_silent && !quirk?.is_limited;
 }
 
-function sweep(round: Round): Promise<Map<Link, Pings>> {
+/** Returns the links that lose a handshake. All pings take one member of a bond, and these take any. */
+async function sweepWithTcp(swept: readonly Link[], { context, tools }: Round): Promise<Set<Link>> {
+	const { links, count } = handshakesOf(swept, context.clock.random());
+	const results = await Promise.all(links.map((link) => tools.timeHandshakes(link, count)));
+	return new Set(links.filter((_, i) => results[i]?.includes(null)));
+}
+
+function sweep(round: Round): Promise<[Map<Link, Pings>, Set<Link>]> {
 	const { links, number, quirks, tools } = round;
 	const { swept, count } = sweepOf(links, number, tools.readMaxNeighbours(links[0]));
 	const bytes = (link: Link) =>
 		quirks.get(link.key)?.is_silent ? smallPingBytes : mtuOf(link, round);
-	return tools.ping(swept, { bytes, count });
+	return Promise.all([tools.ping(swept, { bytes, count }), sweepWithTcp(swept, round)]);
 }
 
 /** A measurement replaces a link's quirk, but shows nothing about sizes above the one that it has used. */
@@ -102,7 +110,8 @@ async function measureNetwork(
 	);
 	const results = await measureLinks(
 		linksToMeasure(reported, suspects, round.number).map((link) => {
-			return { link, mtu: mtuOf(link, round), isBad: stateIn(own, link.host)?.verdict === 'bad' };
+			const { verdict, was_bad = false } = stateIn(own, link.host) ?? {};
+			return { link, mtu: mtuOf(link, round), isBad: verdict === 'bad', wasBad: was_bad };
 		}),
 		tools,
 	);
@@ -129,13 +138,15 @@ async function readLocalMtus({ context, links, localMtus, tools }: Round): Promi
 async function runRound(round: Round): Promise<SweepSummary[]> {
 	const { context, stored, links, quirks } = round;
 	await readLocalMtus(round);
-	const results = [...(await sweep(round))];
+	const [results, losingHandshakes] = await sweep(round);
 	const [summaries, reports]: [SweepSummary[], Record<string, NetworkLinks>] = [[], {}];
 	for (const network of context.settings.networks) {
-		const swept = results
+		const swept = [...results]
 			.filter(([link]) => link.network === network)
 			.map(([link, pings]) => ({ link, pings, mtu: mtuOf(link, round) }));
-		const suspects = swept.filter(({ link, pings }) => isSuspect(pings, quirks.get(link.key)));
+		const suspects = swept.filter(
+			({ link, pings }) => losingHandshakes.has(link) || isSuspect(pings, quirks.get(link.key)),
+		);
 		const states = await measureNetwork(
 			network,
 			suspects.map(({ link }) => link),

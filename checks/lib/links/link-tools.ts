@@ -20,6 +20,8 @@ export interface PingRequest {
 	readonly bytes: (link: Link) => number;
 	/** How many each link gets. */
 	readonly count: number;
+	/** They are sent this many times as fast as usual. fping allows a user up to 4. */
+	readonly speedup?: number;
 }
 
 /** Tests supply their own. */
@@ -87,10 +89,10 @@ function runProgram(
 async function runFping(
 	addresses: readonly string[],
 	payloadBytes: number,
-	count: number,
+	{ count, speedup = 1 }: PingRequest,
 	environment: Environment,
 ): Promise<Map<string, Pings>> {
-	const values = { C: count, b: payloadBytes, i: 1, p: pingPeriodMs, t: replyTimeoutMs };
+	const values = { C: count, b: payloadBytes, i: 1, p: pingPeriodMs / speedup, t: replyTimeoutMs };
 	const options = Object.entries(values).flatMap(([name, value]) => [`-${name}`, `${value}`]);
 	// These mean any source. Without them, fping 5.1 drops all replies if it has to use ping sockets.
 	const source = ['-S', '0.0.0.0', '-S', '::'];
@@ -114,21 +116,23 @@ export function openLinkTools(environment: Environment): LinkTools {
 	const { signal } = environment;
 	const outputOf = async (...command: string[]) => (await runProgram(command, environment)).stdout;
 	return {
-		ping: async (links, { bytes, count }) => {
-			const byPayload = new Map<number, Link[]>();
+		ping: async (links, request) => {
+			const groups = new Map<string, { payloadBytes: number; alike: Link[] }>();
 			// fping would look up anything else as a name.
 			for (const link of links.filter(({ address }) => isIP(address))) {
-				const payloadBytes = bytes(link) - ipHeaderBytes(link) - icmpHeaderBytes;
-				const alike = byPayload.get(payloadBytes) ?? [];
-				alike.push(link);
-				byPayload.set(payloadBytes, alike);
+				const payloadBytes = request.bytes(link) - ipHeaderBytes(link) - icmpHeaderBytes;
+				// Pings that wait for a dead host's ARP reply fill the socket's buffer, and others get lost.
+				const key = `${payloadBytes} ${link.isDown === true}`;
+				const group = groups.get(key) ?? { payloadBytes, alike: [] };
+				group.alike.push(link);
+				groups.set(key, group);
 			}
 			const results = new Map<Link, Pings>();
 			// One at a time. Each raw socket also gets the replies to the others, and on a busy
 			// controller those would overflow its buffer, which looks like loss.
-			for (const [payloadBytes, alike] of byPayload) {
+			for (const { payloadBytes, alike } of groups.values()) {
 				const addresses = [...new Set(alike.map(({ address }) => address))];
-				const summary = await runFping(addresses, payloadBytes, count, environment);
+				const summary = await runFping(addresses, payloadBytes, request, environment);
 				for (const link of alike) results.set(link, summary.get(link.address) ?? []);
 			}
 			return results;

@@ -1,7 +1,7 @@
 /**
- * Decides which links a round pings, and how often. A sweep sends a few full-size pings to many links.
- * Those that lose any are suspects, and are measured with a hundred. Both have limits, so the rate of
- * pings does not grow with the cloud.
+ * Decides which links a round pings, and how often. A sweep sends a few full-size pings and TCP
+ * handshakes to many links. Those that lose any are suspects, and are measured with many more. Both
+ * have limits, so the rate of packets does not grow with the cloud.
  */
 
 import { parseAddress } from '#core/decide/network/reading.ts';
@@ -18,6 +18,8 @@ export interface Link {
 	/** The IP address and the gossip port of its Consul agent. */
 	readonly address: string;
 	readonly port: number;
+	/** Consul has that agent down. */
+	readonly isDown?: boolean;
 }
 
 /**
@@ -32,7 +34,8 @@ export function linksOf({ settings, stored, self }: Pick<World, 'settings' | 'st
 			.filter(([host, agent]) => host !== self && agent !== '')
 			.map(([host, agent]): Link => {
 				const { address, port } = parseAddress(agent);
-				return { network, host, key: `${network}/${host}`, address, port };
+				const isDown = down?.[host] === agent;
+				return { network, host, key: `${network}/${host}`, address, port, isDown };
 			});
 	});
 }
@@ -55,7 +58,21 @@ export function sweepOf(links: readonly Link[], round: number, maxNeighbours: nu
 	return { swept, count };
 }
 
-/** Whether a sweep's result needs a measurement. A lost ping is null. */
+/**
+ * Returns the links of a sweep that also get TCP handshakes, and how many each gets. If there are too
+ * many, `random` (from 0 to 1) selects some. An agent that is down gets none: if it hangs, they would
+ * fill its accept queue, and the probes would no longer show that its host runs.
+ */
+export function handshakesOf(swept: readonly Link[], random: number) {
+	const { sweepHandshakes, sweepHandshakesPerLink } = linkLimits;
+	const up = swept.filter(({ isDown }) => !isDown);
+	const turns = Math.ceil(up.length / sweepHandshakes);
+	const links = up.filter((_, i) => i % turns === Math.floor(random * turns));
+	const count = Math.min(sweepHandshakesPerLink, Math.floor(sweepHandshakes / links.length));
+	return { links, count };
+}
+
+/** Whether a sweep's pings call for a measurement. A lost ping is null. */
 export function isSuspect(pings: readonly (number | null)[], quirk?: LinkQuirk): boolean {
 	if (quirk?.is_silent) return pings.some((ms) => ms !== null);
 	return !quirk?.is_limited && pings.includes(null);

@@ -10,13 +10,15 @@ export type LinkFault = shape.TypeOf<typeof linkFaultShape>;
 
 const linkFaultShape = shape.object({
 	/**
-	 * - `loss`: it loses pings of all sizes, and TCP handshakes.
+	 * - `loss`: it loses TCP handshakes, and unless `of_handshakes` is set, pings of all sizes alike.
 	 * - `mtu`: it loses all full-size pings, and TCP stalls.
 	 * - `full-size-loss`: it loses full-size pings. TCP cannot confirm that, so it may be a filter.
 	 */
 	kind: shape.oneOf('loss', 'mtu', 'full-size-loss'),
 	/** Of round trips. Except with `loss`, only full-size pings count. */
 	loss_percent: { ...shape.count, maximum: 100 },
+	/** The figures are those of TCP handshakes, because pings take another path or are filtered. */
+	of_handshakes: shape.optional(shape.boolean),
 	/** The size of a full-size ping, as an IP packet. */
 	mtu: shape.count,
 	/** The median of the pings that were answered. */
@@ -103,6 +105,9 @@ export const linkLimits = {
 	/** The pings of one sweep, over all networks, and the most that one link gets. */
 	sweepPings: 400,
 	sweepPingsPerLink: 10,
+	/** The same for its TCP handshakes. */
+	sweepHandshakes: 100,
+	sweepHandshakesPerLink: 5,
 	/** On each network, a round measures so many links of the reports, and so many new suspects. */
 	reportedLinks: 20,
 	newSuspects: 10,

@@ -40,6 +40,14 @@ for (const [what, owner, condition, expected] of [
 	['loses 50 % each way', 'n1', eachWay(0.5), '2 storage n1 loss'],
 	['loses 80 % each way', 'n1', eachWay(0.8), '2 storage n1 loss'],
 	['loses 50 % in one direction', 'n1', { loss: 0.5 }, '2 storage n1 loss'],
+	['has a dead member that no ping takes', 'n1', { tcpLoss: 0.5 }, '2 storage n1 loss'],
+	[
+		'has a dead member that all pings take',
+		'n1',
+		{ tcpLoss: 0.5, icmpShare: 0 },
+		'2 storage n1 loss',
+	],
+	["is a controller's, and has a dead member", 'c2', { tcpLoss: 0.5 }, '1 storage c2 loss'],
 	['loses half of its large frames', 'n1', { largeLoss: 0.5 }, '1 storage n1 full-size-loss'],
 	[
 		"drops the host's large frames only",
@@ -79,6 +87,7 @@ for (const [what, condition, writesNothing] of [
 	['have ICMP filtered', { icmpShare: 0 }, true],
 	['have large pings filtered', { maxIcmpBytes: 1024 }, true],
 	['have a rate limit for ICMP', { icmpShare: 0.2 }, true],
+	['have the gossip port filtered', { tcpLoss: 1 }, true],
 	['are down', { loss: 1 }, true],
 	['lose 1 % each way', eachWay(0.01), false],
 	['lose 1 % each way behind a rate limit', { ...eachWay(0.01), icmpShare: 0.3 }, false],
@@ -217,6 +226,18 @@ test('a bad link that is unplugged gets its all-clear only once it is good', asy
 	cloud.conditions = {};
 	await cloud.run(300);
 	assert.equal(eventsOf(cloud).at(-1), 'info link-back storage/n1');
+});
+
+test('where ICMP is filtered, loss is still named, and has its all-clear', async () => {
+	const cloud = createPingedCloud(hosts);
+	for (const loss of [0, 0.5, 0]) {
+		cloud.conditions = onStorage(['n1'], { icmpShare: 0, loss });
+		await cloud.run(240);
+	}
+	assert.deepEqual(eventsOf(cloud), [
+		'critical link-degraded storage/n1',
+		'info link-back storage/n1',
+	]);
 });
 
 test('if fping is removed, the check passes, and a finding ends without an all-clear', async () => {

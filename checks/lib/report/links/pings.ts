@@ -1,4 +1,4 @@
-/** Interprets the pings of one measurement. `links/measure-links.ts` confirms a suspicion with TCP. */
+/** Interprets the pings and TCP handshakes of one measurement, which `links/measure-links.ts` makes. */
 
 import { type LinkFault, lossThresholds } from '#core/model/links.ts';
 
@@ -42,8 +42,32 @@ export function suspectedFault(
 	return { kind: 'loss', ...measured, loss_percent, is_useless };
 }
 
+/**
+ * Whether a rate limit explains the loss of pings, given others that were sent four times as fast for
+ * as long. A bad link loses the same share of both, and a limit passes the same number.
+ */
+export const isRateLimited = (usual: Pings, fast: Pings): boolean =>
+	2 * (100 - lossPercent(fast)) < 100 - lossPercent(usual);
+
 /** Linux repeats a lost SYN after a second, so a handshake within this time has lost no packet. */
 export const handshakeTimeoutMs = 900;
+
+const withLateAsLost = (handshakes: Pings): Pings =>
+	handshakes.map((ms) => (ms !== null && ms <= handshakeTimeoutMs ? ms : null));
+
+/**
+ * Returns the fault that TCP handshakes show by themselves. `silent`: too many were seen late to tell,
+ * or none was answered, which is an outage or a firewall, and for Consul to report.
+ */
+export function handshakeFault(handshakes: Pings, mtu: number): LinkFault | 'good' | 'silent' {
+	const { bad, useless } = lossThresholds;
+	const [round_trip_ms, loss_percent] = [medianRoundTripMs(handshakes), lossPercent(handshakes)];
+	if (round_trip_ms === null) return 'silent';
+	if (loss_percent < bad.from)
+		return lossPercent(withLateAsLost(handshakes)) < bad.from ? 'good' : 'silent';
+	const is_useless = loss_percent >= useless.from;
+	return { kind: 'loss', of_handshakes: true, loss_percent, mtu, round_trip_ms, is_useless };
+}
 
 /**
  * Whether TCP handshakes confirm a loss of pings. A link loses both alike, and a rate limit for ICMP
@@ -53,6 +77,5 @@ export const handshakeTimeoutMs = 900;
 export function isConfirmedByTcp({ loss_percent }: LinkFault, handshakes: Pings): boolean | null {
 	const confirms = (times: Pings) => 3 * lossPercent(times) >= loss_percent;
 	if (confirms(handshakes)) return true;
-	const timely = handshakes.map((ms) => (ms !== null && ms <= handshakeTimeoutMs ? ms : null));
-	return confirms(timely) ? null : false;
+	return confirms(withLateAsLost(handshakes)) ? null : false;
 }
