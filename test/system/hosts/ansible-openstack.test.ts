@@ -90,16 +90,18 @@ const masakari = `[DEFAULT]\nwait_period_after_service_update = 90
 test('each harmful setting is one warning, with its file and its hosts', slow, async () => {
 	const files = {
 		'kolla/masakari-api/masakari.conf': '[keystone_authtoken]\nservice_type = ha\n',
-		'kolla/masakari-engine/masakari.conf': masakari,
+		'kolla/masakari-engine/masakari.conf': `${masakari}[DEFAULT]\nwait_period_after_evacuation = 600\n`,
 		'kolla/nova-api/nova.conf': '[DEFAULT]\nservice_down_time = 120\n',
-		'kolla/nova-compute/nova.conf': `${interval(30)}resume_guests_state_on_host_boot = yes\n`,
+		'kolla/nova-compute/nova.conf': `${interval(30)}resume_guests_state_on_host_boot = yes\nsync_power_state_interval = -1\n`,
 	};
 	assert.deepEqual(await judge(files, { mode: 'act' }), [
 		'service_type is ha in kolla/masakari-api/masakari.conf on h1',
 		'wait_period_after_service_update is 90 in kolla/masakari-engine/masakari.conf on h1',
+		'wait_period_after_evacuation is 600 in kolla/masakari-engine/masakari.conf on h1',
 		'evacuate_all_instances is false in kolla/masakari-engine/masakari.conf on h1',
 		'service_type is not set in kolla/nova-api/nova.conf on h1',
 		'resume_guests_state_on_host_boot is true in kolla/nova-compute/nova.conf on h2, h3',
+		'sync_power_state_interval is -1 in kolla/nova-compute/nova.conf on h2, h3',
 		'report_interval is 30 in kolla/nova-compute/nova.conf on h2, h3',
 		'wait: 90s',
 	]);

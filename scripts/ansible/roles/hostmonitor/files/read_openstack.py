@@ -25,6 +25,7 @@ SERVICES = {
         "controller",
         [
             ("DEFAULT", "wait_period_after_service_update", 180),
+            ("DEFAULT", "wait_period_after_evacuation", 90),
             ("DEFAULT", "host_failure_recovery_threads", 3),
             ("host_failure", "evacuate_all_instances", True),
             ("host_failure", "ignore_instances_in_error_state", False),
@@ -37,7 +38,11 @@ SERVICES = {
     "nova-compute": (
         "nova",
         "compute",
-        [("DEFAULT", "resume_guests_state_on_host_boot", False), ("DEFAULT", "report_interval", 10)],
+        [
+            ("DEFAULT", "resume_guests_state_on_host_boot", False),
+            ("DEFAULT", "sync_power_state_interval", 600),
+            ("DEFAULT", "report_interval", 10),
+        ],
     ),
     "placement-api": ("placement", "controller", [SERVICE_TYPE]),
 }
