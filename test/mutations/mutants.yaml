@@ -1704,9 +1704,9 @@
 
 - name: guests-stop-ignored
   breaks: "A stop counts as a boot of the host, although another VM has kept running."
-  find: "if (kept > 0) return hasOutlastedOutage"
-  replace: "if (kept < 0) return hasOutlastedOutage"
-  test: "a VM that Nova stops early, beside one that keeps running is stopped"
+  find: "if (kept.length > 0) { if (Math.abs"
+  replace: "if (kept.length < 0) { if (Math.abs"
+  test: "a VM that Nova stops late, beside one that keeps running is stopped-by-owner"
 
 - name: second-mover-ignored
   breaks: "restart-vms sends an evacuation without a last look at Nova's records."

@@ -306,3 +306,29 @@ test('a VM that was evacuated twice is started only after that is acknowledged',
 	assert.ok((await run(acknowledge, 'n01')).ok);
 	assert.match((await run(restartVms, 'n01')).text, /^1 of 1 VM runs again/m);
 });
+
+test('a recovery that 0.6.0 has seen stall stays stalled, and is finished and counted', async () => {
+	const { cloud, run, until, wait, events } = await startCloud({ vmCount: 7 });
+	const { kv, nova, engine } = cloud;
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => nova.evacuations.length > 0);
+	engine.restart();
+	await until(() => events[0]);
+	const { Value, ModifyIndex } = kv.read('must-run/n01/') ?? assert.fail();
+	const asOf060 = (key: string, value: unknown) =>
+		['record', 'locked'].includes(key) ? undefined : value;
+	assert.ok(
+		kv.putCas('must-run/n01/', JSON.stringify(JSON.parse(atob(Value ?? '')), asOf060), ModifyIndex),
+	);
+	await wait(60);
+	assert.match((await run(restartVms, 'n01')).text, /^4 of 4 VMs run again/m);
+	await until(() => events[1]);
+	assert.match(events[1]?.text ?? '', /7 of 7 VMs/);
+});
+
+test("a stall is not trusted while Nova's clock is behind", async () => {
+	const { run } = await afterEngineRestart({}, ({ nova }) =>
+		Object.assign(nova, { clockErrorSeconds: -3600 }),
+	);
+	assert.match((await run(restartVms, 'n01')).text, /Nova's clock is right/);
+});

@@ -58,7 +58,7 @@ test('a VM that runs on through a reported outage causes no page', async () => {
 	cloud.networks.cut('n1', cloud.time.seconds, cloud.time.seconds + 90);
 	await runFor(900);
 	assert.equal(cloud.masakari.rows[0]?.status, 'failed');
-	assert.deepEqual(told(), ['info host-back']);
+	assert.deepEqual(told(), ['info host-back', 'warning out-of-service']);
 });
 
 test("a host that is back within Masakari's wait pages once, before the evacuation has failed", async () => {
@@ -67,7 +67,10 @@ test("a host that is back within Masakari's wait pages once, before the evacuati
 	await runFor(150);
 	assert.deepEqual([cloud.masakari.rows[0]?.status, told()], ['error', ['critical vms-stopped']]);
 	await runFor(600);
-	assert.deepEqual([cloud.masakari.rows[0]?.status, told()], ['failed', ['critical vms-stopped']]);
+	assert.deepEqual(
+		[cloud.masakari.rows[0]?.status, told()],
+		['failed', ['critical vms-stopped', 'warning out-of-service']],
+	);
 });
 
 for (const allowsVmActions of [true, false]) {
@@ -97,7 +100,7 @@ test('an acknowledged alarm does not return when the failed evacuation outlasts 
 	await runFor(150);
 	void programs.runCommand('c1', acknowledge, ['n1', '--yes']);
 	await runFor(1500);
-	assert.deepEqual(told(), ['critical vms-stopped', 'info host-back']);
+	assert.deepEqual(told(), ['critical vms-stopped', 'info host-back', 'warning out-of-service']);
 });
 
 test('a host that reboots while its cell is down pages once the cell is back', async () => {

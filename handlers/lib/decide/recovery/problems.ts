@@ -19,11 +19,14 @@ import { lastClosedIncident } from './return-to-service.ts';
 /** How long a notification may stay `new`, and how long VMs may take to start after it has finished. */
 const [maxStatusNewMs, maxVmStartMs] = [300_000, 60_000];
 
-/** Returns when the host's recovery counts as lost by a restart of Masakari's engine. */
-export const lostAtMs = (
+/** Returns when the host's recovery counts as lost by a restart of Masakari's engine, if its VMs can show that. */
+export function lostAtMs(
 	host: string,
 	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
-): number => lostAtOf(stored.incidents[host]?.value, vmListOf(host, stored), settings);
+): number {
+	const incident = stored.incidents[host]?.value;
+	return incident?.vms?.total ? lostAtOf(incident, vmListOf(host, stored), settings) : Infinity;
+}
 
 /**
  * Whether all VMs run without Masakari's having finished: they never left the host, or the last has

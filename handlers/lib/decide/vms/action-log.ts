@@ -64,7 +64,10 @@ export function stopCauseIn(log: ActionLog, outageAt: number): StopCause | null 
 }
 
 export const isStartedSince = (log: ActionLog, outageAt: number): boolean =>
-	log.some((action) => startingActions.includes(action.name) && !isBefore(action, outageAt));
+	log.some(
+		({ name, at = Infinity, hasFailed }) =>
+			startingActions.includes(name) && !hasFailed && at >= outageAt,
+	);
 
 /** Whether Masakari has sent one of the last evacuations. It locks a VM first, and `restart-vms` never does. */
 export const hasMasakariEvacuated = (log: ActionLog, lastCount: number): boolean =>

@@ -42,10 +42,16 @@ export function judgeNewStops(
 	now: number,
 ): StopVerdict {
 	const { stopped, running } = newStopsOn(listed, onHost);
-	const kept = running.filter(({ id }) => !isStartedSince(logs.get(id) ?? [], at)).length;
+	const kept = running.filter(({ id }) => !isStartedSince(logs.get(id) ?? [], at));
 	const lastStopAt = Math.max(0, ...stopped.map(({ stopped_at = now }) => stopped_at));
-	if (kept > 0 && Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
 	const hasOutlastedOutage = is_doubtful || stopped.every(({ state }) => state === 'running');
-	if (kept > 0) return hasOutlastedOutage && kept >= stopped.length ? 'guest' : 'unclear';
-	return !hasOutlastedOutage || stopped.length >= minStopsOfBoot ? 'boot' : 'unclear';
+	if (kept.length > 0) {
+		if (Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
+		const proven = kept.filter(({ id, updatedAt = 0 }) => updatedAt < at || logs.has(id));
+		return hasOutlastedOutage && proven.length >= stopped.length ? 'guest' : 'unclear';
+	}
+	// These have a task, or were rebooted, so they may have kept running too.
+	const others = onHost.filter((vm) => ['running', 'starting'].includes(vmConditionOf(vm)));
+	const isLikeBoot = !hasOutlastedOutage && stopped.length > others.length;
+	return isLikeBoot || stopped.length >= minStopsOfBoot ? 'boot' : 'unclear';
 }

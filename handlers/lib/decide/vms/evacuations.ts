@@ -49,18 +49,20 @@ export const isAnyVmMoving = (
 		(record) => isOpenEvacuation(record) && openEvacuationsOf(record.vm, evacuations).length > 0,
 	);
 
-/** Returns by VM the different hosts that have been rebuilding it at the same time. */
-export function overlappingDestinations(evacuations: readonly Evacuation[]): Map<string, string[]> {
-	const found = new Map<string, string[]>();
-	for (const first of evacuations) {
-		const endedAt = isOpenEvacuation(first) ? Infinity : (first.updatedAt ?? 0);
-		for (const { id, vm, to, createdAt = 0 } of evacuations) {
-			const isOverlapping = vm === first.vm && id > first.id && createdAt < endedAt;
-			if (isOverlapping && first.to && to && to !== first.to)
-				found.set(vm, [...new Set([...(found.get(vm) ?? []), first.to, to])].sort());
-		}
-	}
-	return found;
+/** Returns the different hosts that have been rebuilding a VM at the same time. */
+export function overlappingDestinations(vm: string, evacuations: readonly Evacuation[]): string[] {
+	const own = evacuations.filter((record) => record.vm === vm);
+	// After an abandoned attempt, each one works with an older record than that which dates it.
+	const shift = own.findIndex(({ status, to }) => to !== null || status === 'error');
+	const hosts = own.flatMap(({ to }, i) => {
+		const beganAt = own[i - shift]?.createdAt ?? 0;
+		const isUnderWay = (one: Evacuation) => isOpenEvacuation(one) || beganAt < (one.updatedAt ?? 0);
+		return own
+			.slice(i + 1)
+			.filter(isUnderWay)
+			.flatMap((one) => (to && one.to && one.to !== to ? [one.to, to] : []));
+	});
+	return [...new Set(hosts)].sort();
 }
 
 /** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */

@@ -32,8 +32,8 @@ export function lostAtOf(
 	list: VmList | undefined,
 	settings: Settings,
 ): number {
-	const { masakari_status, ended_as, status_at = Infinity, vms } = incident ?? {};
-	if (masakari_status !== 'running' || !vms?.total || !list) return Infinity;
+	const { masakari_status, ended_as, status_at = Infinity } = incident ?? {};
+	if (masakari_status !== 'running' || !list) return Infinity;
 	const { last = -Infinity } = list.moves ?? {};
 	if (ended_as) return Math.max(last, status_at) + timersMs.rebuild;
 	// Its retry waits again, and may begin before any cycle has seen the status `error`.
@@ -65,13 +65,15 @@ export function movesAfter(
 	const hasArrival = vms.some(
 		({ id, state, on }) => state === 'moving' && !on && elsewhere.get(id),
 	);
-	const hasProgress = now < lostAt ? news.length > 0 || hasArrival : news.some(isMasakaris);
+	// A late record has its own date, because a command reads it anew in each run, and stores nothing.
+	const lateMoves = news.filter(isMasakaris).map(({ createdAt = now }) => Math.min(createdAt, now));
+	const hasProgress = now < lostAt ? news.length > 0 || hasArrival : lateMoves.length > 0;
 	// Without its log a record stays uncounted, so that `restart-vms` judges it with its own rights.
 	if (!hasProgress && (news.length === 0 || news.some(({ vm }) => !logs.has(vm)))) return moves;
 	return {
 		count: new Set(evacuations.map(({ vm }) => vm)).size,
 		first: moves?.first ?? now,
-		last: hasProgress ? now : (moves?.last ?? 0),
+		last: now < lostAt ? now : Math.max(moves?.last ?? 0, ...lateMoves),
 		record: Math.max(moves?.record ?? 0, ...news.map(({ id }) => id)),
 	};
 }
@@ -91,9 +93,8 @@ export function locksAfter(
 	const isRead = (id: string) => shown.has(id) || elsewhere.has(id);
 	if (!searchesLocks(list, circumstances))
 		return list.locked?.filter(({ id }) => !isRead(id) || shown.get(id)?.isLocked);
-	const locked = [...shown.values()].filter(({ isLocked }) => isLocked);
-	const isComplete =
-		evacuations.every(({ vm }) => isRead(vm)) && locked.every(({ id }) => logs.has(id));
-	if (!isComplete) return undefined;
-	return locked.filter(({ id }) => isLockOfMasakari(logs.get(id) ?? [], list.at)).map(namedVmOf);
+	if (!evacuations.every(({ vm }) => isRead(vm))) return undefined;
+	return [...shown.values()]
+		.filter(({ id, isLocked }) => isLocked && isLockOfMasakari(logs.get(id) ?? [], list.at))
+		.map(namedVmOf);
 }

@@ -11,7 +11,7 @@ import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { type StopCause, stopCauseIn } from './action-log.ts';
+import { isStartedSince, type StopCause, stopCauseIn } from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
 import { isBeingEvacuated } from './evacuations.ts';
 import { type Circumstances, namedVmOf, type VmReading } from './reading.ts';
@@ -68,7 +68,9 @@ function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Jud
 	// Only nova-compute ends a start. ERROR can be reset by anybody.
 	if (last.status === 'SHUTOFF' || last.state === 'starting') return { state: 'running' };
 	const { heard_at = Infinity } = list;
-	if (last.state !== 'running' && now - heard_at < timersMs.powerStateSync)
+	// nova-compute skips a VM with a task. It would have ended a live migration at its start.
+	const isSkipped = vm.task !== undefined && vm.status !== 'MIGRATING';
+	if (last.state !== 'running' && (isSkipped || now - heard_at < timersMs.powerStateSync))
 		return { state: 'unknown' };
 	const until = last.watched_until ?? heard_at + timersMs.lastPowerStateSync;
 	return watchedUntil(last.state === 'stopped' ? now : until);
@@ -86,7 +88,7 @@ function judgeBroken({ last, place, recovery, now }: VmEvidence): Judgement {
 }
 
 function judgeStopped(evidence: VmEvidence): Judgement {
-	const { last, place, cause, newStops, now } = evidence;
+	const { last, place, cause, newStops, list, reading, now } = evidence;
 	if (place === 'other-host') {
 		// If that host has booted, the VM is on its list.
 		const isByGuest = cause === 'nova' && last.state === 'running';
@@ -95,8 +97,10 @@ function judgeStopped(evidence: VmEvidence): Judgement {
 	const verdict = isStopJudged(last) ? null : newStops;
 	if (verdict === 'pending') return { ...undecided(evidence), stopped_at: last.stopped_at ?? now };
 	if (verdict === 'guest') return { state: 'stopped-by-owner' };
-	if (verdict === 'unclear' || last.is_doubtful)
-		return { ...judgeBroken(evidence), is_doubtful: true };
+	const hasStoppedAgain =
+		cause === 'nova' && isStartedSince(reading.logs.get(last.id) ?? [], list.at);
+	if (verdict === 'unclear' || last.is_doubtful || hasStoppedAgain)
+		return { state: judgeBroken(evidence).state, is_doubtful: true };
 	return { ...judgeBroken(evidence), ...(cause === 'nova' && { is_stopped_by_nova: true }) };
 }
 

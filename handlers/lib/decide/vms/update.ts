@@ -103,15 +103,16 @@ function pausedVmsAfter(
 	const shown = new Map(allVmsIn(reading).map((vm) => [vm.id, vm]));
 	const isNew = (vm: Vm) =>
 		awaitsListing(list) && hasIdleGuest(vm) && !listed.some(({ id }) => id === vm.id);
-	const found = [
-		...reading.onHost.filter(isNew),
-		...listed.filter((vm) => stopCauseOf(vm, list, reading) === 'pause'),
-	];
+	const isPausedSince = (last: ListedVm) => {
+		const vm = isUnsettled(last) && shown.get(last.id);
+		return vm && (vmConditionOf(vm) === 'paused' || stopCauseOf(last, list, reading) === 'pause');
+	};
+	const found = [...reading.onHost.filter(isNew), ...listed.filter(isPausedSince)];
 	return lastOfEach<PausedVm>([...(list.paused ?? []), ...found.map(namedVmOf)]).flatMap((last) => {
 		const [vm, stopped] = [shown.get(last.id), { ...last, is_stopped: true }];
 		if (recovery !== 'none' && (list.back_at === undefined || !vm)) return [stopped];
 		if (!vm || vmConditionOf(vm) === 'running') return [];
-		return [hasIdleGuest(vm) ? namedVmOf(last) : stopped];
+		return [hasIdleGuest(vm) || vm.task ? namedVmOf(last) : stopped];
 	});
 }
 
@@ -121,7 +122,9 @@ function overlapsAfter(
 	listed: readonly ListedVm[],
 	{ evacuations }: VmReading,
 ) {
-	const found = [...overlappingDestinations(evacuations)].map(([id, hosts]) => {
+	const found = [...new Set(evacuations.map(({ vm }) => vm))].flatMap((id) => {
+		const hosts = overlappingDestinations(id, evacuations);
+		if (hosts.length === 0) return [];
 		const known = overlaps.find((one) => one.id === id && one.hosts.length >= hosts.length);
 		return known ?? { id, name: listed.find((vm) => vm.id === id)?.name ?? id, hosts };
 	});
@@ -175,7 +178,8 @@ export function withReading(
 
 	const moves = movesAfter(last, reading, circumstances);
 	// A Masakari that still works removes its locks by itself.
-	const isAtWork = circumstances.recovery === 'evacuating' && moves?.last === now;
+	const isAtWork =
+		circumstances.recovery === 'evacuating' && (moves?.last ?? 0) > (last.moves?.last ?? 0);
 	const locked = !isAtWork && locksAfter(last, reading, circumstances);
 	const paused = pausedVmsAfter(last, listed, reading, circumstances);
 	const overlaps = overlapsAfter(last, vms, reading);

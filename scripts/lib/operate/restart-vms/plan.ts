@@ -1,6 +1,7 @@
 /** Reads all that `restart-vms` decides on for one host: once for its plan, and again for each batch. */
 
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { servicesOf } from '#core/decide/host/heartbeats.ts';
 import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
 import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
@@ -94,6 +95,16 @@ function isWantedByMasakari(vm: Vm | undefined, { config: { capacity } }: Restar
 	return vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key) === true;
 }
 
+/** By a clock that is further behind, Masakari's newest moves would look old. */
+const maxNovaLagMs = 120_000;
+
+function isNovasClockBehind({ services, now }: World): boolean {
+	const heartbeats = servicesOf(services).flatMap(
+		([, { isUp, updatedAt }]) => (isUp && updatedAt) || [],
+	);
+	return heartbeats.length > 0 && heartbeats.every((at) => now - at > maxNovaLagMs);
+}
+
 /** A Masakari that does not answer may have begun its retry, so it counts as working. */
 export async function readMasakariProgress(
 	of: HostVms,
@@ -103,7 +114,8 @@ export async function readMasakariProgress(
 	const [stored, uuid] = [masakariProgressOf(of, world), of.facts.incident?.uuid];
 	if (uuid === undefined || (stored !== 'working' && stored !== 'lost')) return stored;
 	const answer = await masakari.readNotificationStatus(uuid);
-	return answer.ok ? masakariProgressOf(of, world, answer.status) : 'working';
+	const progress = answer.ok ? masakariProgressOf(of, world, answer.status) : 'working';
+	return progress === 'lost' && isNovasClockBehind(world) ? 'working' : progress;
 }
 
 /** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */

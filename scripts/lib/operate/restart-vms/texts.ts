@@ -16,21 +16,26 @@ export const resetText = (id: string): string =>
 	`run \`${resetCommand(id)}\`, and then this command again.`;
 const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`;
 
-function movingText({ vm: { id } }: Step, { of: { list }, evacuations, world }: HostPlan): string {
+function movingText(
+	{ vm: { id, on }, inNova }: Step,
+	{ of: { list }, evacuations, world }: HostPlan,
+): string {
 	const open = openEvacuationsOf(id, evacuations);
 	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
-	const leftMs = (open[0]?.createdAt ?? 0) + timersMs.rebuild - world.now;
+	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
 	if (leftMs > 0)
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
+	if (on)
+		return `its rebuild on or from ${printable(on)} hangs. To see where, run: openstack server event list ${id}`;
 	if (!hosts)
 		return `its rebuild hangs in Nova, and no other host has begun it. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
-	return `its rebuild hangs on ${hosts}. Restart nova-compute there. Only if virsh then lists no guest of it there, and ${list.name} is off, run: ${resetCommand(id)} && ${evacuateCommand(id)}`;
+	return `its rebuild hangs on ${hosts}. Unless that host is off, restart its nova-compute, and check with virsh that it has no guest of this VM. Only then, and if ${list.name} is off and the owner has not stopped the VM, run \`${resetCommand(id)} && ${evacuateCommand(id)}\`. Acknowledge the alert evacuated-twice that follows.`;
 }
 
 function masakariText({ of: { facts, list }, world }: HostPlan): string {
 	const leftMs = lostAtOf(facts.incident, list, world.settings) - world.now;
 	if (leftMs <= 0)
-		return 'its API has not confirmed that the recovery has stalled. Check masakari-api, and try again.';
+		return "its stall is not confirmed. Check that masakari-api answers, and that Nova's clock is right.";
 	if (leftMs === Infinity)
 		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine.';
 	return `wait for the end of its recovery. That counts as stalled if it begins no further move for ${minutesText(leftMs)}.`;

@@ -42,13 +42,20 @@ export function masakariProgressOf(
 	return status === 'running' && now >= lostAtOf(incident, list, settings) ? 'lost' : 'working';
 }
 
+/** The monitor finds no lock if it may not read action logs, so a command searches again. */
+const withLocksToSearch = ({ locked, ...list }: VmList): VmList => ({
+	...list,
+	...(locked?.[0] && { locked }),
+});
+
 /** Returns the lists of these hosts, by default of all, as they are before Nova is read. */
 export function storedHostVms(world: World, hosts?: readonly string[]): HostVms[] {
 	const { stored } = world;
 	const names = hosts ?? [...evaluateHosts(world).keys(), ...vmLists(stored).map(([host]) => host)];
 	return [...new Set(names)].sort().flatMap((host) => {
 		const facts = evaluateHost(host, world);
-		const list = currentVmList(facts, world);
+		const current = currentVmList(facts, world);
+		const list = current && withLocksToSearch(current);
 		const sendsHeartbeats = runsUnseenByConsul(facts, world);
 		return list
 			? [{ facts, list, isAcknowledged: isAcknowledged(host, list, stored), sendsHeartbeats }]

@@ -57,6 +57,15 @@ for (const [first, updatedAt, expected] of [
 			createdAt: one.id,
 			updatedAt,
 		}));
-		assert.deepEqual(overlappingDestinations(records).get('a'), expected);
+		assert.deepEqual(overlappingDestinations('a', records), expected ?? []);
 	});
 }
+
+test('attempts that take over the records of their predecessors do not overlap', () => {
+	const records = recordsOf(['accepted', 'done', 'failed']).map((one) => ({
+		...one,
+		createdAt: one.id,
+		updatedAt: one.id + 1.5,
+	}));
+	assert.deepEqual(overlappingDestinations('a', records), []);
+});

@@ -46,7 +46,8 @@ function firstVmAfter(shown: readonly Shown[], state: ListedVm['state'], reading
 
 for (const [shown, onFailedHost, onReturnedHost] of [
 	[{ status: 'ACTIVE', power: 'running' }, 'left', 'running'],
-	[{ status: 'ACTIVE', task: 'image_uploading' }, 'left', 'running'],
+	[{ status: 'ACTIVE', task: 'image_backup' }, 'left', 'unknown'],
+	[{ status: 'MIGRATING', task: 'migrating' }, 'left', 'running'],
 	[{ status: 'ACTIVE', power: 'shut-down' }, 'left', 'stopped'],
 	[{ status: 'ACTIVE', power: 'no-guest' }, 'left', 'stopped'],
 	[{ status: 'VERIFY_RESIZE', power: 'shut-down' }, 'left', 'stopped'],
@@ -73,7 +74,8 @@ const [off, on, rebooted] = [
 
 for (const [what, shown, before, readings, expected] of [
 	['alone, as its host returns', [off], 'unknown', 1, 'started'],
-	['beside one that its owner has rebooted', [off, rebooted], 'unknown', 1, 'started'],
+	['beside one that its owner has rebooted', [off, rebooted], 'unknown', 1, 'stopped'],
+	['with all that were not rebooted', [off, off, rebooted], 'unknown', 1, 'started'],
 	['late, with all others', [off, off, off], 'running', 1, 'started'],
 	['late and alone on its host', [off], 'running', 1, 'stopped'],
 	['while Nova may still stop the others', [off, on], 'unknown', 1, 'unknown'],
