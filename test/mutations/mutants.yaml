@@ -1718,10 +1718,10 @@
   breaks: "A VM is started while Masakari may still evacuate it."
   find: "if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';"
   replace: ""
-  test: "start_vms waits for the end of an evacuation, and pages meanwhile"
+  test: "start_vms waits for the end of an evacuation, without a page"
 
 - name: start-in-crash-loop
   breaks: "VMs are started again and again on a host that keeps crashing."
-  find: "at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;"
-  replace: "at < started_at ? 'crashed-again' : null;"
+  find: "at - started_at < timersMs.repeatedCrash) return 'crashed-again';"
+  replace: "at - started_at < 0) return 'crashed-again';"
   test: "start_vms pages instead if the host crashes again within the hour"

@@ -103,7 +103,7 @@ export interface Causes {
 	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
 	/** The host is `on_maintenance` in Masakari. `alive`: as observed, it needs no recovery. */
-	'out-of-service': { name: string; segment: string; alive: boolean };
+	'out-of-service': { name: string; segment: string; alive: boolean; by_recovery?: true };
 	/** Masakari would refuse the notification as a duplicate before `until`, in wall ms. */
 	'too-soon': { until: number };
 	/** This controller runs with `mode: observe`. */

@@ -193,14 +193,15 @@ test('start_vms pages after three tries', async () => {
 	assert.deepEqual([tries, told()], [3, ['critical vms-stopped']]);
 });
 
-test('start_vms waits for the end of an evacuation, and pages meanwhile', async () => {
+test('start_vms waits for the end of an evacuation, without a page', async () => {
 	const { cloud, nova, vm, runFor, reboot, told } = await openCloud({ start_vms: 'auto' });
 	await reboot(['n1'], 120);
 	// An operator has undone what Masakari did, which does not end its evacuation.
 	nova.editService('n1');
 	await runFor(170);
-	assert.deepEqual([vm.status, told()], ['SHUTOFF', ['critical vms-stopped']]);
+	assert.deepEqual([vm.status, told()], ['SHUTOFF', []]);
 	await runFor(600);
+	assert.ok(!told().some((event) => event.startsWith('critical')));
 	assert.deepEqual(
 		[cloud.masakari.rows[0]?.status, vm.host, vm.status],
 		['failed', 'n1', 'ACTIVE'],

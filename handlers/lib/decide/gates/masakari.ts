@@ -11,6 +11,7 @@ import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
+import { awaitsReturnToService, lastClosedIncident } from '../recovery/return-to-service.ts';
 
 export function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
 	const { masakari, stored, now, shared } = context;
@@ -43,7 +44,15 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 	if (segmentHost.on_maintenance) {
 		// The command `return` accepts only a host whose verdict is `none`.
 		const isHealthy = evaluateHost(host, context).verdict === 'none';
-		return { kind: 'out-of-service', name, segment, alive: isHealthy };
+		const last = lastClosedIncident(host, stored)?.record;
+		const isOurs = last?.state === 'notified' && awaitsReturnToService(last);
+		return {
+			kind: 'out-of-service',
+			name,
+			segment,
+			alive: isHealthy,
+			...(isOurs && { by_recovery: true }),
+		};
 	}
 
 	const duplicateWindowEnds = rows.map(

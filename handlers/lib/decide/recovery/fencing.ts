@@ -259,18 +259,23 @@ export const withRenewedLease = (
 		isSwitching ? { ...fencing, off_at: progress.now } : fencing,
 	);
 
+const maxVerifyPauseMs = 60_000;
+
 /**
  * Counts another consecutive failure, discards the readings, and delays the next round by a
  * back-off.
  */
 function withFailure(fencing: Fencing, error: string, { now, random }: RoundProgress): Fencing {
 	const failures = fencing.failures + 1;
+	// Such a BMC works, and an operator who has been paged may cut the power at any moment.
+	const awaitsOperator = fencing.mode === 'verify' && error === reasons.bmcOn;
 	return {
 		...fencing,
 		readings: 0,
 		failures,
 		error: error.slice(0, maxErrorLength),
-		next_try: now + backOffMs(failures, random),
+		next_try:
+			now + Math.min(backOffMs(failures, random), awaitsOperator ? maxVerifyPauseMs : Infinity),
 	};
 }
 

@@ -42,14 +42,16 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	if (!isHealthy || incident || list.back_at === undefined) return 'unhealthy';
 	if (stored.annotations.blocked[host]) return 'blocked';
 	const record = recoveryOf(host, list, stored)?.record;
-	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
 	if (record?.nova && !record.served_at) return 'forced-down';
 	// An operator is at work, or another monitor has begun an evacuation.
 	if (list.is_disabled && record?.state !== 'notified') return 'disabled';
 	if (mayAnyHostRunOldCopies(stored) || openOverlapsOf(list).length > 0) return 'old-copies';
 	// One of those VMs may be what crashes the host.
 	const { at, started_at = -Infinity } = list;
-	return started_at < at && at - started_at < timersMs.repeatedCrash ? 'crashed-again' : null;
+	if (started_at < at && at - started_at < timersMs.repeatedCrash) return 'crashed-again';
+	// This comes last, because it alone ends without an operator.
+	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
+	return null;
 }
 
 function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
@@ -65,7 +67,8 @@ const stoppedVmsOf = ({ vms = [] }: VmList) => vms.filter(({ state }) => state =
 export function startObjections(facts: HostFacts, list: VmList, world: World) {
 	const toHost = objectionToHost(facts, list, world);
 	return stoppedVmsOf(list).flatMap((vm) => {
-		const objection = toHost ?? objectionToVm(vm, list);
+		const objection =
+			toHost && toHost !== 'evacuating' ? toHost : (objectionToVm(vm, list) ?? toHost);
 		return objection ? [{ vm, objection }] : [];
 	});
 }

@@ -69,13 +69,14 @@ export function leftOverFrom(
 	{ stored }: World,
 ): Partial<VmList> {
 	if (!last) return {};
-	const { at, is_planned, planned_since = at, started_at, overlaps } = last;
+	const { at, is_planned, planned_since = at, started_at, paused, overlaps } = last;
 	const vms = mayHaveDownVms(host, stored)
 		? downVmsOf(last).map((vm) => carriedOver(vm, last))
 		: [];
 	return {
 		...(vms.length > 0 && { vms, is_partial: true, ...(is_planned && { planned_since }) }),
 		...(started_at && { started_at }),
+		...(vms.length > 0 && paused && { paused }),
 		...(overlaps && { overlaps }),
 	};
 }

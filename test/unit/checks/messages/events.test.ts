@@ -108,7 +108,7 @@ test("a finding's event has its summary as the subject, and its parts as lines a
 		'More: hostmonitor explain n1',
 	]);
 	assert.match(evidence, /db-3 \(No valid host was found\.\)/);
-	assert.ok(details.startsWith('n1 failed at ') && details.endsWith(`, run: ${fix}`), details);
+	assert.ok(details.startsWith('n1 failed at ') && next.endsWith(`, run: ${fix}`), details);
 });
 
 for (const code of ['host-blocked', 'block-missing'] as const) {

@@ -262,7 +262,7 @@ for (const { name, incident, level, expected } of [
 		name: 'could not be recovered',
 		incident: notifiedIncidentOf('n1', -60, { masakari_status: 'failed' }),
 		level: 2,
-		expected: 'recovery-failed n1: hostmonitor acknowledge n1',
+		expected: 'recovery-failed n1: hostmonitor restart-vms n1',
 	},
 	{
 		name: 'could not be recovered, and its VMs were moved by hand',
@@ -326,7 +326,7 @@ test('a host that is coming back is a warning, unless its recovery has failed', 
 			}),
 		);
 	assert.deepEqual(after('finished'), ['1 coming-back n1']);
-	assert.deepEqual(after('failed'), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
+	assert.deepEqual(after('failed'), ['2 recovery-failed n1: hostmonitor restart-vms n1']);
 });
 test('a notified host that was briefly up is reported as possibly failed again', () => {
 	const incident = notifiedIncidentOf('n1', -60, { outages: { storage: 100 } });

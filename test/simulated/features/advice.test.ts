@@ -1,0 +1,63 @@
+/** On the simulator: what a page or a refusal advises does help. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { acknowledge } from '#cli/operate/incidents.ts';
+import { recover } from '#cli/operate/recover.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { afterEngineRestart, startCloud } from './operated-cloud.ts';
+
+test('the command of the page about a failed evacuation brings the VMs back', async () => {
+	const { cloud, run, until, events, copies } = await startCloud();
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => events[0]);
+	cloud.nova.fullHosts = new Set();
+	assert.equal(events[0]?.fix, 'hostmonitor restart-vms n01');
+	assert.deepEqual([(await run(restartVms, 'n01')).ok, copies()], [true, [1, 1]]);
+});
+
+test('recover evacuates a host that its last recovery has left on maintenance, but not in a dry run', async () => {
+	const { cloud, run, until, wait, copies } = await startCloud({ fencing: 'none' });
+	cloud.nova.resumesVms = true;
+	cloud.machine('n01').fail('hung', 20, 100);
+	cloud.machine('n01').fail('off', 900);
+	await wait(1000);
+	assert.ok((await run(recover, 'n01 --dry-run --reason seen')).ok);
+	assert.ok(cloud.masakari.isOnMaintenance('n01'));
+	assert.match((await run(recover, 'n01 --reason seen')).text, /Masakari will be notified/);
+	await until(() => copies().every((count) => count === 1));
+});
+
+test('return names the notification that a restarted engine has lost', async () => {
+	const { cloud, run, wait } = await afterEngineRestart();
+	await run(restartVms, 'n01');
+	await wait(60);
+	cloud.machine('n01').enter('running');
+	await wait(120);
+	assert.match(
+		(await run(returnHost, 'n01')).text,
+		/^n01 is not returned .* row-0, .*notifications_expired_interval/,
+	);
+});
+
+test('acknowledge refuses a held host at once, and names recover', async () => {
+	const { cloud, run, wait } = await startCloud();
+	for (const host of ['n01', 'n02']) cloud.machine(host).fail('hung', 20);
+	await wait(120);
+	assert.match(
+		(await run(acknowledge, 'n01')).text,
+		/^n01 has no open incident.*hostmonitor recover n01/,
+	);
+});
+
+test('with verify, the page asks for a power-off, which is noticed within 90 s', async () => {
+	const { cloud, wait, events } = await startCloud({ fencing: 'verify' });
+	cloud.machine('n01').fail('hung', 20);
+	await wait(900);
+	assert.match(events[0]?.text ?? '', /power n01 off\.$/);
+	cloud.machine('n01').enter('off');
+	await wait(90);
+	assert.equal(cloud.masakari.rows.length, 1);
+});
