@@ -39,7 +39,7 @@ test('in the playground an operator restarts VMs and returns a host, and the pag
 	await enter('start rack1-n2', /^done/);
 	await enter('hostmonitor history', /rack1-n2 .* 2 of 2 .* powered off, evacuated/);
 	await repeat('hostmonitor return rack1-n2', /rack1-n2 is in service/);
-	await enter('hostmonitor status', /of 7 hosts are protected/);
+	await enter('hostmonitor status', /of 7 hosts are protected(?!.*held-by-heartbeat)/s);
 	await eventually(() => readFileSync(statusPageFile, 'utf8').includes('returned to service'));
 	demo.kill('SIGINT');
 	assert.equal((await demo).exitCode, 0);

@@ -99,13 +99,11 @@ function headline(
 	isComplete: boolean,
 	hasAcknowledged: boolean,
 ): string {
-	const count = vms.length;
-	const verb = vms.every(({ state }) => state === 'unknown')
-		? 'may be'
-		: count === 1
-			? 'is'
-			: 'are';
-	if (count > 0) return `${isComplete ? '' : 'Listed: '}${countText(count, 'VM')} ${verb} down.`;
+	const unknown = vms.filter(({ state }) => state === 'unknown').length;
+	const [down, lead] = [vms.length - unknown, isComplete ? '' : 'Listed: '];
+	if (down > 0)
+		return `${lead}${countText(down, 'VM is', 'VMs are')} down${unknown > 0 ? `, and ${unknown} more may be` : ''}.`;
+	if (unknown > 0) return `${lead}${countText(unknown, 'VM')} may be down.`;
 	if (!isComplete) return 'Cannot tell whether VMs are down.';
 	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
 }
