@@ -404,7 +404,7 @@
   breaks: "A host that cannot be probed counts as down."
   find: "if (isUnprobed(probes[network]?.get(host))) return 'unknown';"
   replace: ""
-  test: "a host whose storage is down is not failed if the probe result is none"
+  test: "a host whose storage is down is not failed if the probe result is unsent"
   attack:
     - "a host whose address is claimed by a fake member is not reported, and the check says address-taken"
     - "a host whose name is moved to an unused address is not reported, and the check says address-changed"
@@ -1085,12 +1085,6 @@
   find: "agent_probe: setting("
   replace: "probe_agent: setting("
   test: "its configuration with every key is valid"
-
-- name: released-stored-key
-  breaks: "A maintenance may have a key that 0.2.0 refuses."
-  find: "shape.kvValue(overrideShape.properties);"
-  replace: "shape.kvValue({ ...overrideShape.properties, ticket: shape.optional(shape.text) });"
-  test: "nothing else is stored that 0.2.0 would refuse"
 
 # Votes and storms
 

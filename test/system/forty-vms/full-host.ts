@@ -30,14 +30,14 @@ export const untilState = (lab: Lab, name: string, state: string) =>
 		(await lab.readVms()).find((vm) => vm.name === name && vm.state === state && !vm.task),
 	);
 
-/** Masakari moves the newest VMs first, and so the special ones last. */
+/** Masakari 14 moves the newest VMs first, and 22 the oldest. So the special ones are neither. */
 export async function fillHost(lab: Lab): Promise<void> {
-	for (const name of Object.keys(specialVms)) await lab.createVms(name, 'school', 1);
-	let count = Object.keys(specialVms).length;
 	for (const [name, project] of Object.entries(plainVms)) {
+		const count = (await lab.readVms()).length;
+		const specials = name === 'db' ? Object.keys(specialVms) : [];
+		for (const special of specials) await lab.createVms(special, 'school', 1);
 		await lab.createVms(name, project, 11);
-		count += 11;
-		await untilBooted(lab, count);
+		await untilBooted(lab, count + specials.length + 11);
 	}
 	for (const [name, [request]] of Object.entries(specialVms)) await lab.request(name, request);
 	for (const [name, [, state]] of Object.entries(specialVms)) await untilState(lab, name, state);

@@ -88,8 +88,8 @@ export interface Lab {
 	start(): Promise<void>;
 	/** Lets only these spares take the VMs. At first none does. */
 	setRoom(hosts: readonly string[]): Promise<void>;
-	/** Lets a VM's rebuild on a spare hang, until the returned function is called. */
-	holdRebuild(vm: string, spare: string): Promise<() => void>;
+	/** Lets all rebuilds on a spare hang, until the returned function is called. */
+	holdRebuilds(spare: string): Promise<() => void>;
 	restartEngine(): Promise<void>;
 
 	readList(): Promise<VmList | undefined>;

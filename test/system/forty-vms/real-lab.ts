@@ -168,10 +168,14 @@ export async function openLab(host: string): Promise<Lab> {
 		setRoom: async (hosts) => {
 			for (const spare of spares) await setTrait(openstack, spare, trait, hosts.includes(spare));
 		},
-		holdRebuild: async (name, spare) => {
+		holdRebuilds: async (spare) => {
 			mkdirSync(site.path('state', spare, 'held'), { recursive: true });
-			const file = site.write(`state/${spare}/held/${(await find(name)).id}`, '');
-			return () => rmSync(file);
+			const files = (await readVms(openstack, host)).map(({ id }) =>
+				site.write(`state/${spare}/held/${id}`, ''),
+			);
+			return () => {
+				for (const file of files) rmSync(file);
+			};
 		},
 		restartEngine: async () => {
 			await service('masakari-engine').kill();

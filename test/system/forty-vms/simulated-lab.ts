@@ -91,8 +91,8 @@ export async function openLab(host: string): Promise<Lab> {
 		setRoom: async (hosts) => {
 			nova.fullHosts = new Set(spares.filter((spare) => !hosts.includes(spare)));
 		},
-		holdRebuild: async (name, spare) => {
-			nova.heldRebuilds.add(`${find(name).id} ${spare}`);
+		holdRebuilds: async (spare) => {
+			for (const { id } of nova.vms) nova.heldRebuilds.add(`${id} ${spare}`);
 			return () => nova.heldRebuilds.clear();
 		},
 		restartEngine: async () => engine.restart(),

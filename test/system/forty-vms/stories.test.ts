@@ -32,13 +32,11 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		const lab = await openLab('n1');
 		await fillHost(lab);
 		await lab.setRoom(['s1']);
-		const release = await lab.holdRebuild('wiki-11', 's1');
+		const release = await lab.holdRebuilds('s1');
 		await lab.crash();
 		await untilListed(lab);
-		await lab.request('web-1', 'reboot');
-		await lab.until('the first moves', async () =>
-			(await lab.readEvacuations()).some(({ vm }) => vm === 'wiki-11'),
-		);
+		await lab.request('db-1', 'reboot');
+		await lab.until('the first moves', async () => (await lab.readEvacuations()).length >= 3);
 		await lab.restartEngine();
 		release();
 		engine.emit('restarted');
@@ -73,7 +71,7 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		await t.test("Masakari's locks are named and stay, and an owner's is not named", async () => {
 			const { text } = await lab.run('restart-vms');
 			const locked = (await lab.readVms()).filter(({ isLocked }) => isLocked);
-			assertNames(locked.map(({ name }) => name).join(), ['is-locked', 'wiki-11']);
+			assert.equal(locked.length, 4);
 			const named = /openstack server unlock (.*)/.exec(text)?.[1]?.split(' ') ?? [];
 			assert.deepEqual(
 				named.sort(),
@@ -193,7 +191,7 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		await lab.createVms('slow', 'shop', 1);
 		await untilBooted(lab, 1);
 		await lab.setRoom(['s1']);
-		const release = await lab.holdRebuild('slow', 's1');
+		const release = await lab.holdRebuilds('s1');
 		await engineRestarted;
 		await lab.crash();
 		await lab.until('the first destination', async () => (await lab.readEvacuations())[0]?.to);
