@@ -36,6 +36,7 @@ test('in the playground an operator restarts VMs and returns a host, and the pag
 	await enter('reboot rack1-n1', /^done/);
 	await repeat('hostmonitor vms', /dns .*stopped/);
 	await enter('hostmonitor restart-vms rack1-n1', /5 of 5 VMs run again/);
+	await enter('hostmonitor explain rack1-n4', /\+0 s +down on storage$/m);
 	await enter('start rack1-n2', /^done/);
 	await enter('hostmonitor history', /rack1-n2 .* 2 of 2 .* powered off, evacuated/);
 	await repeat('hostmonitor return rack1-n2', /rack1-n2 is in service/);
