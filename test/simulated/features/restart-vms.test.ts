@@ -259,3 +259,15 @@ test("a stall is not trusted while Nova's clock is behind", async () => {
 	);
 	assert.match((await run(restartVms, 'n01')).text, /Nova's clock is right/);
 });
+
+test('an engine that is restarted during its last moves causes an all-clear that names its locks', async () => {
+	const { cloud, until, events } = await startCloud();
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => cloud.nova.evacuations.length > 0);
+	cloud.engine.restart();
+	await until(() => events[0]);
+	assert.match(
+		events[0]?.text ?? '',
+		/has been evacuated: 2 of 2 .* Left locked by Masakari: vm\d, vm\d\./,
+	);
+});

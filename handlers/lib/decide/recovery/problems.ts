@@ -12,7 +12,7 @@ import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-li
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, downVmsOf, hasMovingVm } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
-import { lostAtOf, maxNoProgressMs, maxTimeToBeginMs } from '../vms/masakari-activity.ts';
+import { lostAtOf, maxNoProgressMs } from '../vms/masakari-activity.ts';
 import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
@@ -42,12 +42,11 @@ export function isFinishedByHand({
 	return !!vms.stayed || (hasGivenUp && (vms.last_at ?? 0) > status_at);
 }
 
-/** Whether an operator has moved the last VMs, after Masakari had given up or had lost the recovery. */
-export function isMovedByOperator(incident: Incident, { settings, now }: World): boolean {
-	const { vms, masakari_status, status_at = Infinity } = incident;
+/** Whether all VMs have moved, although Masakari has given up or has lost the recovery. */
+export function isMovedWithoutMasakari(host: string, incident: Incident, world: World): boolean {
+	const [{ vms }, { stored, settings, now }] = [incident, world];
 	if (!vms?.last_at || vms.running < vms.total || vms.stayed) return false;
-	const isLost =
-		masakari_status === 'running' && vms.last_at - status_at >= maxTimeToBeginMs(settings);
+	const isLost = now - maxVmStartMs >= lostAtOf(incident, vmListOf(host, stored), settings);
 	return (isLost && now - vms.last_at >= maxVmStartMs) || isFinishedByHand(incident);
 }
 

@@ -23,7 +23,7 @@ const maxMoveMs = 390_000;
 const defaultWaitMs = 180_000;
 
 /** Returns how long after its status `running` Masakari must have begun to move VMs. */
-export const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: Settings): number =>
+const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: Settings): number =>
 	Math.min(masakariWaitMs + maxFirstMoveMs, maxNoProgressMs);
 
 /** Returns when a `running` recovery counts as lost, unless Masakari begins another move before. */
