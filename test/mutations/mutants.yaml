@@ -1694,7 +1694,7 @@
   breaks: "A VM that its owner has stopped counts as stopped by the failure."
   find: "if (cause === 'owner' || cause === 'pause')"
   replace: "if (cause === 'pause')"
-  test: "start_vms starts what a crash has stopped without a page, and not what an owner has"
+  test: "a VM that is ERROR,suspend is stopped-by-owner"
 
 - name: guests-stop-ignored
   breaks: "A stop counts as a boot of the host, although another VM has kept running."

@@ -167,7 +167,7 @@ test('a BMC that reports off in a storm proves nothing while its host is up on a
 	const sandbox = createFencingSandbox('up/up/down');
 	sandbox.hosts = { ...sandbox.hosts, n2: 'up/up/down' };
 	sandbox.bmcs['n1'] = { power: 'off' };
-	await sandbox.runCycles(45);
+	await sandbox.runCycles(100);
 	assert.deepEqual([posts(sandbox), incidentIn(sandbox)], [[], undefined]);
 });
 

@@ -9,7 +9,9 @@ import { upInNova } from '#test/support/memory/fencing.ts';
 
 const [at, now] = [1_000_000, 1_200_000];
 /** `log` is its last action. */
-type Shown = Pick<Vm, 'status' | 'task' | 'power'> & { readonly log?: 'stop' | 'reboot' };
+type Shown = Pick<Vm, 'status' | 'task' | 'power'> & {
+	readonly log?: 'stop' | 'reboot' | 'suspend';
+};
 
 /** Returns the first VM after readings that are two minutes apart, and all show the same. */
 function firstVmAfter(shown: readonly Shown[], state: ListedVm['state'], readings = 1) {
@@ -56,6 +58,7 @@ for (const [shown, onFailedHost, onReturnedHost] of [
 	[{ status: 'REBUILD', task: 'rebuild_spawning' }, 'moving', 'moving'],
 	[{ status: 'ACTIVE', task: 'deleting' }, 'deleted', 'deleted'],
 	[{ status: 'ACTIVE', task: 'shelving' }, 'stopped-by-owner', 'stopped-by-owner'],
+	[{ status: 'ERROR', log: 'suspend' }, 'stopped-by-owner', 'stopped-by-owner'],
 	[{ status: 'ACTIVE', power: 'paused' }, 'unknown', 'unknown'],
 	[{ status: 'ACTIVE', task: 'hibernating' }, 'unknown', 'unknown'],
 	[{ status: 'HIBERNATED' }, 'unknown', 'unknown'],
