@@ -17,10 +17,10 @@ export function healthyCloud(): Cloud {
 	return cloud;
 }
 
-/** Gives a host these VMs instead of the one that it has. A simulated VM's name is its id. */
+/** Gives a host these VMs instead of the one that it has. */
 export function placeVms({ nova }: Cloud, host: string, names: readonly string[]): void {
 	for (const _ of names.slice(1)) nova.addVm(host);
-	for (const [i, vm] of nova.vmsOn(host).entries()) Object.assign(vm, { id: names[i] });
+	for (const [i, vm] of nova.vmsOn(host).entries()) Object.assign(vm, { name: names[i] });
 }
 
 /** Makes the storage switch of the rack r1 fail at that second. */
