@@ -35,4 +35,23 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'If most controllers reboot while a converged host writes a long crash dump, the five minutes after which that host pages begin again.',
 	},
+	'most-hosts-of-a-small-cloud-fail': {
+		harm: 'false-finding/network-unreadable',
+		verbs: [
+			['power-loss', 'link-down'],
+			['bmc-silent', 'retire-host'],
+		],
+		sentence:
+			'If several hosts of a small cloud fail at once, a controller can show `network-unreadable` although its Consul works.',
+	},
+	'hosts-are-cut-off-beside-a-crash-dump': {
+		harm: 'false-finding/network-unreadable',
+		sentence:
+			'That false `network-unreadable` also shows if two hosts are cut off while a third writes a crash dump.',
+	},
+	'host-fails-as-another-returns-without-an-agent': {
+		harm: 'false-finding/held-by-together',
+		sentence:
+			'If a host fails just after an evacuated one has returned with a hanging storage agent, it is held as if both had failed together.',
+	},
 };
