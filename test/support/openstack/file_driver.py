@@ -20,7 +20,7 @@ def folder(name: str) -> Path:
 
 
 def set_power(uuid: str, state: int) -> None:
-    (folder('guests') / uuid).write_text(str(state))
+    (folder("guests") / uuid).write_text(str(state))
 
 
 class FileDriver(fake.SameHostColdMigrateDriver):  # type: ignore[misc]
@@ -34,25 +34,25 @@ class FileDriver(fake.SameHostColdMigrateDriver):  # type: ignore[misc]
     def report_shutdowns(self) -> None:
         """Tells nova-compute of a guest that has powered itself off, as libvirt does."""
         while True:
-            for request in folder('power-off').iterdir():
+            for request in folder("power-off").iterdir():
                 request.unlink()
                 set_power(request.name, power_state.SHUTDOWN)
                 self.emit_event(event.LifecycleEvent(request.name, event.EVENT_LIFECYCLE_STOPPED))
             time.sleep(1)
 
     def list_instance_uuids(self) -> list[str]:
-        return [guest.name for guest in folder('guests').iterdir()]
+        return [guest.name for guest in folder("guests").iterdir()]
 
     list_instances = list_instance_uuids
 
     def get_info(self, instance: Any, use_cache: bool = True) -> Any:
-        guest = folder('guests') / instance.uuid
+        guest = folder("guests") / instance.uuid
         if not guest.exists():
             raise exception.InstanceNotFound(instance_id=instance.uuid)
         return hardware.InstanceInfo(state=int(guest.read_text()))
 
     def spawn(self, context: Any, instance: Any, *args: Any, **kwargs: Any) -> None:
-        while (folder('held') / instance.uuid).exists():
+        while (folder("held") / instance.uuid).exists():
             time.sleep(1)
         set_power(instance.uuid, power_state.RUNNING)
 
@@ -71,4 +71,4 @@ class FileDriver(fake.SameHostColdMigrateDriver):  # type: ignore[misc]
         set_power(instance.uuid, power_state.RUNNING)
 
     def destroy(self, context: Any, instance: Any, *args: Any, **kwargs: Any) -> None:
-        (folder('guests') / instance.uuid).unlink(missing_ok=True)
+        (folder("guests") / instance.uuid).unlink(missing_ok=True)
