@@ -8,9 +8,14 @@
  * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
  * reach checks, `room` for the capacity forecast.
  *
- * `npm run bench -- year [ROW…] [--kinds]` runs only on request. It simulates a year of faults, and
- * compares hostmonitor's decisions with a model of masakari-monitors. `--kinds` adds a line for
- * each kind of fault, and SEED draws other faults.
+ * `npm run bench -- year [ROW…]` runs only on request. It simulates a year of faults, and compares
+ * hostmonitor's decisions with a model of masakari-monitors. `SEED=1,2,3` gives the mean of three years.
+ *
+ *     --kinds          adds a line for each kind of fault
+ *     --bond           leaves out the cloud with three cables
+ *     --wait SECONDS   sets Masakari's wait in all rows
+ *     --vms COUNT      sets the number of VMs on a host, which is 1
+ *     --slow-switches  doubles the time in which a switch restarts
  *
  * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
  * real guests, beside masakari-monitors.

@@ -33,18 +33,24 @@ const resultOf = (outage: Partial<Outage>, outcome: Partial<Outcome>, weight = 1
 	},
 	outcome: {
 		notifications: [],
-		poweredOff: new Set(),
+		restarted: new Set(),
 		pages: 0,
 		pagedHosts: new Set(),
-		downtime: { downSeconds: 0, twiceSeconds: 0, leftToOperator: 0, repair: null },
+		downtime: {
+			downSeconds: 0,
+			twiceSeconds: 0,
+			twoWritersSeconds: 0,
+			leftToOperator: 0,
+			repair: null,
+		},
 		...outcome,
 	},
 });
 const reportedAt = (at: number, host = 'n01') => ({ notifications: [{ host, at }] });
 
 test('an evacuation is needless if the link was back within 2 min, or its switch within 10', () => {
-	const { needless, behindDeadSwitch } = tally([
-		resultOf({ cause: 'blip', seconds: 20 }, { poweredOff: new Set(['n01']) }, 0.5),
+	const { needless, needlessRestarts, behindDeadSwitch } = tally([
+		resultOf({ cause: 'blip', seconds: 20 }, { restarted: new Set(['n01']) }, 0.5),
 		resultOf({ cause: 'blip', seconds: 20 }, {}),
 		resultOf({ cause: 'link', seconds: 119 }, reportedAt(80), 2),
 		resultOf({ cause: 'link', seconds: 121 }, reportedAt(80)),
@@ -53,6 +59,7 @@ test('an evacuation is needless if the link was back within 2 min, or its switch
 		resultOf({ cause: 'switch', node: 'c1' }, reportedAt(80, 'n07'), 4),
 	]);
 	assert.deepEqual(needless, { blip: 0.5, link: 2, switch: 7 });
+	assert.equal(needlessRestarts, 0.5);
 	assert.equal(behindDeadSwitch, 5);
 });
 
@@ -75,25 +82,30 @@ test('dead hosts, their delays and the pages count with the weight of their samp
 		pages: 6,
 		downMinutes: 0,
 		twiceMinutes: 0,
+		twoWritersMinutes: 0,
+		needlessRestarts: 0,
 		leftToOperator: 0,
 		leftWithoutPage: 0,
 	});
 });
 
 test('downtime counts with the weight of its sample, and apart from VMs that run twice', () => {
-	const downtime = { downSeconds: 600, twiceSeconds: 60, leftToOperator: 2 };
-	const { downMinutes, twiceMinutes, leftToOperator, leftWithoutPage } = tally([
+	const downtime = { downSeconds: 600, twiceSeconds: 60, twoWritersSeconds: 30, leftToOperator: 2 };
+	const { downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator, leftWithoutPage } = tally([
 		resultOf({}, { downtime: { ...downtime, repair: { at: 900, wasPaged: true } } }, 3),
 		resultOf({}, { downtime: { ...downtime, repair: { at: 3600, wasPaged: false } } }, 0.5),
 	]);
-	assert.deepEqual([downMinutes, twiceMinutes, leftToOperator, leftWithoutPage], [35, 3.5, 7, 1]);
+	assert.deepEqual(
+		[downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator, leftWithoutPage],
+		[35, 3.5, 1.75, 7, 1],
+	);
 });
 
 /** Parses entries of the form `at:down/twice`. */
 const historyOf = (text: string) =>
 	text.split(' ').map((entry) => {
 		const [at = 0, down = 0, twice = 0] = entry.split(/[:/]/).map(Number);
-		return { at, down, twice };
+		return { at, down, twice, twoWriters: 0 };
 	});
 
 // The result: seconds down, seconds run twice, VMs left to the operator, and the time of the repair.

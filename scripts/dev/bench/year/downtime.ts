@@ -7,12 +7,15 @@ export interface VmCounts {
 	readonly at: number;
 	readonly down: number;
 	readonly twice: number;
+	/** Those of them whose copies both write. The others' old copy has only the tenant network. */
+	readonly twoWriters: number;
 }
 
 export interface Downtime {
 	/** Summed over the VMs. */
 	readonly downSeconds: number;
 	readonly twiceSeconds: number;
+	readonly twoWritersSeconds: number;
 	/** The VMs that were still down when the operator responded. */
 	readonly leftToOperator: number;
 	/** Null if no operator was needed so far. */
@@ -37,7 +40,8 @@ export function measureDowntime(
 	pageTimes: readonly number[],
 	now: number,
 ): Downtime {
-	let [downSeconds, twiceSeconds, faultySince] = [0, 0, Infinity];
+	const sums = { downSeconds: 0, twiceSeconds: 0, twoWritersSeconds: 0 };
+	let faultySince = Infinity;
 	const responses = pageTimes.map((at) => at + operatorSeconds);
 	for (const [i, counts] of history.entries()) {
 		faultySince = isFaulty(counts) ? Math.min(faultySince, counts.at) : Infinity;
@@ -46,11 +50,12 @@ export function measureDowntime(
 		const responseAt = responses.find((at) => at >= counts.at) ?? Infinity;
 		const repairAt = Math.min(responseAt, faultySince + unpagedSeconds);
 		const seconds = Math.min(until, repairAt) - counts.at;
-		downSeconds += counts.down * seconds;
-		twiceSeconds += counts.twice * seconds;
+		sums.downSeconds += counts.down * seconds;
+		sums.twiceSeconds += counts.twice * seconds;
+		sums.twoWritersSeconds += counts.twoWriters * seconds;
 		if (repairAt > until) continue;
 		const repair = { at: repairAt, wasPaged: repairAt === responseAt };
-		return { downSeconds, twiceSeconds, leftToOperator: counts.down, repair };
+		return { ...sums, leftToOperator: counts.down, repair };
 	}
-	return { downSeconds, twiceSeconds, leftToOperator: 0, repair: null };
+	return { ...sums, leftToOperator: 0, repair: null };
 }

@@ -38,6 +38,8 @@ interface Draw {
 	/** Another evenly spread number from 0 to 1, independent of `quantile`. */
 	readonly variant: number;
 	readonly random: Pick<Timeline, 'between' | 'chance'>;
+	/** By how much the restart of a switch is longer than assumed. */
+	readonly restartFactor: number;
 }
 
 export interface FaultKind {
@@ -72,11 +74,11 @@ const switchOutage = (seconds: number, draw: Draw): Outage[] =>
 	rack.map((node) => ({ node, cause: 'switch', after: 0, seconds, ...bmcsBehindSwitch(draw) }));
 
 function switchRestart(nodes: readonly string[], draw: Draw): Outage[] {
-	const { quantile, random } = draw;
+	const { quantile, random, restartFactor } = draw;
 	const portSeconds = () =>
 		random.between(0, 10) + (random.chance(0.05) ? random.between(30, 50) : 0);
 	return nodes.map((node) => {
-		const seconds = 120 + 120 * quantile + portSeconds();
+		const seconds = restartFactor * (120 + 120 * quantile) + portSeconds();
 		return { node, cause: 'switch', after: 0, seconds, ...bmcsBehindSwitch(draw) };
 	});
 }
@@ -199,8 +201,8 @@ export const assumptions = [
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	'Assumed: in half of the faults of a switch that carries the management network, the BMCs are behind it.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
-	'Each host has one VM, with its disk in Ceph. A host that reboots does not resume it, as the manual advises.',
-	"Masakari waits its default 180 s under every rule. A guest's boot and Ceph's lock are left out.",
+	'The VMs have their disks in Ceph. A host that reboots does not resume them, as the manual advises.',
+	"A guest's boot and Ceph's lock are left out. Nova is as fast with many evacuations as with one.",
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
 ];
 
@@ -241,13 +243,19 @@ function secondsToSimulate(outages: readonly Outage[]): number {
 const goldenRatio = 0.618;
 
 /** Returns the samples of a kind. They depend on the seed, and never on the rule under test. */
-export function drawSamples(kind: FaultKind, wiring: Wiring, yearSeed: number): Sample[] {
+export function drawSamples(
+	kind: FaultKind,
+	wiring: Wiring,
+	yearSeed: number,
+	restartFactor: number,
+): Sample[] {
 	return Array.from({ length: kind.sampleCount }, (_, i) => {
 		const seed = yearSeed * 100_000 + faultKinds.indexOf(kind) * 1000 + i;
 		const random = new Timeline(seed);
 		const quantile = (i + random.random()) / kind.sampleCount;
 		const [startsAt, pollPhase] = [random.between(30, 40), random.random()];
-		const outages = kind.outages({ quantile, variant: (i * goldenRatio + 0.1) % 1, random });
+		const variant = (i * goldenRatio + 0.1) % 1;
+		const outages = kind.outages({ quantile, variant, random, restartFactor });
 		const cutsOneNetwork = kind.isNetworkFault && wiring === 'cables';
 		return {
 			seed: seed * 7919,

@@ -1,5 +1,6 @@
-/** Runs one sample on the simulator, with hostmonitor or with the model of masakari-monitors. */
+/** Runs one sample on the simulator, with hostmonitor, the model of masakari-monitors, or the floor. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Networks } from '#cli/simulator/networks.ts';
 import { Programs } from '#cli/simulator/programs.ts';
@@ -16,7 +17,7 @@ import {
 	type VmCounts,
 } from './downtime.ts';
 import { controllers, hosts, networks, type Outage, type Sample } from './faults.ts';
-import type { Outcome } from './tally.ts';
+import { isWorthEvacuating, type Outcome } from './tally.ts';
 import { openUpstreamMonitor } from './upstream.ts';
 
 function cutLink(links: Networks, { node, after, seconds }: Outage, sample: Sample): void {
@@ -38,16 +39,24 @@ function kill(cloud: Cloud, outage: Outage, { startsAt }: Sample, { fencing }: S
 	});
 }
 
-/** Masakari's default `wait_period_after_service_update`. */
-const masakariWaitSeconds = 180;
+/** What a sample is run with. */
+export interface Site {
+	readonly settings: Settings;
+	/** Masakari's `wait_period_after_service_update`. */
+	readonly waitSeconds: number;
+	readonly vmsPerHost: number;
+}
 
 /** Returns the cloud that all rules share, with the sample's faults scheduled. */
-function openCloud(sample: Sample, settings: Settings): Cloud {
+function openCloud(sample: Sample, { settings, waitSeconds, vmsPerHost }: Site): Cloud {
 	const cloud = new Cloud(sample.seed, hosts, settings, controllers);
 	cloud.skipsIdleCycles = true;
-	cloud.engine.waitSeconds = masakariWaitSeconds;
+	cloud.engine.waitSeconds = waitSeconds;
 	cloud.nova.resumesVms = false;
 	for (const outage of sample.outages) {
+		// Further VMs on the other hosts would only slow the simulation down.
+		for (let count = 1; count < vmsPerHost && hosts.includes(outage.node); count++)
+			cloud.nova.addVm(outage.node);
 		if (outage.cause === 'death') kill(cloud, outage, sample, settings);
 		else cutLink(cloud.networks, outage, sample);
 	}
@@ -60,7 +69,7 @@ function openCloud(sample: Sample, settings: Settings): Cloud {
  */
 function countVms({ nova, networks: links, time }: Cloud): VmCounts {
 	const hasTenants = (host: string) => links.on('tenant').isOnline(host);
-	let [down, twice] = [0, 0];
+	let [down, twice, twoWriters] = [0, 0, 0];
 	for (const { copies } of nova.vms) {
 		const reaching = [...copies].filter(([host]) => hasTenants(host) || nova.canWrite(host));
 		if (
@@ -68,8 +77,9 @@ function countVms({ nova, networks: links, time }: Cloud): VmCounts {
 		)
 			down++;
 		else if (reaching.length > 1) twice++;
+		if (reaching.filter(([host]) => nova.canWrite(host)).length > 1) twoWriters++;
 	}
-	return { at: time.seconds, down, twice };
+	return { at: time.seconds, down, twice, twoWriters };
 }
 
 /** Time for the pages that follow the return of a host, or the end of a recovery. */
@@ -86,7 +96,7 @@ async function runToEnd(
 	const history = [latest];
 	journal.on('change', () => {
 		const counts = countVms(cloud);
-		if (counts.down === latest.down && counts.twice === latest.twice) return;
+		if (isDeepStrictEqual({ ...counts, at: latest.at }, latest)) return;
 		// One event makes several changes, and only their result is a state of the cloud.
 		if (counts.at === latest.at) history.pop();
 		history.push(counts);
@@ -143,14 +153,19 @@ async function pollUpstream(
 	return notifications;
 }
 
-/** Hands the model's notifications to Masakari, in a cloud in which hostmonitor does not run. */
-export async function simulateUpstream(
+const restartedHostsOf = ({ power, ceph, nova }: Cloud): Set<string> =>
+	new Set([
+		...power.poweredOff,
+		...hosts.filter((host) => ceph.isBlocked(host)),
+		...nova.evacuations.map(({ from }) => from),
+	]);
+
+/** Hands notifications to Masakari, in a cloud in which hostmonitor does not run. */
+async function replayNotifications(
+	cloud: Cloud,
 	sample: Sample,
-	settings: Settings,
-	polling: Polling,
+	notifications: Outcome['notifications'],
 ): Promise<Outcome> {
-	const notifications = await pollUpstream(sample, polling);
-	const cloud = openCloud(sample, settings);
 	for (const name of controllers) cloud.networks.stoppedControllers.add(name);
 	for (const { host, at } of notifications) {
 		const generated_time = new Date(cloud.time.epochMs + at * 1000).toISOString();
@@ -160,14 +175,32 @@ export async function simulateUpstream(
 	}
 	const downtime = await runToEnd(cloud, sample, idealPageTimes);
 	if (cloud.controllers.some(({ lastPlan }) => lastPlan !== null))
-		throw new Error('hostmonitor has run beside the model of masakari-monitors');
-	return { notifications, poweredOff: new Set(), pages: 0, pagedHosts: new Set(), downtime };
+		throw new Error('hostmonitor has run beside another monitor');
+	const restarted = restartedHostsOf(cloud);
+	return { notifications, restarted, pages: 0, pagedHosts: new Set(), downtime };
+}
+
+export const simulateUpstream = async (sample: Sample, site: Site, polling: Polling) =>
+	replayNotifications(openCloud(sample, site), sample, await pollUpstream(sample, polling));
+
+/** A monitor that knows how long each outage will last, and fences a host in the moment it fails. */
+export function simulateFloor(sample: Sample, site: Site): Promise<Outcome> {
+	const cloud = openCloud(sample, site);
+	const harmsVms = sample.cutNetworks.some((network) => network !== 'management');
+	const notifications = sample.outages
+		.filter((outage) => harmsVms && hosts.includes(outage.node) && isWorthEvacuating(outage))
+		.map(({ node, after }) => ({ host: node, at: sample.startsAt + after + 0.1 }));
+	for (const { host, at } of notifications) {
+		cloud.machine(host).fail('off', at);
+		cloud.time.at(at, () => cloud.nova.editService(host, { isForcedDown: true }));
+	}
+	return replayNotifications(cloud, sample, notifications);
 }
 
 /** Runs the product's own checks and handlers on three controllers. */
-export async function simulateHostmonitor(sample: Sample, settings: Settings): Promise<Outcome> {
+export async function simulateHostmonitor(sample: Sample, site: Site): Promise<Outcome> {
 	clearCaches();
-	const cloud = openCloud(sample, settings);
+	const cloud = openCloud(sample, site);
 	cloud.power.bmcReading = (host) => {
 		const outage = sample.outages.find(({ node, bmc }) => node === host && bmc === 'nothing');
 		const isSilent =
@@ -187,7 +220,7 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 			host,
 			at,
 		})),
-		poweredOff: cloud.power.poweredOff,
+		restarted: restartedHostsOf(cloud),
 		pages: pages.length,
 		pagedHosts: new Set(hosts.filter((host) => pages.some(({ text }) => text.includes(host)))),
 		downtime,

@@ -1,13 +1,14 @@
 /** Judges what a monitor did in each sample, and adds that up to the figures of a year. */
 
 import type { Downtime } from './downtime.ts';
-import { hosts, operatorSeconds, type Sample } from './faults.ts';
+import { hosts, type Outage, operatorSeconds, type Sample } from './faults.ts';
 
 /** What a monitor did in one sample. */
 export interface Outcome {
 	/** The notifications that Masakari accepted, oldest first. */
 	readonly notifications: readonly { readonly host: string; readonly at: number }[];
-	readonly poweredOff: ReadonlySet<string>;
+	/** The hosts that were powered off or blocked, or from which Nova has moved a VM. */
+	readonly restarted: ReadonlySet<string>;
 	/** The number of critical events. */
 	readonly pages: number;
 	/** The hosts that those events name. */
@@ -24,6 +25,8 @@ export interface Result {
 export interface Tally {
 	/** Living hosts that were reported or powered off for nothing, by the cause of their outage. */
 	readonly needless: Readonly<Record<'blip' | 'link' | 'switch', number>>;
+	/** Those of them whose VMs were restarted. The others were back before Masakari's wait ended. */
+	readonly needlessRestarts: number;
 	/** Living hosts that were evacuated behind a switch which stayed down for at least `deadSwitchSeconds`. */
 	readonly behindDeadSwitch: number;
 	readonly dead: number;
@@ -38,9 +41,10 @@ export interface Tally {
 	/** From a death to its notification. Null if no dead host was reported. */
 	readonly seconds: { readonly median: number; readonly worst: number } | null;
 	readonly pages: number;
-	/** Summed over the VMs, of which each host has one. */
+	/** Summed over the VMs. */
 	readonly downMinutes: number;
 	readonly twiceMinutes: number;
+	readonly twoWritersMinutes: number;
 	/** VMs that were down until an operator responded. */
 	readonly leftToOperator: number;
 	/** Those of them for which no page had called the operator. */
@@ -52,6 +56,9 @@ export const shortOutageSeconds = 120;
 
 /** VMs that are without network and disks for this long are better off on another host. */
 export const deadSwitchSeconds = 600;
+
+export const isWorthEvacuating = ({ cause, seconds }: Outage): boolean =>
+	cause === 'death' || seconds >= (cause === 'switch' ? deadSwitchSeconds : shortOutageSeconds);
 
 interface Delay {
 	readonly seconds: number;
@@ -72,6 +79,7 @@ function medianAndWorst(delays: readonly Delay[]): Tally['seconds'] {
 export function tally(results: readonly Result[]): Tally {
 	const needless = { blip: 0, link: 0, switch: 0 };
 	const sums = {
+		needlessRestarts: 0,
 		behindDeadSwitch: 0,
 		dead: 0,
 		waitedForOperator: 0,
@@ -81,6 +89,7 @@ export function tally(results: readonly Result[]): Tally {
 		pages: 0,
 		downMinutes: 0,
 		twiceMinutes: 0,
+		twoWritersMinutes: 0,
 		leftToOperator: 0,
 		leftWithoutPage: 0,
 	};
@@ -88,9 +97,11 @@ export function tally(results: readonly Result[]): Tally {
 	for (const { sample, outcome } of results) {
 		const { weight, startsAt, outages } = sample;
 		sums.pages += weight * outcome.pages;
-		const { downSeconds, twiceSeconds, leftToOperator, repair } = outcome.downtime;
+		const { downSeconds, twiceSeconds, twoWritersSeconds, leftToOperator, repair } =
+			outcome.downtime;
 		sums.downMinutes += (weight * downSeconds) / 60;
 		sums.twiceMinutes += (weight * twiceSeconds) / 60;
+		sums.twoWritersMinutes += (weight * twoWritersSeconds) / 60;
 		sums.leftToOperator += weight * leftToOperator;
 		if (!repair?.wasPaged) sums.leftWithoutPage += weight * leftToOperator;
 		for (const host of hosts) {
@@ -106,12 +117,12 @@ export function tally(results: readonly Result[]): Tally {
 					if (outages.length === 1) sums.waitedAlone += weight;
 					if (!outcome.pagedHosts.has(host)) sums.waitedWithoutPage += weight;
 				}
-			} else if (notifiedAt < Infinity || outcome.poweredOff.has(host)) {
-				if (outage?.cause === 'switch' && outage.seconds >= deadSwitchSeconds)
-					sums.behindDeadSwitch += weight;
+			} else if (notifiedAt < Infinity || outcome.restarted.has(host)) {
 				// A host without an outage of its own was hit by a fault at a controller.
-				else if (!outage || outage.cause === 'switch') needless.switch += weight;
-				else if (outage.seconds < shortOutageSeconds) needless[outage.cause] += weight;
+				if (!outage || !isWorthEvacuating(outage)) {
+					needless[outage?.cause ?? 'switch'] += weight;
+					if (outcome.restarted.has(host)) sums.needlessRestarts += weight;
+				} else if (outage.cause === 'switch') sums.behindDeadSwitch += weight;
 			}
 		}
 	}

@@ -1,0 +1,81 @@
+/** The monitors and configurations that the year compares. */
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { loadConfig } from '#core/io/config/load-config.ts';
+import type { Settings } from '#core/model/settings.ts';
+import { networks, type Sample } from './faults.ts';
+import {
+	type Polling,
+	type Site,
+	simulateFloor,
+	simulateHostmonitor,
+	simulateUpstream,
+} from './simulate.ts';
+import type { Outcome } from './tally.ts';
+
+/** `config` has the lines that a row adds to a minimal hostmonitor.yaml. `waitSeconds` is Masakari's. */
+export type Row = { readonly name: string; readonly waitSeconds?: number } & (
+	| { readonly kind: 'floor' }
+	| { readonly kind: 'upstream'; readonly polling: Polling }
+	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
+);
+
+const [fencing, confirm, startVms] = [
+	'fencing: { mode: power-off }',
+	'confirm: 15s',
+	'start_vms: auto',
+];
+
+const defaultPolling = { intervalSeconds: 60, sampleCount: 1 };
+
+export const rows: readonly Row[] = [
+	{ name: 'floor', kind: 'floor', waitSeconds: 0 },
+	{ name: 'upstream-60x1', kind: 'upstream', polling: defaultPolling },
+	// Without fencing, the wait must exceed Nova's `service_down_time`.
+	{ name: 'upstream-tuned', kind: 'upstream', polling: defaultPolling, waitSeconds: 61 },
+	{ name: 'upstream-10x3', kind: 'upstream', polling: { intervalSeconds: 10, sampleCount: 3 } },
+	{ name: 'default', kind: 'hostmonitor', config: [] },
+	{ name: 'power-off', kind: 'hostmonitor', config: [fencing] },
+	{
+		name: 'power-off-kdump-block',
+		kind: 'hostmonitor',
+		config: ['fencing: { mode: power-off, kdump: true, block: storage }'],
+	},
+	{
+		name: 'dark-racks-110s',
+		kind: 'hostmonitor',
+		config: [
+			'fencing: { mode: power-off, kdump: true, block: storage, block_after: 10m }',
+			'grace_period: 110s',
+		],
+	},
+	{ name: 'confirm-15s', kind: 'hostmonitor', config: [confirm] },
+	{ name: 'power-off-confirm-15s', kind: 'hostmonitor', config: [fencing, confirm] },
+	{ name: 'start-vms', kind: 'hostmonitor', config: [startVms] },
+	{ name: 'power-off-start-vms', kind: 'hostmonitor', config: [fencing, startVms] },
+];
+
+/** Loads a real configuration file, so that the rows follow the product's defaults. */
+async function loadSettings(config: readonly string[]): Promise<Settings> {
+	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-year-'));
+	const file = join(directory, 'hostmonitor.yaml');
+	const agents = networks.map((name) => `  ${name}: { http_addr: "unix:///run/${name}.sock" }`);
+	try {
+		const lines = ['networks:', ...agents, 'masakari: { cloud: monitor }', ...config];
+		writeFileSync(file, `${lines.join('\n')}\n`);
+		return (await loadConfig(file)).settings;
+	} finally {
+		rmSync(directory, { recursive: true });
+	}
+}
+
+export async function simulatorOf(
+	row: Row,
+	cloud: Omit<Site, 'settings'>,
+): Promise<(sample: Sample) => Promise<Outcome>> {
+	const site = { ...cloud, settings: await loadSettings('config' in row ? row.config : []) };
+	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, site, row.polling);
+	return (sample) => (row.kind === 'floor' ? simulateFloor : simulateHostmonitor)(sample, site);
+}
