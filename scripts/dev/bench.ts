@@ -18,7 +18,7 @@
  *     --slow-switches  doubles the time in which a switch restarts
  *
  * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
- * real guests, beside masakari-monitors.
+ * real guests, beside masakari-monitors. `threads` times the evacuation of forty VMs on a real Nova.
  *
  * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.
  */
@@ -170,13 +170,13 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 	].every(Boolean);
 }
 
-async function benchmarkGuests(): Promise<number> {
+/** Installs what a benchmark on real programs needs, and runs it in its wrapper. */
+async function benchmarkInLab(name: string, setup: string, wrapper: string): Promise<number> {
 	const run = execa({ cwd: root, stdio: 'inherit' });
-	await run`bash test/support/setup/guests`;
-	const bench = 'scripts/dev/bench/guests.ts';
+	await run`bash test/support/setup/${setup}`;
 	const { exitCode = 1 } = await run({
 		reject: false,
-	})`sh test/support/bin/partition node --import tsx ${bench}`;
+	})`sh test/support/bin/${wrapper} node --import tsx scripts/dev/bench/${name}.ts`;
 	return exitCode;
 }
 
@@ -191,7 +191,9 @@ async function benchmarkStorm(sizes: readonly string[]): Promise<number> {
 }
 
 async function main(): Promise<number> {
-	if (process.argv[2] === 'guests') return await benchmarkGuests();
+	if (process.argv[2] === 'guests') return await benchmarkInLab('guests', 'guests', 'partition');
+	if (process.argv[2] === 'threads')
+		return await benchmarkInLab('threads', 'openstack', 'openstack');
 	if (process.argv[2] === 'storm') return await benchmarkStorm(process.argv.slice(3));
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));

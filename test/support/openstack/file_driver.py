@@ -2,6 +2,7 @@
 
 Below the host's `state_path`, `guests/UUID` has a guest's power state. A test creates
 `power-off/UUID` for a shutdown from within that guest, and `held/UUID` to make its rebuild hang.
+`rebuild-seconds` makes each start of a guest take that long.
 """
 
 import time
@@ -52,6 +53,8 @@ class FileDriver(fake.SameHostColdMigrateDriver):  # type: ignore[misc]
         return hardware.InstanceInfo(state=int(guest.read_text()))
 
     def spawn(self, context: Any, instance: Any, *args: Any, **kwargs: Any) -> None:
+        delay = Path(conf.CONF.state_path, "rebuild-seconds")
+        time.sleep(int(delay.read_text()) if delay.exists() else 0)
         while (folder("held") / instance.uuid).exists():
             time.sleep(1)
         set_power(instance.uuid, power_state.RUNNING)
