@@ -60,7 +60,7 @@
 
 - name: all-at-once
   breaks: "All hosts that are ready are reported in one cycle, on one observation."
-  find: "if (oldest) steps.push(rackBlockStep(ready, context) ?? oldest.step);"
+  find: "if (oldest) steps.push(rackStep(ready, context) ?? oldest.step);"
   replace: "if (oldest) steps.push(...ready.map(({ step }) => step));"
   test: "higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first"
 
@@ -1656,8 +1656,8 @@
 
 - name: reported-without-nova
   breaks: "The notification is wasted while Nova is away."
-  find: "check: novaHold,"
-  replace: "check: () => null,"
+  find: "novaHold(facts, context) ??"
+  replace: ""
   test: "a Nova that is away holds a failed host"
 
 - name: emptied-host-no-witness
@@ -1680,9 +1680,117 @@
 
 - name: dark-rack-stays-held
   breaks: "block_after opens no gate."
-  find: "if (gate.isOpenedByBlockAfter && usesBlockAfter) continue;"
+  find: "if (gate.isOpenedByTime && isReleased) continue;"
   replace: ""
   test: "a dark rack is blocked in one round, and then reported although that exceeds the hourly limit"
+
+- name: rack-released-early
+  breaks: "A rack is fenced before its time."
+  find: "Math.max(since + holdMs / 1000, bootEnd)"
+  replace: "since"
+  test: "brings back the VMs of a rack without Ceph"
+
+- name: rack-may-reach-disks
+  breaks: "A running host is powered off without evidence from Ceph."
+  find: "if (mayHaveDisks) return reasons.mayReachItsDisks;"
+  replace: ""
+  test: "recover_after leaves a rack alone if it still runs"
+
+- name: rack-without-bmcs
+  breaks: "A power-off is announced for hosts whose BMCs are silent."
+  find: "return reasons.bmcSilent;"
+  replace: "return null;"
+  test: "recover_after leaves a rack alone if its BMCs are silent"
+
+- name: rack-has-sessions
+  breaks: "A rack is fenced while its VMs write."
+  find: "if (clients.addresses.includes(address ?? '')) return reasons.stillConnectedToCeph;"
+  replace: ""
+  test: "recover_after leaves a rack alone if a firewall"
+
+- name: rack-up-in-nova
+  breaks: "An unreachable rack is fenced while Nova has it up."
+  find: "mustBeSilent && isUp ?"
+  replace: "false ?"
+  test: "recover_after leaves a rack alone if Nova still has it up"
+
+- name: rack-without-nova
+  breaks: "A rack is released although Nova does not answer."
+  find: "isOnlySlow && isKnown ?"
+  replace: "true ?"
+  test: "recover_after leaves a rack alone if Nova is away"
+
+- name: rack-without-ceph
+  breaks: "An unreadable Ceph counts as one without sessions."
+  find: "return reasons.cephUnreadable(shorten(clients.error, 100));"
+  replace: "return null;"
+  test: "recover_after leaves a rack alone if Ceph is away"
+
+- name: rack-while-ceph-cannot-write
+  breaks: "A rack is fenced although its VMs could not write elsewhere."
+  find: "health?.ok === false"
+  replace: "false"
+  test: "recover_after leaves a rack alone if Ceph cannot write"
+
+- name: rack-behind-a-router
+  breaks: "A rack is fenced although its VMs may have sessions from another address."
+  find: "return addressObjection(host, world, clients.addresses);"
+  replace: "return null;"
+  test: "sends no committed power-off if Ceph has a client at an unknown address"
+
+- name: rack-does-not-fit
+  breaks: "A rack is fenced although its VMs find no room."
+  find: "fits ? null : reasons.vmsWouldNotFit"
+  replace: "null"
+  test: "recover_after leaves a rack alone if its VMs would not fit"
+
+- name: rack-beside-failed-destination
+  breaks: "A rack is fenced although its VMs could go to a host without storage."
+  find: "release.objection ?? obstacle"
+  replace: "release.objection"
+  test: "recover_after leaves a rack alone if its VMs could be sent"
+
+- name: rack-reported-into-itself
+  breaks: "A host is reported while Nova has others of its rack up."
+  find: "|| isWaitingForRack(step, context)"
+  replace: ""
+  test: "no host of a rack is reported until Nova has all of them down"
+
+- name: rack-sessions-not-read-again
+  breaks: "A power-off rests on an old answer of Ceph."
+  find: "|| found.cephObjection(job.host, found.current.world) !== null"
+  replace: ""
+  test: "sends no committed power-off if Ceph has its sessions again"
+
+- name: rack-not-observed-again
+  breaks: "A power-off of a rack rests on its commit alone."
+  find: "return isStillFailed(job, found.current);"
+  replace: "return true;"
+  test: "sends no committed power-off if an operator pauses"
+
+- name: rack-last-port
+  breaks: "The host at the last port of a repaired switch loses its power."
+  find: "arePortsReturning(context) ?"
+  replace: "false ?"
+  test: "recover_after waits for the last port"
+
+- name: rack-is-booting
+  breaks: "A rack is powered off while it boots."
+  find: "state.power.firstAt + timers.stormBoot"
+  replace: "0"
+  test: "recover_after lets a rack boot"
+
+- name: rack-uses-hourly-limit
+  breaks: "After a rack, the next crash is held."
+  find: "!isFencedInStorm(value) &&"
+  replace: ""
+  test: "does not use up the hourly limit"
+
+- name: recover-after-ends-hourly-limit
+  breaks: "A VM can crash one host after the other."
+  find: "storm.recoverAfterMs && isInStorm(host, context)"
+  replace: "storm.recoverAfterMs"
+  test: "recover_after does not end the hourly limit"
 
 - name: all-clear-before-vms-run
   breaks: "A host that is back gets an all-clear before Nova has shown its VMs running."

@@ -18,6 +18,7 @@ import type {
 import type { Override } from '#core/model/kv.ts';
 import type { LinkFault } from '#core/model/links.ts';
 import type { Refusal } from '#core/model/openstack.ts';
+import type { StormRelease } from '#core/model/storm-release.ts';
 import type { Overlap, StartObjection } from '#core/model/vm-list.ts';
 import type { Shortage } from './capacity.ts';
 
@@ -44,8 +45,8 @@ export type HeldHostFacts = AboutHost<{
 	answers?: true;
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
-	/** When `fencing.block_after` ends for it, in wall ms, and what forbids its block. */
-	dark?: { at: number; objection: string | null };
+	/** When that setting ends its hold, in wall ms, and what forbids that. */
+	dark?: Omit<StormRelease, 'action'>;
 }>;
 
 /** A host of which Masakari has accepted a notification. */

@@ -6,9 +6,11 @@ import { runBlockRound } from './block.ts';
 import { runFencingRound } from './fencing-round.ts';
 import { runForceDownRound } from './force-down.ts';
 import { runRefenceRound } from './refence.ts';
+import { runStormRound } from './storm-round.ts';
 
 const runners = {
-	fence: runFencingRound,
+	fence: (job: FencingJob, context: Context) =>
+		(job.alongWith ? runStormRound : runFencingRound)(job, context),
 	refence: runRefenceRound,
 	block: runBlockRound,
 	'force-down': runForceDownRound,

@@ -40,6 +40,7 @@ const fencingShape = shape.object({
 	next_try: shape.time,
 	proven_at: optionalTime,
 	doubt: optionalText,
+	in_storm: shape.optional(shape.boolean),
 });
 
 export type StoredIncident = shape.TypeOf<typeof incidentShape>;

@@ -4,13 +4,13 @@ import { racksByName } from '../model/racks.ts';
 import type { SharedWorld, World } from '../model/world.ts';
 import { stoppedNotificationsByHost } from './gates/masakari.ts';
 import { hostsCountedInRateLimit } from './gates/storm.ts';
+import { tooManyHostsDown } from './gates/storm-release.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
 import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
 import { foreignBmcOwners } from './host/vote.ts';
 import { unpairedNames } from './network/host-match.ts';
 import { hostsIn } from './network/snapshot.ts';
-import { silenceStarts, tooManyHostsDown } from './recovery/block-after.ts';
 import { recordedReturns } from './recovery/closing.ts';
 
 function once<T>(compute: () => T): () => T {
@@ -34,7 +34,6 @@ export function withSharedFacts(world: World): SharedWorld {
 		unpairedNames: once(() => unpairedNames(masakari?.ok ? masakari.hosts : new Map(), snapshots)),
 		foreignBmcOwners: once(() => foreignBmcOwners(stored, self)),
 		recordedReturns: once(() => recordedReturns(world)),
-		silenceStarts: once(() => silenceStarts(world)),
 		tooManyHostsDown: once(() => tooManyHostsDown(world)),
 		sharedAddresses: once(() => sharedAddresses(world)),
 		namesShowRacks: once(() => racksByName(hostsIn(snapshots[settings.hub])) !== null),

@@ -28,7 +28,7 @@ export type Step =
 	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
 	/** Force the host down in Nova before the notification. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
-	/** Power the host off, read its BMC, or block it in Ceph. `block_after` blocks others `alongWith` it. */
+	/** Power the host off, read its BMC, or block it in Ceph. Only the end of a storm's hold sets `alongWith`. */
 	| {
 			readonly kind: 'fence';
 			readonly host: HostFacts;

@@ -1,13 +1,15 @@
-/** Reads from the capacity check's cached report the one part that a recovery depends on. */
+/** The files in `cache_dir` by which a cycle asks the capacity check about a storm, and gets its answer. */
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { timersMs } from '../model/timers.ts';
-import { parseDownHostsForecast } from '../schema/answers/down-hosts.ts';
+import { parseDownHostsForecast, parseForecastRequest } from '../schema/answers/down-hosts.ts';
+import { replaceFile } from './local-files.ts';
 
 export const forecastFile = 'room.json';
+const requestFile = 'room-request.json';
 
-/** Returns by host that Nova has down whether its VMs fit elsewhere, or null without a forecast. */
+/** Returns by failed host whether its VMs fit elsewhere, or null without a forecast. */
 export function readForecastOfDownHosts(cacheDir: string, now: number) {
 	try {
 		const text = readFileSync(join(cacheDir, forecastFile), 'utf8');
@@ -17,5 +19,31 @@ export function readForecastOfDownHosts(cacheDir: string, now: number) {
 			: (outlook.down_hosts_fit ?? {});
 	} catch {
 		return null;
+	}
+}
+
+/** Returns the hosts that the forecast takes for failed, although Nova may have them up. */
+export function readForecastRequest(
+	cacheDir: string,
+	now: number,
+	maxAgeMs = timersMs.forecastRequestLifetime,
+): readonly string[] {
+	try {
+		const text = readFileSync(join(cacheDir, requestFile), 'utf8');
+		const { at, hosts } = parseForecastRequest(JSON.parse(text), requestFile);
+		return Math.abs(now - at) > maxAgeMs ? [] : hosts;
+	} catch {
+		return [];
+	}
+}
+
+/** Each change of the hosts causes a forecast, so those that are recovered leave the request only later. */
+export function requestForecast(cacheDir: string, hosts: readonly string[], now: number): void {
+	const known = new Set(readForecastRequest(cacheDir, now, timersMs.forecastRequestLifetime / 2));
+	if (hosts.every((host) => known.has(host))) return;
+	try {
+		replaceFile(join(cacheDir, requestFile), JSON.stringify({ at: now, hosts: hosts.toSorted() }));
+	} catch {
+		// The capacity check cannot write there either, and reports that.
 	}
 }

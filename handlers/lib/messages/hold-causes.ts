@@ -63,6 +63,8 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 		`an evacuation may erase local disks, and Nova has not listed its VMs ${error === null ? 'yet' : `(${error})`}`,
 	'nova-away': ({ error }) => `Nova could move no VM, because it cannot be queried (${error})`,
 	'nova-has-no-host': () => 'Nova could move no VM, because it has no other host up',
+	'nova-has-failed-hosts': ({ names }) =>
+		`Nova would send VMs to failed hosts: ${nameListText(names)}`,
 	'nova-omits-host': () => 'Nova could move no VM, because it no longer lists this host',
 	'masakari-unreadable': ({ error }) => `Masakari cannot be queried (${error})`,
 	'name-refused': () =>

@@ -5,7 +5,7 @@
  */
 
 import type { SegmentHost } from '../model/openstack.ts';
-import { countText, fixes, networksText, shellQuote } from './text.ts';
+import { countText, fixes, nameListText, networksText, shellQuote } from './text.ts';
 
 const baselineUnknownText =
 	'it is unknown whether an operator had disabled it before its evacuation';
@@ -49,14 +49,6 @@ export const reasons = {
 		`a block in Ceph would prove nothing, because VMs use Ceph from ${address}, which is no host's address`,
 	noCephClient:
 		"a block in Ceph would prove nothing, because Ceph has no VM's client at its address",
-	tooManyHostsDown: (down: number, total: number) =>
-		`${down} of ${total} hosts are down, which is over a third`,
-	novaDoesNotAnswer: 'Nova does not answer',
-	novaHasNoHost: "Nova receives no other host's heartbeats",
-	notDownInNova: 'Nova does not have it down',
-	stillConnectedToCeph: 'its VMs are still connected to Ceph',
-	cephNotQueried: 'the answer of Ceph is awaited',
-	bmcNotRead: 'its BMC has not been tried lately',
 	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
 	blockNotListed: 'Ceph has accepted the block, but does not list it',
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',
@@ -69,6 +61,24 @@ export const reasons = {
 	blockDisabled:
 		'Ceph may still block it, and fencing.block is no longer set. Restore that setting and the section "block" in fencing.yaml until the block is lifted.',
 	notUnblocked: (error: string) => `its block in Ceph is not lifted yet: ${error}`,
+
+	// Why a storm's hold does not end
+	tooManyHostsDown: (down: number, total: number) =>
+		`${down} of ${total} hosts are down, which is over a third`,
+	novaDoesNotAnswer: 'Nova does not answer',
+	novaHasNoHost: "Nova receives no other host's heartbeats",
+	notDownInNova: 'Nova does not have it down',
+	stillConnectedToCeph: 'its VMs are still connected to Ceph',
+	cephNotQueried: 'the answer of Ceph is awaited',
+	bmcNotRead: 'its BMC has not been tried lately',
+	bmcSilent: 'its BMC does not answer',
+	mayReachItsDisks: 'its VMs may still reach their disks',
+	cephCannotWrite: (error: string) => `Ceph may be unable to write (${error})`,
+	vmsWouldNotFit: 'its VMs would not fit on the other hosts',
+	forecastTooOld: 'the capacity forecast is older than this outage',
+	portsReturning: 'other hosts have just come back',
+	failedDestinations: (names: readonly string[]) =>
+		`Nova would send VMs to failed hosts, until you disable them there: ${nameListText(names)}`,
 
 	// Masakari and Nova
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,

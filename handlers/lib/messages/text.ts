@@ -146,6 +146,12 @@ export const fixes = {
 		`ceph osd blocklist rm ${blocklistEntry(address)} && ceph osd blocklist add ${blocklistEntry(address)} 315360000`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
 	addToSegment: ({ name }: Named) => `hostmonitor protect ${shellQuote(name)}`,
+	disableInNova: ({ names }: { readonly names: readonly string[] }) => {
+		const hosts = names.map(shellQuote).join(' ');
+		const disable = (host: string) =>
+			`openstack compute service set --disable ${host} nova-compute`;
+		return names.length > 1 ? `for h in ${hosts}; do ${disable('"$h"')}; done` : disable(hosts);
+	},
 	enableSegment: ({ segment }: { readonly segment: string }) =>
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };

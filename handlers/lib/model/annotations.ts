@@ -206,7 +206,7 @@ export const annotationShapes = {
 	/** KV `clock/<controller>/`: its boot by Masakari's clock, as found `uptime` seconds later. */
 	clock: shape.kvValue({ boot_id: shape.name, booted_at: shape.time, uptime: shape.count }),
 	'crash-kernel': crashKernelShape,
-	/** KV `dark-hosts/<network>/`: by host, why Ceph or the forecast forbid its block, if they do. */
+	/** KV `dark-hosts/<network>/`: by host, why Ceph or the forecast forbid the end of its hold, if they do. */
 	'dark-hosts': shape.kvValue({
 		at: shape.time,
 		objections: shape.recordOf(shape.orNull(shape.text)),

@@ -87,6 +87,8 @@ export interface Causes {
 	'nova-has-no-host': unknown;
 	/** Nova has listed the host before and now leaves it out, as when its cell is down. */
 	'nova-omits-host': unknown;
+	/** Nova would send VMs to these hosts, which have failed, too. */
+	'nova-has-failed-hosts': { names: readonly string[] };
 	'masakari-unreadable': { error: string };
 	/** Masakari does not accept the host's name in a notification. */
 	'name-refused': unknown;

@@ -117,6 +117,8 @@ export interface Fencing {
 	 * `power` gate then holds the host until an operator runs `recover`.
 	 */
 	readonly doubt?: string;
+	/** The timed end of a storm's hold has allowed this fencing (I20). */
+	readonly in_storm?: boolean;
 }
 
 export type FencingResult =
@@ -272,6 +274,9 @@ export function isPowerOffCommitted(incident: Incident | undefined): boolean {
 /** Whether a power-off has reached the host's fence device, or is on its way. */
 export const wasPowerOffSent = (incident: Pick<Incident, 'fencing'> | undefined): boolean =>
 	!!incident?.fencing?.offs && incident.fencing.off_at !== undefined;
+
+export const isFencedInStorm = (incident: Incident | undefined): boolean =>
+	incident?.fencing?.in_storm === true;
 
 export const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
 

@@ -58,3 +58,7 @@ export interface Settings
 	/** `masakari.wait`. Only findings use it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
 }
+
+/** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */
+export const longestStormHoldMs = ({ storm, fencing }: Settings): number =>
+	Math.max(storm.recoverAfterMs ?? 0, fencing.blockAfterMs ?? 0);

@@ -31,9 +31,7 @@ export interface SharedFacts {
 	readonly foreignBmcOwners: () => ReadonlyMap<string, string>;
 	/** The names of the hosts whose return from a held outage has just been recorded. */
 	readonly recordedReturns: () => ReadonlySet<string>;
-	/** For `fencing.block_after`: since when each failed host has been silent, in ascending order. */
-	readonly silenceStarts: () => readonly number[];
-	/** The objection to `fencing.block_after` if too many hosts are down, or else null. */
+	/** The objection to the end of a storm's hold if too many hosts are down, or else null. */
 	readonly tooManyHostsDown: () => string | null;
 	/** The IP addresses that the snapshots list for several hosts. */
 	readonly sharedAddresses: () => ReadonlySet<string>;

@@ -5,7 +5,7 @@
  * if that is configured. It must also have missed its heartbeats in Nova, which it usually has by
  * then. The other timers apply to special cases.
  *
- * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. Gates
+ * `scheduleRecovery` in `decide/schedule.ts` combines the waits of a host that no gate holds. Gates
  * add their own waits: those of the storm gate, Nova's own timeout for heartbeats, and Masakari's
  * `duplicateWindow`. An entry called `…Lifetime` is no wait, but the age at which something expires.
  *
@@ -268,11 +268,20 @@ export const timers = {
 	 * cannot undo a new block.
 	 */
 	blockLifting: 60,
+
+	// The timed end of a storm's hold
+
+	/** A host whose BMC has just begun to report power on may be booting, and gets this long for it. */
+	stormBoot: 240,
+	/** The last port of a repaired switch is back this long after the first, by spanning tree. */
+	portsReturn: 60,
 	/**
-	 * What Ceph and the forecast have shown for `block_after` counts for this long. It is renewed after
-	 * a third of that time, which leaves room for `cephTimeout`.
+	 * What Ceph and the forecast have shown counts for this long. It is renewed after a third of that
+	 * time, which leaves room for `cephTimeout`.
 	 */
-	blockAfterSurveyLifetime: 90,
+	stormSurveyLifetime: 90,
+	/** Forecasts take the hosts of a storm for failed for this long after a cycle has asked for that. */
+	forecastRequestLifetime: 600,
 	/** A capacity forecast is renewed every 10 min, and may take 25. An older one counts as none. */
 	forecastLifetime: 2400,
 

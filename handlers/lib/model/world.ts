@@ -27,6 +27,7 @@ import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import type { SharedFacts } from './shared-facts.ts';
+import { noStormReleases, type StormReleases } from './storm-release.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
 
@@ -166,6 +167,7 @@ export interface PlanContext extends SharedWorld {
 	readonly ledgerIndex: LedgerIndex;
 	/** Some entries of the ledger do not fit into KV, so their dates are lost after this cycle. */
 	readonly isLedgerFull: boolean;
+	readonly releases: StormReleases;
 }
 
 /** Returns a context for a question about one host, in which no other host has failed. */
@@ -175,6 +177,7 @@ export const withoutFailures = (world: SharedWorld): PlanContext => ({
 	ledger: new Map(),
 	ledgerIndex: new Map(),
 	isLedgerFull: false,
+	releases: noStormReleases,
 });
 
 /** One host across all networks, as this controller evaluates it now. */

@@ -20,7 +20,7 @@ import { openKv } from '../io/consul/kv.ts';
 import { probe } from '../io/consul/probe.ts';
 import { openFence } from '../io/fence/fence-agents.ts';
 import { startFencingProcess } from '../io/fence/fencing-process.ts';
-import { readForecastOfDownHosts } from '../io/forecast-file.ts';
+import { readForecastOfDownHosts, requestForecast } from '../io/forecast-file.ts';
 import { startKdumpListener } from '../io/kdump.ts';
 import { openHostListFile } from '../io/openstack/host-list-file.ts';
 import { openConfiguredAuthorize } from '../io/openstack/keystone-client.ts';
@@ -151,6 +151,7 @@ export async function openContext(
 				waitMs,
 			),
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
+		requestForecast: (names) => requestForecast(config.cacheDir, names, systemClock.now()),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
 		startPatientCycles: () =>

@@ -24,9 +24,16 @@ const jobShape = shape.object({
 	/** The incident's `opened_at` and the round's number, which identify the commit. */
 	openedAt: shape.time,
 	round: shape.count,
-	/** The rounds of further hosts that are blocked in this one. */
+	/** Set at the end of a storm's hold: the rounds of further hosts that are fenced in this one. */
 	alongWith: shape.optional(
-		shape.listOf(shape.object({ host: shape.name, openedAt: shape.time, round: shape.count })),
+		shape.listOf(
+			shape.object({
+				host: shape.name,
+				openedAt: shape.time,
+				round: shape.count,
+				vector: shape.optional(shape.recordOf(healthShape)),
+			}),
+		),
 	),
 	/** Compat 0.6.0 (peer): `commitExpiresAt`. During an upgrade, one release starts the other's process. */
 	deadline: shape.time,

@@ -58,6 +58,9 @@ const hosts = section({
 	}),
 });
 
+/** Ceph keeps the session of a client that is cut off for 5 min. */
+const stormHold = duration('5m', '24h');
+
 const storm = section({
 	at_once: setting(hostCount, {
 		default: 1,
@@ -69,7 +72,11 @@ const storm = section({
 		default: 2,
 		inDigest: 'always',
 		description:
-			'How many hosts may be reported within an hour. Further hosts are held. Hosts of a rack that is proven to be without power do not count.',
+			'How many hosts may be reported within an hour. Further hosts are held. Hosts of a rack that is proven to be without power, or that `recover_after` releases, do not count.',
+	}),
+	recover_after: setting(stormHold, {
+		description:
+			'After this time, hosts that have failed together are [fenced and evacuated](../rack-failure.md). Needs `fencing.mode: power-off` and Keystone.',
 	}),
 	// Compat 0.1.0: its limits allowed whole racks to be evacuated, so they never raise a current one.
 	max_hosts: deprecated(
@@ -124,10 +131,9 @@ const fencing = section({
 		description:
 			'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../ceph-block.md). Needs `fencing.mode: power-off`.',
 	}),
-	// Ceph keeps the session of a client that is cut off for 5 min.
-	block_after: setting(duration('5m', '24h'), {
+	block_after: setting(stormHold, {
 		description:
-			'After this time, hosts that have failed together with their BMCs are [blocked and evacuated](../ceph-block.md#a-dark-rack). Needs `fencing.block`.',
+			'The form of `storm.recover_after` that [only blocks](../rack-failure.md#only-block-block_after), and never powers a host off. Needs `fencing.block`.',
 	}),
 	kdump: setting(boolean, {
 		default: false,

@@ -132,7 +132,7 @@ const nova = section({
 	}),
 });
 
-/** The input of the capacity forecast, and so of `fencing.block_after`, that no API exposes. */
+/** The input of the capacity forecast, and so of `storm.recover_after`, that no API exposes. */
 const room = section({
 	evacuate_all_instances: setting(boolean, {
 		ifUnset: 'assumed to be `true`, with a note in the checklist',

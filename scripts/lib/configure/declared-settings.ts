@@ -16,7 +16,7 @@ const shownElsewhere = new Set([
 	...['mode', 'hub', 'matrix_file', 'confirm', 'grace_period', 'agent_probe', 'vm_disks'],
 	...['kv_prefix', 'cache_dir', 'events.run', 'agents'],
 	...within('hosts', 'include', 'exclude', 'servers'),
-	...within('storm', 'at_once', 'per_hour'),
+	...within('storm', 'at_once', 'per_hour', 'recover_after'),
 	...within('fencing', 'mode', 'file', 'readings', 'timeout', 'force_down'),
 	...within('fencing', 'block', 'block_after', 'kdump'),
 	...within('masakari', 'wait', ...Object.keys(masakariAddressKeys)),

@@ -33,7 +33,7 @@ test('a dark rack is blocked in one round, and then reported although that excee
 	const { actions, pages } = await playDarkRack();
 	assert.match(
 		pages.join(),
-		/^3 hosts .* evacuating at \S+T00:0[78]:00Z, unless you run hostmonitor pause/,
+		/^3 hosts .* evacuating at \S+T00:0[67]:00Z, unless you run hostmonitor pause/,
 	);
 	const timesOf = (name: string) =>
 		actions.flatMap(({ action, at }) => (action === name ? [at] : []));

@@ -11,6 +11,7 @@ import { addressToBlock } from '#core/decide/recovery/block.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { nonPowerProofOf } from '#core/model/incident.ts';
+import { withoutFailures } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { type CephSandbox, createCephSandbox } from '#test/support/memory/ceph.ts';
 import { fourHealthyHosts, sendHeartbeat } from '#test/support/memory/fencing.ts';
@@ -229,9 +230,9 @@ test('a host is not blocked while Consul lists it at a new address', async () =>
 	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
 	const { hosts, world } = plan(await observe(sandbox.open()));
 	const facts = hosts.get('n1') ?? assert.fail();
-	assert.equal(addressToBlock(facts, world), 'n1');
+	assert.equal(addressToBlock(facts, withoutFailures(world)), 'n1');
 	assert.equal(
-		addressToBlock(facts, withSharedFacts(withNewAddress(world, 'n1', 'storage'))),
+		addressToBlock(facts, withoutFailures(withSharedFacts(withNewAddress(world, 'n1', 'storage')))),
 		null,
 	);
 });

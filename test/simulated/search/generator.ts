@@ -33,6 +33,7 @@ const basicFeatures: readonly Feature[] = [
 	'kdump',
 	'block',
 	'block-after',
+	'recover-after',
 	'converged',
 	'no-wait',
 	'fast-boot',
@@ -241,7 +242,7 @@ export class Generator {
 		const controllers = random.chance(0.12) ? 5 : 3;
 		const drawn = kind === 'defaults' ? [] : this.#drawFeatures(fencing);
 		// At most a third of the hosts may be dark.
-		const minHosts = drawn.includes('block-after') ? 6 : 4;
+		const minHosts = drawn.includes('block-after') || drawn.includes('recover-after') ? 6 : 4;
 		const hosts = this.#integer(
 			Math.max(minHosts, drawn.includes('converged') ? controllers + 2 : 0),
 			8,
@@ -255,6 +256,7 @@ export class Generator {
 		);
 		const isPossible: Partial<Record<Feature, boolean>> = {
 			block: fencing === 'power-off',
+			'recover-after': fencing === 'power-off',
 			'block-after': fencing === 'power-off' && drawn.includes('block'),
 			'crash-kernel-on-all-networks': (given ?? drawn).includes('kdump'),
 			// Without a force-down, Nova would refuse every evacuation.

@@ -65,6 +65,7 @@ function* simplerStories(story: Story, moments: readonly Moment[]): Generator<St
 
 function isPlayable({ setup, steps }: Story): boolean {
 	if (setup.features.includes('block-after') && !setup.features.includes('block')) return false;
+	if (setup.features.includes('recover-after') && setup.fencing !== 'power-off') return false;
 	const verbs = verbsFor(setup);
 	return steps.every((step) => {
 		const machines = vocabulary[step.do].on === 'host' ? hostsOf(setup) : controllersOf(setup);

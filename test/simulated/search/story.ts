@@ -45,6 +45,10 @@ export const features = {
 	'several-vms': 0.4,
 	/** `start_vms: auto` */
 	'auto-start': 0.3,
+	/** `storm.recover_after: 5m` */
+	'recover-after': 0.25,
+	/** `grace_period: 80s`, unless it has `long-grace` */
+	'medium-grace': 0.1,
 } as const;
 export type Feature = keyof typeof features;
 

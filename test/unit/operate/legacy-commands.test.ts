@@ -95,7 +95,7 @@ test('the storm limits of 0.1.0 never raise a current limit, and validate names 
 	assertIncludes(strict.settings.storm, { atOnce: 1, perHour: 1 });
 	await assert.rejects(
 		loadConfig(writeConfigWith({ storm: { max: 1 } })),
-		/one of: at_once, per_hour$/,
+		/one of: at_once, per_hour, recover_after$/,
 	);
 });
 

@@ -102,12 +102,12 @@ test('recover requires --yes for a host that is still up on a network', async ()
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down', n2: 'up/up/down' });
 	await runOneCycle(sandbox);
 	const risk =
-		/^HostmonitorError: n1 is still up on the management and tenant networks.* run twice\. Power it off first\.\nNothing was changed\./;
+		/^HostmonitorError: n1 is still up on the management and tenant networks.* run twice\. Power it off first\.\nNova may send .* --disable n2 nova-compute\nNothing was changed\./;
 	await assert.rejects(runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption), risk);
 	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--yes'),
-		/would run twice.*\nn1: Masakari will be notified/,
+		/would run twice.*\nNova .*\nn1: Masakari will be notified/,
 	);
 });
 

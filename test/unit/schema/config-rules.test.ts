@@ -27,6 +27,14 @@ testInvalidConfigs([
 		],
 	},
 	{
+		name: 'recover_after without fencing and Keystone',
+		text: `${minimalConfig.replace(/masakari:.*/, 'masakari: { endpoint: http://m:15868, auth: none }')}storm: { recover_after: 5m }\n`,
+		expected: [
+			'6:25: storm.recover_after: needs fencing.mode: power-off. See docs/rack-failure.md',
+			'6:25: storm.recover_after: needs Nova, which hostmonitor can only find through Keystone. Set masakari: { cloud: NAME }',
+		],
+	},
+	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [

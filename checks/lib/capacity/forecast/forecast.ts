@@ -1,6 +1,6 @@
 /**
  * The capacity forecast: if a host failed now, could all its VMs be restarted on other hosts? The
- * result is shown to operators. Of all recoveries, only those after `fencing.block_after` depend on it.
+ * result is shown to operators. Of all recoveries, only those at the timed end of a storm's hold depend on it.
  */
 
 import type { CloudForecast, Shortage, StayReason } from '../../model/capacity.ts';
@@ -217,8 +217,12 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 }
 
 /** Admits the hosts that are down one by one, as long as the VMs of all admitted ones fit. */
-function downHostsThatFit(context: ForecastContext): Record<string, boolean> {
-	const down = context.cloud.hosts.flatMap(({ name, isUp }) => (isUp ? [] : [name])).sort();
+function downHostsThatFit(cloud: Cloud, failedHosts: ReadonlySet<string>): Record<string, boolean> {
+	const hosts = cloud.hosts.map((host) =>
+		failedHosts.has(host.name) ? { ...host, isUp: false } : host,
+	);
+	const context = createContext({ ...cloud, hosts });
+	const down = hosts.flatMap(({ name, isUp }) => (isUp ? [] : [name])).sort();
 	const admitted: string[] = [];
 	for (const host of down) {
 		const counts = refusedCountsByOrder([...admitted, host], 0, context);
@@ -232,9 +236,9 @@ const worstFirst = (a: Shortage, b: Shortage) =>
 
 /**
  * Forecasts how many hosts may fail, and which must not. A host may fail only if all its VMs can be
- * placed in every order that is tried.
+ * placed in every order that is tried. `failedHosts` are held in a storm, and may be up in Nova.
  */
-export function forecastCloud(cloud: Cloud): CloudForecast {
+export function forecastCloud(cloud: Cloud, failedHosts: readonly string[] = []): CloudForecast {
 	const context = createContext(cloud);
 	const hosts = [...context.upHosts.keys()].filter((host) => context.segmentOf.has(host)).sort();
 	const vms = hosts.flatMap((host) => context.vmsOn.get(host) ?? []);
@@ -262,7 +266,9 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 		...(stayReasons.size > 0 && { never_moved_because: [...stayReasons].sort() }),
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
 		not_counted: uncountedOn(hosts, cloud),
-		...(cloud.hosts.some(({ isUp }) => !isUp) && { down_hosts_fit: downHostsThatFit(context) }),
+		...((failedHosts.length > 0 || cloud.hosts.some(({ isUp }) => !isUp)) && {
+			down_hosts_fit: downHostsThatFit(cloud, new Set(failedHosts)),
+		}),
 	};
 }
 

@@ -10,6 +10,7 @@
 import { type Cause, codeOfGate, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { isPowerOffCommitted, wasPowerOffSent } from '../../model/incident.ts';
 import { decideVerdict } from '../../model/matrix.ts';
+import { releasedFor } from '../../model/storm-release.ts';
 import {
 	type HostFacts,
 	isClockInSync,
@@ -28,11 +29,10 @@ import {
 } from '../host/vote.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
 import { hasConfirmedBlock, isWaitingForBlock } from '../recovery/block.ts';
-import { isReleasedByBlockAfter } from '../recovery/block-after.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
 import { masakariHold } from './masakari.ts';
-import { heartbeatHold, novaHold } from './nova.ts';
+import { destinationsHold, heartbeatHold, novaHold } from './nova.ts';
 import { quorumHold } from './quorum.ts';
 import { gapHold, hourlyLimitHold, stormHold } from './storm.ts';
 
@@ -56,8 +56,8 @@ interface Gate {
 	 * force-down and the notification. It never does for a power-off.
 	 */
 	readonly isOpenedByPowerOff?: true;
-	/** The gate is open for a host that `fencing.block_after` has released (I20). */
-	readonly isOpenedByBlockAfter?: true;
+	/** The gate is open for a host that `storm.recover_after` or `fencing.block_after` has released (I20). */
+	readonly isOpenedByTime?: true;
 	/**
 	 * An operator asked for this hold, so the host's finding is only a warning, unless we
 	 * have sent it a power-off or blocked it.
@@ -138,7 +138,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		isOpenedByBlockAfter: true,
+		isOpenedByTime: true,
 	},
 	// The host failed while this controller could not observe whether others did, too (I6).
 	gap: {
@@ -147,7 +147,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		isOpenedByBlockAfter: true,
+		isOpenedByTime: true,
 	},
 	// `storm.per_hour` other hosts were recovered within the last hour (I6).
 	'hourly-limit': {
@@ -156,7 +156,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		forbidsRefence: false,
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
-		isOpenedByBlockAfter: true,
+		isOpenedByTime: true,
 	},
 	// Nova still receives the heartbeats of a host that Consul has down on all networks (I1).
 	heartbeat: {
@@ -222,7 +222,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	},
 	// Nova could move no VM, so the power-off and the notification would be wasted (I17).
 	nova: {
-		check: novaHold,
+		check: (facts, context) => novaHold(facts, context) ?? destinationsHold(facts, context),
 		votesNo: false,
 		forbidsRefence: false,
 		isOpenedByRecover: true,
@@ -267,14 +267,14 @@ export function evaluateGates(
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const usesBlockAfter = isReleasedByBlockAfter(facts, context);
+	const isReleased = releasedFor(facts.host, context) !== null;
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
-		if (gate.isOpenedByBlockAfter && usesBlockAfter) continue;
+		if (gate.isOpenedByTime && isReleased) continue;
 		// Operators see one cause for each code.
 		if (closedGates.some((hold) => codeOfGate(hold.gate) === codeOfGate(name))) continue;
 		const cause = gate.check(facts, context);

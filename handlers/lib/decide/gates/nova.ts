@@ -2,9 +2,9 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { isEvacuationOver } from '../../model/incident.ts';
+import { isEvacuationOver, isFencedInStorm } from '../../model/incident.ts';
 import { downVmsOn } from '../../model/stored-vm-lists.ts';
-import type { HostFacts, SharedWorld, World } from '../../model/world.ts';
+import type { HostFacts, PlanContext, SharedWorld, World } from '../../model/world.ts';
 import {
 	hasMissedHeartbeats,
 	hasNoOtherHostUp,
@@ -18,6 +18,7 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, phaseOf } from '../host/state.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
+import { isFailedDestination } from '../recovery/destinations.ts';
 
 /** Whether a host is down on purpose, and it does not matter to any VM whether it still runs. */
 const isKnownToBeDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
@@ -103,4 +104,14 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 	const isAway =
 		shared.controllersWithoutNova().includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;
+}
+
+/** The gate `nova` also holds a fenced host of a storm while the fencing of another one fails (I20). */
+export function destinationsHold(facts: HostFacts, context: PlanContext): Cause | null {
+	const { incident } = facts;
+	const { staying: names } = context.releases.failedDestinations;
+	const isFenced = isFencedInStorm(incident) && incident?.fencing?.proven_at !== undefined;
+	return isFenced && names.length > 0 && !isFailedDestination(facts, context)
+		? { kind: 'nova-has-failed-hosts', names }
+		: null;
 }

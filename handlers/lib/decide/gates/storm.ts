@@ -4,7 +4,8 @@
  *
  * - `together`, the storm gate, if at least `storm.at_once` other hosts failed at about the same
  *   time (`witnesses.ts`). That is a storm. The hold ends once the others have been back for
- *   `stormCooldown`, the host is proven off (`isProvenOffInStorm`), or `fencing.block_after` is over.
+ *   `stormCooldown`, the host is proven off (`isProvenOffInStorm`), or its time is over
+ *   (`gates/storm-release.ts`).
  * - `gap`, if it failed while this controller could not observe whether others did, too. The hold
  *   ends `stormCooldown` after the gap.
  * - `hourly-limit`, if `storm.per_hour` other hosts were recovered within the last hour.
@@ -20,6 +21,7 @@ import {
 	failureTimeMs,
 	hostOfRecord,
 	type Incident,
+	isFencedInStorm,
 	lastReadingAt,
 	nonPowerProofOf,
 } from '../../model/incident.ts';
@@ -30,7 +32,7 @@ import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
-import { outagesOfFailedHost, witnessesOf } from './witnesses.ts';
+import { correlatedHosts, isInStorm, outagesOfFailedHost } from './witnesses.ts';
 
 /** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
 const namedHostCount = 4;
@@ -43,24 +45,6 @@ export function stormHold({ host }: HostFacts, context: PlanContext): Cause | nu
 	// A host that is proven off runs no VMs.
 	if (others.length < atOnce || isProvenOffInStorm(host, context)) return null;
 	return { kind: 'fell-together', others, power: context.states.get(host)?.power?.answer ?? null };
-}
-
-function isInStorm(host: string, context: PlanContext): boolean {
-	const { atOnce } = context.settings.storm;
-	return correlatedHosts(host, atOnce, context).length >= atOnce;
-}
-
-/** Returns up to `limit` hosts that failed with this one. If the ledger is full, any of them may have. */
-function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
-	return context.isLedgerFull
-		? firstOthers(host, limit, context.ledger.keys())
-		: witnessesOf(host, limit, context);
-}
-
-function firstOthers(host: string, limit: number, hosts: Iterable<string>): string[] {
-	const others: string[] = [];
-	for (const other of hosts) if (other !== host && others.push(other) === limit) break;
-	return others;
 }
 
 // The gate `gap`
@@ -109,7 +93,8 @@ export function hostsCountedInRateLimit({ stored, now }: World): string[] {
 	const records = all.map(([, { value }]) => value);
 	const counted = all.filter(([name, { value }]) => {
 		const isBlocked = hasConfirmedBlock({ host: name, incident: value }, stored);
-		return isInRatePeriod(value, isBlocked, now) && !isExemptPowerLoss(value, records);
+		if (!isInRatePeriod(value, isBlocked, now)) return false;
+		return !isFencedInStorm(value) && !isExemptPowerLoss(value, records);
 	});
 	return [...new Set(counted.map(([name]) => name))];
 }

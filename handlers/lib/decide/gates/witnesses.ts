@@ -49,6 +49,24 @@ export function outagesOfFailedHost(host: string, context: PlanContext): readonl
 	return isDated ? recentOutagesOf(entry) : [{ kind: 'failure', start: context.uptime }];
 }
 
+export function isInStorm(host: string, context: PlanContext): boolean {
+	const { atOnce } = context.settings.storm;
+	return correlatedHosts(host, atOnce, context).length >= atOnce;
+}
+
+/** Returns up to `limit` hosts that failed with this one. If the ledger is full, any of them may have. */
+export function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
+	return context.isLedgerFull
+		? firstOthers(host, limit, context.ledger.keys())
+		: witnessesOf(host, limit, context);
+}
+
+function firstOthers(host: string, limit: number, hosts: Iterable<string>): string[] {
+	const others: string[] = [];
+	for (const other of hosts) if (other !== host && others.push(other) === limit) break;
+	return others;
+}
+
 /** Returns up to `limit` witnesses of a switch behind which `host` may still run. */
 export function witnessesOf(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);

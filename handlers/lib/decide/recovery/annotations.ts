@@ -3,6 +3,7 @@
 import type { AnnotationId, AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Entry } from '../../model/kv.ts';
+import { longestStormHoldMs } from '../../model/settings.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
@@ -67,7 +68,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		const list = vmListOf(host, stored);
 		return list !== undefined && isVmListNeeded(list, host, world);
 	};
-	const { blockAfterMs = 0 } = world.settings.fencing;
+	const surveyLifetimeMs = timersMs.stormSurveyLifetime + longestStormHoldMs(world.settings);
 	return [
 		...outdatedOfKind('in-repair', ({ until }, host) => {
 			if (stored.maintenance[host]?.value.until !== until) return false;
@@ -84,10 +85,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'crash-kernel',
 			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,
 		),
-		...outdatedOfKind(
-			'dark-hosts',
-			({ at }) => Math.abs(now - at) < timersMs.blockAfterSurveyLifetime + blockAfterMs,
-		),
+		...outdatedOfKind('dark-hosts', ({ at }) => Math.abs(now - at) < surveyLifetimeMs),
 		// An event that sums up the recovery may still follow, and names its power-offs.
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {
 			const closed = lastClosedIncident(host, stored)?.record;

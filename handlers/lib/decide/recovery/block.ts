@@ -20,14 +20,14 @@ import type { Snapshot } from '../../model/kv.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import { vmsRunningBefore } from '../../model/stored-vm-lists.ts';
+import { releasedFor } from '../../model/storm-release.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { HostFacts, SharedWorld, Stored, World } from '../../model/world.ts';
+import type { HostFacts, PlanContext, SharedWorld, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { snapshotLists } from '../network/snapshot.ts';
 import { hostIpIn, isDownForBlock } from './block-address.ts';
-import { isReleasedByBlockAfter } from './block-after.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
 
 export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
@@ -63,8 +63,8 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 }
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
-function isBlockCandidate(facts: HostFacts, world: SharedWorld): boolean {
-	if (isReleasedByBlockAfter(facts, world)) return true;
+function isBlockCandidate(facts: HostFacts, world: PlanContext): boolean {
+	if (releasedFor(facts.host, world) === 'block') return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
 		return false;
@@ -75,7 +75,7 @@ function isBlockCandidate(facts: HostFacts, world: SharedWorld): boolean {
  * Returns the address that may be blocked now, or null. A block that Ceph has confirmed is renewed
  * whatever the heartbeats show: the VMs have lost their disks, and only an evacuation helps them.
  */
-export function addressToBlock(facts: HostFacts, world: SharedWorld): string | null {
+export function addressToBlock(facts: HostFacts, world: PlanContext): string | null {
 	const { stored, heartbeats } = world;
 	const { host } = facts;
 	if (!isBlockCandidate(facts, world)) return null;
@@ -103,7 +103,7 @@ export function blockableAddress(host: string, world: SharedWorld): string | nul
  * both fail, rounds alternate between the BMC and Ceph. A BMC that answers, and only fails to power
  * the host off, is tried again.
  */
-export function isNewBlockDue(facts: HostFacts, world: SharedWorld): boolean {
+export function isNewBlockDue(facts: HostFacts, world: PlanContext): boolean {
 	const { last_result, next_try = 0 } = facts.incident?.fencing ?? {};
 	// An old failure does not count: the BMC may have recovered while a gate held the host.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
@@ -111,7 +111,7 @@ export function isNewBlockDue(facts: HostFacts, world: SharedWorld): boolean {
 }
 
 /** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
-export function isBlockNext(facts: HostFacts, world: SharedWorld): boolean {
+export function isBlockNext(facts: HostFacts, world: PlanContext): boolean {
 	const wasProof = nonPowerProofOf(facts.incident ?? {}) === 'block';
 	return wasProof ? addressToBlock(facts, world) !== null : isNewBlockDue(facts, world);
 }

@@ -142,6 +142,7 @@ export function withNewRound(
 	next: 'off' | 'read' | 'block',
 	settings: EnabledFencing,
 	start: AttemptStart,
+	isInStorm = false,
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
@@ -155,6 +156,7 @@ export function withNewRound(
 	};
 	const fencing: Fencing = {
 		...carriedOver[next],
+		...(isInStorm && { in_storm: true }),
 		mode: settings.mode,
 		round: lastFencing.round + 1,
 		controller,

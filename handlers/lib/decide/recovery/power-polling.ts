@@ -1,6 +1,7 @@
 /** Decides when the BMCs of failed hosts are read. `power-loss.ts` decides what the readings prove. */
 
 import { isUpNowhere } from '../../model/health.ts';
+import { longestStormHoldMs } from '../../model/settings.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
@@ -76,8 +77,8 @@ function isSettled(power: PowerSeries, state: HostState, { settings }: World): b
 		const isHeldOtherwise = state.holds.some(({ gate }) => gate !== 'outvoted');
 		return hasLongBeenOff(power) && isHeldOtherwise && !isHeldByStormGates(state);
 	}
-	// `block_after` needs a recent reading that has failed.
-	if (power.answer === 'nothing' && settings.fencing.blockAfterMs !== undefined) return false;
+	// A block at the end of the hold needs a recent reading that has failed.
+	if (power.answer === 'nothing' && longestStormHoldMs(settings) > 0) return false;
 	return power.lastAt - power.firstAt >= timers.stormWindow;
 }
 
@@ -94,9 +95,12 @@ export function isReadingPutOff(
 	if (!state?.power) return false;
 	const { power } = state;
 	const ageSeconds = world.uptime - power.lastAt;
-	// A network would show a power loss, and the readings then go on at once.
-	if (power.answer !== 'off' && isUpInCatalog(host, world))
-		return ageSeconds < timers.runningHostReadingInterval;
+	// A network would show a power loss, and the readings then go on at once. For
+	// `storm.recover_after` they must not expire.
+	const runningHostInterval = world.settings.storm.recoverAfterMs
+		? timers.settledReadingInterval
+		: timers.runningHostReadingInterval;
+	if (power.answer !== 'off' && isUpInCatalog(host, world)) return ageSeconds < runningHostInterval;
 	return ageSeconds < timers.settledReadingInterval && isSettled(power, state, world);
 }
 

@@ -10,3 +10,8 @@ export const parseDownHostsForecast = parserOf(
 		outlook: shape.object({ down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)) }),
 	}),
 );
+
+export const parseForecastRequest = parserOf(
+	'forecast-request',
+	shape.object({ at: shape.time, hosts: shape.listOf(shape.string) }),
+);

@@ -90,6 +90,9 @@ function* agentAddressProblems(
 	}
 }
 
+const needsNovaText =
+	'needs Nova, which hostmonitor can only find through Keystone. Set masakari: { cloud: NAME }';
+
 function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	const keys = source.keysAt('/masakari').filter((key) => Object.hasOwn(masakariAddressKeys, key));
 	// An empty section is valid: it selects the cloud from OS_CLOUD or the other OS_* variables.
@@ -99,8 +102,7 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 		yield { path: '/masakari', message: `expected ${expectedMasakariText}` };
 	}
 	if (usesNoAuth && textAt(source, '/vm_disks') === 'ask') {
-		const message = 'ask needs Nova, which hostmonitor can only find through Keystone';
-		yield { path: '/vm_disks', message: `${message}. Set masakari: { cloud: NAME }` };
+		yield { path: '/vm_disks', message: `ask ${needsNovaText}` };
 	}
 	const text = textAt(source, '/masakari/endpoint');
 	if (text !== undefined && text !== '' && parseEndpoint(text) === undefined) {
@@ -121,6 +123,9 @@ function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
 	yield { path, message: `${mode} is not a fencing mode${cause}. ${advice}` };
 }
 
+const powersOff = (source: OperatorFile): boolean =>
+	['power-off', 'off'].includes(textAt(source, '/fencing/mode') ?? '');
+
 /** A block is what follows a power-off that has failed, so it needs that mode. */
 function* blockProblems(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
 	const path = '/fencing/block';
@@ -132,10 +137,18 @@ function* blockProblems(source: OperatorFile, networks: readonly string[]): Gene
 		const message = `${quote(network)} is not a configured network, expected one of: ${networks.join(', ')}`;
 		yield { path, message: truncate(message, 300) };
 	}
-	if (!['power-off', 'off'].includes(textAt(source, '/fencing/mode') ?? '')) {
+	if (!powersOff(source)) {
 		const advice = 'Set that. Only hosts that have a BMC in fencing.yaml are powered off';
 		yield { path, message: `needs fencing.mode: power-off. ${advice}` };
 	}
+}
+
+function* recoverAfterProblems(source: OperatorFile): Generator<Problem> {
+	const path = '/storm/recover_after';
+	if (!textAt(source, path)) return;
+	if (!powersOff(source))
+		yield { path, message: 'needs fencing.mode: power-off. See docs/rack-failure.md' };
+	if (textAt(source, '/masakari/endpoint')) yield { path, message: needsNovaText };
 }
 
 /**
@@ -168,4 +181,5 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	yield* masakariProblems(source);
 	yield* fencingModeProblems(source);
 	yield* blockProblems(source, networks);
+	yield* recoverAfterProblems(source);
 }

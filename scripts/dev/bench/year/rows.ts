@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { readRecommended, type Storage } from '#test/support/recommended.ts';
 import { networks, type Sample } from './faults.ts';
 import {
 	type Polling,
@@ -30,6 +31,11 @@ const [fencing, confirm, startVms] = [
 
 const defaultPolling = { intervalSeconds: 60, sampleCount: 1 };
 
+function recommended(name: string, storage: Storage): Row {
+	const { yaml, waitSeconds } = readRecommended(storage);
+	return { name, kind: 'hostmonitor', config: [yaml], waitSeconds };
+}
+
 export const rows: readonly Row[] = [
 	{ name: 'floor', kind: 'floor', waitSeconds: 0 },
 	{ name: 'upstream-60x1', kind: 'upstream', polling: defaultPolling },
@@ -37,6 +43,8 @@ export const rows: readonly Row[] = [
 	{ name: 'upstream-tuned', kind: 'upstream', polling: defaultPolling, waitSeconds: 61 },
 	{ name: 'upstream-10x3', kind: 'upstream', polling: { intervalSeconds: 10, sampleCount: 3 } },
 	{ name: 'default', kind: 'hostmonitor', config: [] },
+	recommended('recommended-ceph', 'ceph'),
+	recommended('recommended-other', 'other'),
 	{ name: 'power-off', kind: 'hostmonitor', config: [fencing] },
 	{
 		name: 'power-off-kdump-block',
@@ -63,7 +71,8 @@ async function loadSettings(config: readonly string[]): Promise<Settings> {
 	const file = join(directory, 'hostmonitor.yaml');
 	const agents = networks.map((name) => `  ${name}: { http_addr: "unix:///run/${name}.sock" }`);
 	try {
-		const lines = ['networks:', ...agents, 'masakari: { cloud: monitor }', ...config];
+		const masakari = /^masakari:/m.test(config.join('\n')) ? [] : ['masakari: { cloud: monitor }'];
+		const lines = ['networks:', ...agents, ...masakari, ...config];
 		writeFileSync(file, `${lines.join('\n')}\n`);
 		return (await loadConfig(file)).settings;
 	} finally {

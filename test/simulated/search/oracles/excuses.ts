@@ -41,7 +41,7 @@ export const excuses = {
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
 	'joins-a-paged-outage': 'docs/events.md#hosts-that-fail-together',
-	'dark-for-block-after': 'docs/ceph-block.md#a-dark-rack',
+	'hold-has-timed-out': 'docs/rack-failure.md#what-it-can-do-wrong',
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,

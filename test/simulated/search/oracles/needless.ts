@@ -110,7 +110,7 @@ export function judgeAction(
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
 			...always,
 			'wrong-bmc': () => isMistaken || readsAnotherHostAsOff(world, host),
-			'dark-for-block-after': () => action === 'block' && mayBeBlockedAsDark(world, host),
+			'hold-has-timed-out': () => mayBeFencedByTime(world, action, host),
 			'history-lost-with-kv': () =>
 				history('kv-lost').beganAt > history('switch-down', host).beganAt,
 			...switchExcuses(world, host, delay),
@@ -138,21 +138,30 @@ function readsAnotherHostAsOff(world: World, host: string): boolean {
 	);
 }
 
-/** Whether the host has been without its disks for `block_after`, up to its last block or until now. */
-function wasDark({ history, now, setup }: World, host: string): boolean {
-	const at = history('blocked', host).was(3600) ? history('blocked', host).beganAt : now;
+/** Whether the host has been without its disks for the time of a hold, up to its last fencing or until now. */
+function hasHoldTimedOut(world: World, action: Action, host: string): boolean {
+	const { history, now } = world;
+	const isSet =
+		(world.has('block-after') && action !== 'power-off') ||
+		(world.has('recover-after') && hasFailedBesideAnother(world, host));
 	const isLongEnough = (to: number) =>
 		history('without-disks', host).longestBetween(to - 320, to) >= 300;
-	return setup.features.includes('block-after') && (isLongEnough(at) || isLongEnough(now));
+	const fencings = [history('blocked', host), history('power-off', host)];
+	const times = fencings.flatMap((fencing) => (fencing.was(3600) ? [fencing.beganAt] : []));
+	return isSet && [...times, now].some(isLongEnough);
 }
 
 /** The conditions of the manual, each with the time that its loss may take to be noticed. */
-function mayBeBlockedAsDark(world: World, host: string): boolean {
+function mayBeFencedByTime(world: World, action: Action, host: string): boolean {
 	const { history, hosts } = world;
 	const down = hosts.filter((one) => history('without-disks', one).age > 30);
+	const isRightWay =
+		action === 'block'
+			? history('bmc-silent', host).was(70)
+			: action === 'power-off' && (world.has('block') || history('reachable', host).age < 30);
 	return (
-		wasDark(world, host) &&
-		history('bmc-silent', host).was(70) &&
+		hasHoldTimedOut(world, action, host) &&
+		isRightWay &&
 		3 * down.length <= hosts.length &&
 		history('ceph-cannot-write').age < 100 &&
 		history('nova-away').age < 10
@@ -191,12 +200,11 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 		if (history('maintenance-expires', host).beganAt > Math.max(stoppedAt + 30, renewedAt))
 			return 'maintenance-expired';
 	}
+	const fencingOf = (one: string) => (history('block', one).was() ? 'block' : 'power-off');
 	// A rack without power does not count, nor in mode `verify` any host that is off.
 	const counts = (one: string) =>
 		!history('recover', one).was() &&
-		!(
-			wasDark(world, one) && (one === host ? action !== 'power-off' : history('block', one).was())
-		) &&
+		!hasHoldTimedOut(world, one === host ? action : fencingOf(one), one) &&
 		!(
 			history('off', one).was() &&
 			(world.setup.fencing === 'verify' || hasFailedBesideAnother(world, one))

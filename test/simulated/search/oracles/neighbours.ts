@@ -81,18 +81,18 @@ function isReleased(world: World, host: string, lagSeconds: number): boolean {
 	const { history, setup, hosts, cloud } = world;
 	const seconds = holdSeconds + 60 + lagSeconds;
 	if (setup.fencing === 'none' || history('consul-is-whole').age < seconds) return false;
-	const { age: silentSeconds, isTrue: isSilent } = history('bmc-silent', host);
-	if (!isSilent)
-		return (
-			history('off', host).age > seconds &&
-			!history('bmc-silent', host).was(seconds) &&
-			!history('bmc-slow', host).was(seconds)
-		);
+	const silence = history('bmc-silent', host);
+	const answers = !silence.was(seconds) && !history('bmc-slow', host).was(seconds);
+	if (answers && history('off', host).age > seconds) return true;
+	const hasTimer = world.has('block-after') || world.has('recover-after');
+	const canFence = answers
+		? world.has('recover-after') && !history('off', host).was(seconds)
+		: hasTimer && world.has('block') && silence.age > seconds;
 	const unreachable = hosts.filter((one) => history('without-disks', one).was(seconds));
 	return (
-		world.has('block') &&
-		world.has('block-after') &&
-		silentSeconds > seconds &&
+		canFence &&
+		// Nova would send VMs to those.
+		!unreachable.some((one) => history('heard', one).was(seconds)) &&
 		!history('reachable', host).was(seconds) &&
 		!history('heard', host).was(seconds) &&
 		!history('ceph-cannot-write').was(seconds) &&

@@ -1,11 +1,21 @@
-/** The single faults: each verb in each of its forms, in a cloud with the defaults and in one with fencing. */
+/** The single faults: each verb in each of its forms, in clouds with three configurations. */
 
 import { randomFor } from '#cli/simulator/random.ts';
 import { controllersOf, hostsOf, rackSize, type Setup, type Step, type Story } from '../story.ts';
 import { featuresFor, type VerbName, verbNames, vocabulary } from '../vocabulary.ts';
 
-export const clouds = ['defaults', 'fencing'] as const;
+export const clouds = ['defaults', 'fencing', 'recommended'] as const;
 export type CloudName = (typeof clouds)[number];
+
+/** What `docs/recommended.md` has for Ceph. */
+const recommended = [
+	'kdump',
+	'block',
+	'recover-after',
+	'medium-grace',
+	'auto-start',
+	'no-wait',
+] as const;
 
 /** A rack is a third of the hosts, which is the most that `block_after` recovers. */
 const hostCount = 3 * rackSize;
@@ -29,13 +39,13 @@ export const isHostFailure = (verb: VerbName): boolean =>
 	vocabulary[verb].opens === true || verb === 'clean-reboot' || verb === 'shut-down';
 
 export const verbsIn = (cloud: CloudName): VerbName[] =>
-	verbNames.filter((verb) => cloud === 'fencing' || !vocabulary[verb].requires);
+	verbNames.filter((verb) => cloud !== 'defaults' || !vocabulary[verb].requires);
 
 export const setupFor = (cloud: CloudName, verbs: readonly VerbName[]): Setup => ({
 	hosts: hostCount,
 	controllers: 3,
-	fencing: cloud === 'fencing' ? 'power-off' : 'none',
-	features: featuresFor(verbs),
+	fencing: cloud !== 'defaults' ? 'power-off' : 'none',
+	features: [...new Set([...featuresFor(verbs), ...(cloud === 'recommended' ? recommended : [])])],
 });
 
 function sizesOf(verb: VerbName): number[] {

@@ -16,6 +16,7 @@ import {
 } from '#checks/capacity/check.ts';
 import { capacityText } from '#checks/messages/capacity.ts';
 import { shortageFindings } from '#checks/report/findings/capacity-findings.ts';
+import { readForecastOfDownHosts, requestForecast } from '#core/io/forecast-file.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { defaultCapacitySettings } from '#test/support/memory/capacity.ts';
 import type { ApiResponse } from '#test/support/stand-in/http.ts';
@@ -88,6 +89,17 @@ test('a reading is due at once, then every 10 min, and when its settings change'
 	assert.equal(readReportUnlessDue(config, readAt + 600_000), null);
 	const capacity = { ...config.capacity, max_instances_per_host: 50 };
 	assert.equal(readReportUnlessDue({ ...config, capacity }, readAt), null);
+});
+
+test('a storm gets one new forecast at once, which a cycle can read', async (t) => {
+	const { config, check } = await startCloud(t, { hosts: { n1: 8192, n2: 8192 } });
+	await check();
+	requestForecast(config.cacheDir, ['n1', 'n9'], Date.now());
+	assert.equal(readReportUnlessDue(config, Date.now()), null);
+	await check();
+	assert.deepEqual(readForecastOfDownHosts(config.cacheDir, Date.now()), { n1: true });
+	requestForecast(config.cacheDir, ['n1'], Date.now());
+	assert.notEqual(readReportUnlessDue(config, Date.now()), null);
 });
 
 test('a reading without a forecast is repeated soon, and then less often', async (t) => {

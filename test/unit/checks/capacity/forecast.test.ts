@@ -269,6 +269,11 @@ test('hosts that are down fit only as far as the VMs of all of them do', () => {
 	assert.deepEqual(fitOf(fourHosts(4, 3)), { n1: true, n2: false });
 });
 
+test('hosts of a storm count as down, although Nova has them up', () => {
+	const { down_hosts_fit } = forecastCloud(fourHosts(4, 3), ['n1', 'n2']);
+	assert.deepEqual(down_hosts_fit, { n1: true, n2: false });
+});
+
 test('two failed hosts do not share a reserved host', () => {
 	const vms = [vm('a', 1), vm('b', 1, { host: 'n2' })];
 	const { pairs } = forecastCloud(
