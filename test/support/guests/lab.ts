@@ -24,12 +24,13 @@ import { type Controllers, createControllers, type Installation } from './contro
 import { buildGuestImage, followGuest, type Guest, isStored } from './guest.ts';
 import { checkout, createMachine, type LabDirs } from './machine.ts';
 
-/** What watches the hosts: hostmonitor with one of four kinds of fencing, or only Consul. `restarts` is `power-off` with `restartSettings`. */
+/** What watches the hosts: hostmonitor with one of five kinds of fencing, or only Consul. `restarts` is `power-off` with `restartSettings`. */
 export type Monitoring =
 	| 'no-fencing'
 	| 'power-off'
 	| 'power-off-or-block'
 	| 'block-after'
+	| 'recover-after'
 	| 'restarts'
 	| 'consul-only';
 
@@ -93,16 +94,20 @@ function installationFor(
 		name,
 		{ agent: 'fence_ipmilan', options: { ...bmc.options, ipmitool_path: '/usr/bin/ipmitool' } },
 	]);
-	const canBlock = monitoring.includes('block');
+	const canBlock = monitoring.includes('block') || monitoring === 'recover-after';
 	const fencing = { mode: 'power-off', ...(canBlock && { block: 'storage' }) };
 	// With the controllers, two hosts are a third of those that are monitored.
-	const darkRacks = monitoring === 'block-after' && {
-		storm: { at_once: 1, per_hour: 100 },
+	const racks = monitoring.endsWith('-after') && {
+		storm: {
+			at_once: 1,
+			per_hour: 100,
+			...(monitoring === 'recover-after' && { recover_after: '5m' }),
+		},
 		hosts: { servers: true },
-		fencing: { ...fencing, block_after: '5m' },
+		fencing: { ...fencing, ...(monitoring === 'block-after' && { block_after: '5m' }) },
 	};
 	return {
-		settings: { storm, fencing, ...darkRacks, ...(monitoring === 'restarts' && restartSettings) },
+		settings: { storm, fencing, ...racks, ...(monitoring === 'restarts' && restartSettings) },
 		fencingFile: {
 			hosts: Object.fromEntries(entries),
 			...(canBlock && { block: { ...ceph.access, command: '/usr/bin/ceph' } }),

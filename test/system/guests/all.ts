@@ -5,3 +5,4 @@ import './restart.test.ts';
 import './no-fencing.test.ts';
 import './block.test.ts';
 import './dark-rack.test.ts';
+import './rack-switch.test.ts';

@@ -33,6 +33,8 @@ export interface LabHost extends Pick<ComputeHost, 'name' | 'boot' | 'hang' | 'l
 	hasDomains(): Promise<boolean>;
 	/** Whether a monitor of Ceph has a session of a client on the host. */
 	hasCephSession(): Promise<boolean>;
+	/** Whether Nova's scheduler accepts it for a VM. */
+	isChosenByNova(): Promise<boolean>;
 }
 
 export interface LabGuest extends Pick<Guest, 'untilWrite'> {

@@ -6,6 +6,7 @@ import { defaultTimeoutMs, eventually } from '#test/support/eventually.ts';
 import type { ComputeHost } from '#test/support/guests/compute-host.ts';
 import { type Lab as RealCloud, startLab } from '#test/support/guests/lab.ts';
 import { slowDownNova } from '#test/support/guests/slow-nova.ts';
+import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { whilePaused } from '#test/support/openstack/service.ts';
 import { readStoredNotifications } from '#test/support/openstack/with-consul.ts';
 import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
@@ -22,7 +23,25 @@ const [currentCaps, oldCaps] = [
 	['mon', 'allow r', 'osd', 'allow class-read object_prefix rbd_children, allow rwx pool=vms'],
 ];
 
-function openHost({ nets, ceph }: RealCloud, host: ComputeHost): LabHost {
+/** Requests a VM on the host, in the way that still passes all of the scheduler's filters. */
+async function isChosenByNova({ openstack, nova }: RealCloud, host: string): Promise<boolean> {
+	const { rest, sql, novaUrl } = openstack;
+	const flavorRef = textAt(listAt(await rest('GET', `${novaUrl}/flavors`), 'flavors')[0], 'id');
+	const server = { name: 'trial', host, imageRef: nova.imageId, flavorRef, networks: 'none' };
+	const version = { 'openstack-api-version': 'compute 2.74' };
+	const id = textAt(await rest('POST', `${novaUrl}/servers`, { server }, version), 'server', 'id');
+	// A VM without a valid host goes to cell0.
+	const findCell = `select c.name from instance_mappings m join cell_mappings c on c.id = m.cell_id
+		where instance_uuid = '${id}'`;
+	const [cell] = await eventually(async () => (await sql('nova_api', findCell))[0], {
+		everyMs: 1000,
+	});
+	await rest('DELETE', `${novaUrl}/servers/${id}`);
+	return cell !== 'cell0';
+}
+
+function openHost(cloud: RealCloud, host: ComputeHost): LabHost {
+	const { nets, ceph } = cloud;
 	const { name, boot, hang, losePower, bmc, machine, libvirtd, novaCompute } = host;
 	const earlierPowerOffs = bmc.powerOffCount();
 	return {
@@ -38,6 +57,7 @@ function openHost({ nets, ceph }: RealCloud, host: ComputeHost): LabHost {
 			await novaCompute.start();
 		},
 		hasDomains: async () => (await machine.run('virsh', 'list', '--all', '--name')).trim() !== '',
+		isChosenByNova: () => isChosenByNova(cloud, name),
 		hasCephSession: async () => {
 			const readSessions = (mon: string) => ceph.run('ceph', 'tell', `mon.${mon}`, 'sessions');
 			const sessions = await Promise.all(['a', 'b', 'c'].map(readSessions));

@@ -60,6 +60,7 @@ function openHost(cloud: Cloud, name: string, silentBmcs: Set<string>): LabHost 
 		},
 		restartNovaCompute: async () => nova.startCompute(name),
 		hasDomains: async () => nova.copiesOn(name).length > 0,
+		isChosenByNova: async () => nova.isSchedulable(name),
 		hasCephSession: async () => ceph.clientsOn().includes(addressOn(ceph.network, name)),
 	};
 }
@@ -106,19 +107,19 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 /** `GUEST_SEED` decides the delays of gossip, and the phases of the checks. */
 export async function openLab(_: TestContext, settings: LabSettings): Promise<Lab> {
 	const { monitoring, masakariWaitSeconds = 0 } = settings;
-	const usesBlockAfter = monitoring === 'block-after';
+	const hasRacks = monitoring === 'block-after' || monitoring === 'recover-after';
 	const config = await loadConfigFor(
 		{
 			fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
 			features: [
-				...(monitoring.includes('block') ? ['block' as const] : []),
-				...(usesBlockAfter ? ['block-after' as const] : []),
+				...(monitoring.includes('block') || hasRacks ? ['block' as const] : []),
+				...(hasRacks ? [monitoring] : []),
 			],
 		},
 		monitoring === 'restarts' ? restartSettings : {},
 	);
 	const seed = Number(process.env['GUEST_SEED'] ?? 1);
-	const hosts = Array.from({ length: usesBlockAfter ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
+	const hosts = Array.from({ length: hasRacks ? 6 : 3 }, (_, i) => `compute-${i + 1}`);
 	const cloud = new Cloud(seed, hosts, config.settings);
 	const silentBmcs = new Set<string>();
 	cloud.power.bmcReading = (host) => (silentBmcs.has(host) ? 'nothing' : 'on');
