@@ -4,6 +4,7 @@
  */
 
 import { decideVerdict } from '#core/model/matrix.ts';
+import { longestStormHoldMs } from '#core/model/settings.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 import type { Testbed } from './testbed.ts';
@@ -18,6 +19,8 @@ export interface Failure {
 	readonly operatorArrivalMinutes?: number;
 	/** The failure ends soon and the hosts keep running, so any report is needless. */
 	readonly isHarmless?: true;
+	/** The hosts are soon back by themselves, without their VMs. */
+	readonly reboots?: true;
 	/** The repair at `testbed.operatorArrivesAt`, if any. It completes "The operator …". */
 	readonly repairText?: string;
 	/** How long the repair takes. The operator deals with dead hosts meanwhile. */
@@ -95,15 +98,16 @@ function crashHostAfterHost(
 }
 
 /**
- * Returns the failures that can happen to this cloud. `avoidedHosts` are picked only after all
- * ordinary hosts.
+ * Returns the failures that can happen to this cloud. Those that show what a setting does are played
+ * if it or `compared` has that setting.
  */
 export function failuresOf(
 	input: RehearsalInput,
 	chosenHost?: string,
-	avoidedHosts: readonly string[] = [],
+	compared = input,
 ): Failure[] {
-	const victims = chooseVictims(input, chosenHost, avoidedHosts);
+	const victims = chooseVictims(input, chosenHost, unmonitoredHostsOf(compared));
+	const variants = [input.settings, compared.settings];
 	const { allHosts, rack, firstHost, otherRackHost, rankedHosts } = victims;
 	const [vital, secondary] = chooseNetworks(input);
 	const { controllers, settings } = input;
@@ -123,7 +127,14 @@ export function failuresOf(
 	});
 	const all: (Failure | false)[] = [
 		{ id: 'crash', name: 'a host crashes', hosts: firstHost, inject: (testbed) => crash(testbed) },
-		!!settings.fencing.kdump && {
+		{
+			id: 'reboot',
+			name: 'a host crashes, and reboots within 2 min',
+			hosts: firstHost,
+			reboots: true,
+			inject: (testbed) => testbed.crashAndReboot(firstHost, 2 * minute),
+		},
+		variants.some(({ fencing }) => fencing.kdump) && {
 			id: 'panic',
 			name: 'a host panics and writes a crash dump',
 			hosts: firstHost,
@@ -194,7 +205,13 @@ export function failuresOf(
 			inject: (testbed) =>
 				testbed.stop(rack, 'rack power lost, BMC unreachable', { state: 'off', withBmc: true }),
 		},
-		!!settings.fencing.blockAfterMs && {
+		variants.some(({ storm }) => storm.recoverAfterMs) && {
+			id: 'dead-switch',
+			name: "a rack's switches die",
+			hosts: rack,
+			inject: (testbed) => testbed.cut(rack, 'all networks down, still running', {}),
+		},
+		variants.some((one) => one.fencing.block && longestStormHoldMs(one)) && {
 			id: 'dark-switch',
 			name: "a rack's switches die, and its BMCs are behind them",
 			hosts: rack,

@@ -1,7 +1,7 @@
 /** Says what became of the hosts in a simulated failure, and why. */
 
 import { countText } from '#core/messages/text.ts';
-import { type NonPowerProof, nonPowerProofOf } from '#core/model/incident.ts';
+import { isFencedInStorm, type NonPowerProof, nonPowerProofOf } from '#core/model/incident.ts';
 import { powerOffMode, type Settings } from '#core/model/settings.ts';
 import { timers } from '#core/model/timers.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
@@ -103,8 +103,8 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 const stillInUseExplanation =
 	"Its nova-compute still sends heartbeats, so Nova refuses to move its VMs. An operator must power it off before Masakari's wait is over, or else power it off and evacuate them by hand.";
 
-const darkRackExplanation =
-	'The hosts and their BMCs stay silent for fencing.block_after, so they are blocked in Ceph and reported. The simulation assumes that Ceph can write, and that their VMs fit elsewhere.';
+const timedEndExplanation =
+	'The hold ends after storm.recover_after or fencing.block_after, so the hosts are powered off or blocked in Ceph, and reported. The simulation assumes that Ceph can write, and that their VMs fit elsewhere.';
 
 const proofExplanations: Readonly<Record<NonPowerProof, string>> = {
 	'crash-kernel':
@@ -121,12 +121,12 @@ function explainOutcomes({ outcomes, recorder, testbed }: FinishedRun): string[]
 	const byCause = causeExplanations(settings);
 	const sentences = outcomes.flatMap(({ host, kind, cause, needs_power_off }) => {
 		if (needs_power_off) return [...reportExplanations(settings, true), stillInUseExplanation];
+		if (isFencedInStorm(incidents[host]?.value)) return timedEndExplanation;
 		if (kind === 'needless')
 			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
 		const proof = nonPowerProofOf(incidents[host]?.value ?? {});
-		if (proof === 'block' && !incidents[host]?.value.fencing?.offs) return darkRackExplanation;
 		if (proof) return proofExplanations[proof];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
 		return reportExplanations(settings, lost.length < settings.networks.length);
@@ -150,7 +150,14 @@ function explainDeadHosts({ outcomes, repairOnly }: FinishedRun): string[] {
 	];
 }
 
+export const leavesStoppedVms = ({ failure, vms, outcomes }: FinishedRun): boolean =>
+	!!failure.reboots && vms.last_after === null && outcomes.every(({ kind }) => kind !== 'waits');
+
+const stoppedVmsExplanation =
+	'The host is back before its VMs are moved, and they stay stopped until an operator runs hostmonitor restart-vms. With start_vms: auto, hostmonitor starts them.';
+
 export const explanationsOf = (run: FinishedRun): string[] => [
 	...explainOutcomes(run),
 	...explainDeadHosts(run),
+	...(leavesStoppedVms(run) ? [stoppedVmsExplanation] : []),
 ];

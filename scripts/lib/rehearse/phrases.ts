@@ -2,7 +2,6 @@
 
 import { countText } from '#core/messages/text.ts';
 import { compareNaturally } from '../cli/racks.ts';
-import type { HostOutcome } from './run-failure.ts';
 
 /** Rounds a duration, because real times vary by some seconds. */
 const roughDuration = (seconds: number): [count: number, unit: string] =>
@@ -12,7 +11,7 @@ const roughDuration = (seconds: number): [count: number, unit: string] =>
 
 export const roughDurationText = (seconds: number): string => roughDuration(seconds).join(' ');
 
-function durationRangeText(times: readonly number[]): string {
+export function durationRangeText(times: readonly number[]): string {
 	const [first, firstUnit] = roughDuration(Math.min(...times));
 	const [last, unit] = roughDuration(Math.max(...times));
 	if (firstUnit !== unit) return `${first} ${firstUnit} to ${last} ${unit}`;
@@ -21,7 +20,7 @@ function durationRangeText(times: readonly number[]): string {
 
 /** Describes when hosts were reported. Reports that follow a long pause are listed separately. */
 export function reportTimesText(
-	reports: readonly Pick<HostOutcome, 'after'>[],
+	reports: readonly { readonly after: number | null }[],
 	verb = 'reported',
 ): string {
 	const times = reports.map(({ after }) => after ?? 0).sort((a, b) => a - b);

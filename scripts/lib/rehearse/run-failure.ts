@@ -14,6 +14,7 @@ import { gracePeriodsOf } from './grace-periods.ts';
 import type { RehearsalInput } from './input.ts';
 import { Recorder } from './recorder.ts';
 import { Testbed } from './testbed.ts';
+import { type VmOutcome, vmOutcomeOf } from './vm-outcome.ts';
 
 /**
  * What has become of a host when the operator arrives. The keys and values are part of the `--json`
@@ -46,6 +47,8 @@ export interface OperatorAction {
 	/** `recoverOff` is `hostmonitor recover --is-off`. */
 	readonly kind: 'repair' | 'recover' | 'recoverOff' | 'switchOff';
 	readonly hosts: readonly string[];
+	/** Other hosts that the operator has first disabled in Nova. */
+	readonly disabled: readonly string[];
 	readonly refusal: string | null;
 	readonly reported: readonly { readonly host: string; readonly after: number }[];
 	/** Null if the check stays critical. */
@@ -60,6 +63,7 @@ export interface FinishedRun {
 	readonly testbed: Testbed;
 	readonly recorder: Recorder;
 	readonly outcomes: readonly HostOutcome[];
+	readonly vms: VmOutcome;
 	readonly operatorActions: readonly OperatorAction[];
 	/**
 	 * If the operator runs a command before the repair: the result of the repair without that
@@ -102,9 +106,10 @@ function canThrottle({ testbed, recorder: { lostNetworks, states, checks } }: Ac
 	const now = testbed.elapsedSeconds;
 	const isRecent = (at: number) => at <= now && now - at < throttleAfterSeconds;
 	if (latestEvents.some((event) => event && isRecent(event.at))) return false;
-	const { holds, view } = testbed.firstWorkingController?.lastPlan ?? {};
+	const { holds, view, releases, world } = testbed.firstWorkingController?.lastPlan ?? {};
 	const isAboutToBeReported = (host: string) =>
 		['suspect', 'fencing'].includes(states.currentOf(host)) ||
+		Math.abs((releases?.byHost.get(host)?.at ?? Infinity) - (world?.uptime ?? 0)) < settleSeconds ||
 		view?.hosts.get(host)?.power?.answer === 'off';
 	return (
 		now > 0 &&
@@ -131,6 +136,7 @@ async function simulateUntil(run: ActiveRun, isOver: () => boolean): Promise<voi
 function mayChangeByWaiting({ testbed, recorder: { states } }: ActiveRun): boolean {
 	const plan = testbed.firstWorkingController?.lastPlan;
 	if (!plan) return false;
+	if ([...plan.releases.byHost.values()].some(({ objection }) => objection === null)) return true;
 	const future = planAfter(plan, lateArrivalSeconds - earlyArrivalSeconds);
 	return [...plan.holds].some(([host, [hold]]) =>
 		hold ? hold.gate !== future.holds.get(host)?.[0]?.gate : states.currentOf(host) !== 'unproven',
@@ -159,7 +165,8 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 			({ at, hosts }) => at < report.at && hosts.includes(host),
 		);
 		const { engine, nova } = testbed.cloud;
-		const needsPowerOff = engine.wasRunningAtEvacuation.get(host) ?? nova.sendsHeartbeats(host);
+		const needsPowerOff =
+			!failure.reboots && (engine.wasRunningAtEvacuation.get(host) ?? nova.sendsHeartbeats(host));
 		return {
 			...outcome(failure.isHarmless ? 'needless' : 'reported'),
 			after: report.at - (hostFailure?.at ?? 0),
@@ -206,6 +213,7 @@ async function runOperatorAction(
 	const at = testbed.elapsedSeconds + 1;
 	let refusal: string | null = null;
 	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
+	const disabled = kind in commandTexts ? testbed.disableFailedHosts(hosts) : [];
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
@@ -242,6 +250,7 @@ async function runOperatorAction(
 		findings,
 		kind,
 		hosts,
+		disabled,
 		refusal,
 		reported,
 		alarmEndsAfter: alarmEnd ? Math.max(0, alarmEnd.at - at) : null,
@@ -322,7 +331,13 @@ export async function runFailure(
 	const outcomes = testbed.cloud.hosts
 		.filter((host) => affected.has(host))
 		.map((host) => outcomeOf(host, run));
-	const finished = { ...run, outcomes, operatorActions: await simulateOperator(outcomes, run) };
+	const vms = vmOutcomeOf(testbed, run.recorder);
+	const finished = {
+		...run,
+		outcomes,
+		vms,
+		operatorActions: await simulateOperator(outcomes, run),
+	};
 	if (finished.operatorActions.findIndex(({ kind }) => kind === 'repair') < 1) return finished;
 	const { operatorActions } = await runFailure({ ...failure, repairSeconds: 0 }, input, signal);
 	return { ...finished, repairOnly: operatorActions[0] };

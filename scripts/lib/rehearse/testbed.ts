@@ -6,6 +6,7 @@
 import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
 import { closedIncidentCodec } from '#core/codecs/incident.ts';
 import { escapeForKey } from '#core/model/names.ts';
+import { longestStormHoldMs } from '#core/model/settings.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud } from '../simulator/cloud.ts';
@@ -36,8 +37,7 @@ const maxBystanders = 6;
 const seed = 7;
 /** The range in which the simulator's gossip detects a failure. */
 const [minDetectionSeconds, maxDetectionSeconds] = [5, 13];
-/** Masakari's default wait. It matters only for a host that Nova still has up. */
-const masakariWaitSeconds = 180;
+const defaultMasakariWaitMs = 180_000;
 
 export class Testbed {
 	readonly cloud: Cloud;
@@ -52,8 +52,8 @@ export class Testbed {
 		const unmonitored = new Set(unmonitoredHostsOf(input));
 		const bystanders = input.healthyHosts
 			.filter((host) => !involved.has(host) && !unmonitored.has(host))
-			// `block_after` acts only while two thirds of the hosts are up.
-			.slice(0, maxBystanders + (input.settings.fencing.blockAfterMs ? 2 * involved.size : 0));
+			// A storm's hold ends by time only while two thirds of the hosts are up.
+			.slice(0, maxBystanders + (longestStormHoldMs(input.settings) ? 2 * involved.size : 0));
 		const hosts = input.healthyHosts.filter(
 			(host) => involved.has(host) || bystanders.includes(host),
 		);
@@ -114,6 +114,11 @@ export class Testbed {
 		this.cloud.recordCephClients(network);
 	}
 
+	/** It is simulated only where it decides whether Nova has the host up at the evacuation. */
+	get masakariWaitSeconds(): number {
+		return (this.input.settings.masakariWaitMs ?? defaultMasakariWaitMs) / 1000;
+	}
+
 	get elapsedSeconds(): number {
 		return this.cloud.time.seconds - warmUpSeconds;
 	}
@@ -150,7 +155,7 @@ export class Testbed {
 		{ until = Infinity, on }: { readonly until?: number; readonly on?: string },
 	): void {
 		const { networks, engine } = this.cloud;
-		if (this.input.settings.fencing.mode === 'none') engine.waitSeconds = masakariWaitSeconds;
+		if (this.input.settings.fencing.mode === 'none') engine.waitSeconds = this.masakariWaitSeconds;
 		this.#inject(hosts, text, 0, (host) =>
 			networks.cut(host, warmUpSeconds, warmUpSeconds + until, on === undefined ? on : [on]),
 		);
@@ -166,6 +171,17 @@ export class Testbed {
 			if (withBmc) this.#silentBmcs.add(name);
 			this.cloud.machine(name).stopFor(state, until - at);
 		});
+	}
+
+	/** The hosts come back without their VMs, as the manual advises for Nova. */
+	crashAndReboot(hosts: readonly string[], until: number): void {
+		const { cloud, input } = this;
+		cloud.nova.resumesVms = false;
+		if (input.settings.fencing.mode === 'none') cloud.engine.waitSeconds = this.masakariWaitSeconds;
+		// That check starts the VMs.
+		for (const controller of input.settings.startsVms ? cloud.controllers : [])
+			new Programs(cloud).repeatMasakariCheck(controller);
+		this.stop(hosts, 'crashed, and reboots', { until });
 	}
 
 	shutDown(hosts: readonly string[]): void {
@@ -197,6 +213,16 @@ export class Testbed {
 			this.#silentBmcs.delete(host);
 			this.cloud.machine(host).enter('off');
 		}
+	}
+
+	/** Disables in Nova the running hosts without storage, as `recover` demands. Returns them. */
+	disableFailedHosts(recovered: readonly string[]): string[] {
+		const { nova, hosts } = this.cloud;
+		const failed = hosts.filter(
+			(host) => !recovered.includes(host) && nova.isSchedulable(host) && !nova.canWrite(host),
+		);
+		for (const host of failed) nova.editService(host, { isEnabled: false });
+		return failed;
 	}
 
 	/** Starts the real `hostmonitor recover` on a controller. It proceeds with virtual time. */

@@ -1,5 +1,5 @@
 /**
- * Renders the report as text: one line for each failure, followed by the details of those that need
+ * Renders the report as text: the result of each failure, followed by the details of those that need
  * an operator.
  */
 
@@ -29,7 +29,7 @@ const resultText = ({ result }: FailureReport): Text =>
 	);
 
 const isSameResult = (a: FailureReport, b: FailureReport): boolean =>
-	isSameJson(a.result, b.result);
+	isSameJson(a.result, b.result) && a.vms.text === b.vms.text;
 
 /** Prose is wrapped to fit the table. Commands and check output are not, so they can be copied. */
 const proseWidth = 100;
@@ -37,14 +37,14 @@ const proseWidth = 100;
 const bullets = (items: readonly string[]): Output =>
 	items.map((item) => folded(item, '  - ', proseWidth));
 
-/** Returns one line for each failure, with a second result column for `--set`. */
+/** Returns two lines for each failure, about its hosts and its VMs, with a second column for `--set`. */
 export function resultTable({ failures, set }: Pick<Report, 'failures' | 'set'>): Output {
-	const rows = failures.map(({ name, now, changed }) => {
-		if (!changed) return [name, resultText(now)];
+	const rows = failures.flatMap(({ name, now, changed }) => {
+		const isSame = changed && isSameResult(now, changed);
+		const shown = changed && !isSame ? [now, changed] : [now];
 		return [
-			name,
-			resultText(now),
-			isSameResult(now, changed) ? 'same result' : resultText(changed),
+			[name, ...shown.map(resultText), ...(isSame ? ['same result'] : [])],
+			['', ...shown.map(({ vms }) => `  ${vms.text}`)],
 		];
 	});
 	return table(

@@ -26,8 +26,8 @@ export const assumedTimes = {
 	},
 	recovery: {
 		seconds: 8,
-		what: 'duration of a recovery in Masakari',
-		source: 'estimate; not included in any result',
+		what: 'evacuation of one VM',
+		source: 'estimate; a guest then has to boot',
 	},
 	deadlyVm: {
 		seconds: 300,

@@ -23,7 +23,7 @@ interface Surroundings {
 /** Nova's `rpc_response_timeout`, and the interval at which the engine retries a notification. */
 const [rpcTimeoutSeconds, retrySeconds] = [60, 120];
 /** Masakari's `host_failure_recovery_threads`, and its `notifications_expired_interval`. */
-const [threads, expirySeconds] = [3, 86_400];
+export const [threads, expirySeconds] = [3, 86_400];
 const [user, pollSeconds] = ['masakari', 6];
 
 export class MasakariEngine {

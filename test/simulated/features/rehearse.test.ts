@@ -76,6 +76,7 @@ describe('rehearse', () => {
 		]);
 		assert.deepEqual(Object.fromEntries(results), {
 			crash: 'reported',
+			reboot: 'reported',
 			power: 'waits',
 			link: 'reported',
 			'other-link': 'alone',
@@ -124,6 +125,26 @@ describe('rehearse', () => {
 	test('--set shows both columns, and reveals a setting that evacuates healthy hosts', async () => {
 		const text = await outputOf({}, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
 		assert.match(text, /2 hosts back without evacuation +2 hosts REPORTED NEEDLESSLY/);
+	});
+
+	test('each recommended setting shows what it gains for the VMs', async () => {
+		const compare = async (mode: string, id: string, setting: string) => {
+			const cloud = { settings: { fencing: { mode } } };
+			const [row] = (await report(cloud, '--failure', id, '--set', setting)).failures;
+			return [row?.now.vms ?? assert.fail(), row?.changed?.vms ?? assert.fail()] as const;
+		};
+		const [unfenced, fenced] = await compare('none', 'crash', 'fencing.mode=power-off');
+		assert.deepEqual([unfenced.can_run_twice, fenced.can_run_twice], [true, false]);
+		const [slow, fast] = await compare('power-off', 'crash', 'masakari.wait=0s');
+		assert.equal(Number(slow.first_after) - Number(fast.first_after), 180);
+		assert.ok(Number(fast.last_after) > Number(fast.first_after));
+		for (const [mode, id, setting] of [
+			['none', 'reboot', 'start_vms=auto'],
+			['power-off', 'dead-switch', 'storm.recover_after=20m'],
+		] as const) {
+			const [before, after] = await compare(mode, id, setting);
+			assert.deepEqual([before.text, after.last_after === null], ['VMs stay down', false], id);
+		}
 	});
 
 	test('with vm_disks: ask a host waits for the operator, who switches it off and runs recover', async () => {

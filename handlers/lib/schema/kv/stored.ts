@@ -62,14 +62,21 @@ function lockedAt(lock: KvEntry | undefined): number | null {
 	}
 }
 
-function annotationEntries(kind: AnnotationKind, entries: readonly KvEntry[]) {
-	const entriesByHost = new Map<string, KvEntry>();
-	for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {
+/** Returns by kind and host the entries whose keys have the form of an annotation's. */
+function groupAnnotations(entries: readonly KvEntry[]) {
+	const byKind = new Map<string, Map<string, KvEntry>>();
+	for (const entry of entries) {
+		const kind = entry.Key.slice(0, entry.Key.indexOf('/'));
+		if (!isAnnotationKind(kind)) continue;
 		const host = nameOfKey(entry.Key.slice(kind.length + 1, -1));
-		if (entry.Key === annotationKey(kind, host)) entriesByHost.set(host, entry);
+		if (entry.Key === annotationKey(kind, host))
+			byKind.set(kind, (byKind.get(kind) ?? new Map()).set(host, entry));
 	}
-	return entriesByHost;
+	return byKind;
 }
+
+const isAnnotationKind = (name: string): name is AnnotationKind =>
+	Object.hasOwn(annotationShapes, name);
 
 /**
  * Parses all entries below the prefix. Their keys must not include the prefix. An invalid value is
@@ -112,6 +119,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		if (value.reason === 'held') held[key] = { ...entry, value };
 		else history[key] = { ...entry, value };
 	}
+	const annotations = groupAnnotations(entries);
 	const standalone = <T>(key: string, parse: Parse<T>) => folder(key, parse)[''] ?? null;
 	const patientLocks = entries.flatMap(({ Key, Session }) =>
 		Session && Key.startsWith(patientLockPrefix) ? Key : [],
@@ -130,7 +138,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
 		annotations: byAnnotationKind<Annotations>((kind) =>
-			parseAll<unknown>(annotationEntries(kind, entries), annotationParsers[kind]),
+			parseAll<unknown>(annotations.get(kind), annotationParsers[kind]),
 		),
 		paused: standalone('paused', parsePauses),
 		notifyPermissions: standalone('right-to-notify', parseNotifyPermissions),

@@ -22,12 +22,12 @@ function markSelectedButtons(): void {
 	}
 }
 
-function drawResult({ result, why, alarm }: FailureReport): void {
+function drawResult({ result, vms, why, alarm }: FailureReport): void {
 	const paragraphs = result.map((part) => {
 		const meaning = report.legend.find(({ kind }) => kind === part.kind)?.meaning ?? '';
 		return element('p', {}, badge(part), ` ${meaning}`);
 	});
-	fill('result', paragraphs);
+	fill('result', paragraphs, element('p', {}, `${vms.text}.`));
 	fill('why', why.join(' '), alarm ? ` The health check is critical ${alarm.text}.` : '');
 }
 

@@ -42,11 +42,16 @@ function failureButton(row: FailureRow): HTMLButtonElement {
 		if (byId('to-list').offsetParent) jumpTo(byId('failure-panel'), byId('name'));
 		else byId('name').scrollIntoView({ block: 'nearest' });
 	};
-	const differs = changed && JSON.stringify(changed.result) !== JSON.stringify(now.result);
-	const changedResult = differs
-		? element('div', {}, element('small', {}, 'with --set: '), changed.result.map(badge))
-		: '';
-	return button(onClick, element('div', {}, name), now.result.map(badge), changedResult);
+	const textOf = ({ result, vms }: typeof now) => JSON.stringify([result, vms.text]);
+	const shown = ({ result, vms }: typeof now) => [
+		...result.map(badge),
+		element('small', {}, ` ${vms.text}`),
+	];
+	const changedResult =
+		changed && textOf(changed) !== textOf(now)
+			? element('div', {}, element('small', {}, 'with --set: '), shown(changed))
+			: '';
+	return button(onClick, element('div', {}, name), shown(now), changedResult);
 }
 
 /** Returns the buttons that switch between the settings. Without `--set` there are none. */
