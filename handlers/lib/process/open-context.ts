@@ -142,6 +142,7 @@ export async function openContext(
 		requestStartDeadline: startedAt + limits.requestStartSeconds,
 		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
 			locks,
+			cacheDir: config.cacheDir,
 			ownerOfForeignBmc: (host) => bmcOwners.get(host),
 		}),
 		startFencingProcess: (job, waitMs) =>

@@ -17,6 +17,7 @@ import {
 import { parseMatrix } from '../../schema/files/matrix-file.ts';
 import { type OperatorFile, problemsError } from '../../schema/files/operator-file.ts';
 import { codeOf } from '../http/connection.ts';
+import { parseWithCache } from './parse-cache.ts';
 import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
 
 const defaultPath = '/etc/hostmonitor/hostmonitor.yaml';
@@ -86,12 +87,16 @@ function readFencingText(file: string): string {
 /**
  * Returns a loader that reads the fencing file on each call, but parses it only if it has changed.
  * With thousands of hosts that takes seconds, and a process may need the file for each failed host.
+ * With `cacheFile`, other processes get the result, too.
  */
-function fencingLoader<T>(parse: (source: OperatorFile) => T): (file: string) => T {
+function fencingLoader<T>(
+	parse: (source: OperatorFile) => T,
+): (file: string, cacheFile?: string) => T {
 	let last: { readonly file: string; readonly text: string; readonly result: () => T } | undefined;
-	function resultOf(file: string, text: string): () => T {
+	function resultOf(file: string, text: string, cacheFile?: string): () => T {
+		const parseText = () => parse(parseYaml(file, text, fencingYamlOptions));
 		try {
-			const value = parse(parseYaml(file, text, fencingYamlOptions));
+			const value = cacheFile ? parseWithCache(cacheFile, text, parseText) : parseText();
 			return () => value;
 		} catch (error) {
 			return () => {
@@ -99,10 +104,10 @@ function fencingLoader<T>(parse: (source: OperatorFile) => T): (file: string) =>
 			};
 		}
 	}
-	return (file) => {
+	return (file, cacheFile) => {
 		const text = readFencingText(file);
 		if (last?.file !== file || last.text !== text)
-			last = { file, text, result: resultOf(file, text) };
+			last = { file, text, result: resultOf(file, text, cacheFile) };
 		return last.result();
 	};
 }

@@ -3,6 +3,7 @@
  * the device on which it is. `power-control.ts` decides in which order they are used.
  */
 
+import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { rekeyByHost } from '../../decide/network/host-match.ts';
 import { reasons } from '../../messages/reasons.ts';
@@ -66,6 +67,7 @@ export function openFence(
 	currentHosts = (): ReadonlySet<string> => new Set(),
 	options: {
 		readonly readsAllOutlets?: boolean;
+		readonly cacheDir?: string;
 		readonly locks?: DeviceLocks;
 		readonly ownerOfForeignBmc?: (host: string) => string | undefined;
 	} = {},
@@ -104,7 +106,7 @@ export function openFence(
 		const owner = options.ownerOfForeignBmc?.(host);
 		if (owner !== undefined) return reasons.bmcForeign(owner);
 		try {
-			agents ??= loadFencing(file);
+			agents ??= loadFencing(file, options.cacheDir && join(options.cacheDir, 'fence-agents'));
 		} catch (error) {
 			return messageOf(error);
 		}
