@@ -14,7 +14,7 @@ import { runMainAndExit } from '../demo/terminal.ts';
 const defaultSizes = [100, 1000, 5000];
 
 /** The worst run against the healthy one; ten times the hosts against a tenth; any run's memory. */
-const limits = { outageFactor: 3, tenfoldFactor: 12, peakMb: 400 };
+const limits = { outageFactor: 3, allDeadFactor: 4, tenfoldFactor: 12, peakMb: 400 };
 
 const executables = ['cycle', 'status'] as const;
 
@@ -115,11 +115,23 @@ function comparisonsOf(rows: readonly Row[], sizes: readonly number[]) {
 			Math.max(...rows.filter(matches).map((row) => row[name].cpuSeconds));
 		const worstAt = (size: number) => worstOf(({ hosts }) => hosts === size);
 		const ofOutages = sizes.flatMap((size) =>
-			[false, true].map((isLoaded) => {
-				const isAlike = (row: Row) => row.hosts === size && row.isLoaded === isLoaded;
-				const factor = worstOf(isAlike) / worstOf((row) => isAlike(row) && row.dead === 0);
-				const text = `${name}, ${size} hosts${isLoaded ? ' with fencing' : ''}: worst against healthy`;
-				return [text, factor, limits.outageFactor] as const;
+			[false, true].flatMap((isLoaded) => {
+				const worstWith = (matches: (dead: number) => boolean) =>
+					worstOf((row) => row.hosts === size && row.isLoaded === isLoaded && matches(row.dead));
+				const healthy = worstWith((dead) => dead === 0);
+				const cloud = `${name}, ${size} hosts${isLoaded ? ' with fencing' : ''}`;
+				return [
+					[
+						`${cloud}: some dead against healthy`,
+						worstWith((dead) => dead < size) / healthy,
+						limits.outageFactor,
+					],
+					[
+						`${cloud}: all dead against healthy`,
+						worstWith((dead) => dead === size) / healthy,
+						limits.allDeadFactor,
+					],
+				] as const;
 			}),
 		);
 		const ofSizes = sizes

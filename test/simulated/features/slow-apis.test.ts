@@ -82,3 +82,26 @@ test('with vm_disks: ask, a slow Nova does not hold a host whose VMs boot from v
 	const actions = await actionsAfter(crashWithVolumes, { nova: 8, masakari: 0 }, options);
 	assert.deepEqual(actions, ['report n01']);
 });
+
+test('while a host is recovered, a slow Nova lists its services no more often than a fast one', async () => {
+	const countLists = async (nova: number) => {
+		let lists = 0;
+		const crashAndCount = (cloud: Cloud) => {
+			const openNova = cloud.power.openNova.bind(cloud.power);
+			cloud.power.openNova = (...args) => {
+				const client = openNova(...args);
+				const readServices = () => {
+					lists++;
+					return client.readServices();
+				};
+				return { ...client, readServices };
+			};
+			cloud.engine.waitSeconds = 300;
+			crash(cloud);
+		};
+		await actionsAfter(crashAndCount, { nova, masakari: 0 }, withFencing);
+		return lists;
+	};
+	const [fast, slow] = [await countLists(0), await countLists(6)];
+	assert.ok(slow > 0 && slow <= fast, `${slow} against ${fast}`);
+});
