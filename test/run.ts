@@ -5,16 +5,18 @@ import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { messageOf } from '#core/base/errors.ts';
 import { type ChosenSuite, runSuites, runVisibly, secondsSince } from './support/suites/execute.ts';
+import { openPassedSuites } from './support/suites/passed.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from './support/suites/select.ts';
 import { type Suite, setups, type Tier } from './support/suites/suite.ts';
 import { suites } from './support/suites/table.ts';
 
-const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
+const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all [--resume]] [--list [--json]] [-- ARGUMENT…]
 
   SUITE…         these suites, in full; by default the fast ones, which need no root
   --changed REF  the suites of CI that cover what differs from the git revision REF
   --ci [SUITE…]  what .ci/run runs on every commit, or only these of its suites
   --all          every suite, in full
+  --resume       with --all: leave out those that an earlier --all has passed on the same code
   --list         print the suites instead of running them; alone, it prints all
   -- ARGUMENT…   passed on to the suite, if only one is chosen`;
 
@@ -53,7 +55,14 @@ async function readRequest(argv: readonly string[]) {
 	const { values, positionals } = parseArgs({
 		args: argv.slice(0, end),
 		allowPositionals: true,
-		options: { changed: { type: 'string' }, ci: flag, all: flag, list: flag, json: flag },
+		options: {
+			changed: { type: 'string' },
+			ci: flag,
+			all: flag,
+			resume: flag,
+			list: flag,
+			json: flag,
+		},
 	});
 	const unknown = positionals.find((name) => suitesNamed(name).length === 0);
 	if (unknown !== undefined) throw new Error(`there is no suite "${unknown}": see --list`);
@@ -64,6 +73,7 @@ async function readRequest(argv: readonly string[]) {
 		...(values.all ? [suitesUpTo('nightly')] : []),
 	];
 	if (selections.length > 1) throw new Error('choose the suites in only one way');
+	if (values.resume && !values.all) throw new Error('--resume needs --all');
 	const [names = suitesUpTo(values.list ? 'nightly' : 'default')] = selections;
 	const isAsInCi = values.ci || values.changed !== undefined;
 	const tier = isAsInCi ? 'ci' : selections.length > 0 ? 'nightly' : 'default';
@@ -95,17 +105,23 @@ async function setUp(chosen: readonly ChosenSuite[]): Promise<boolean> {
  * The linters run first, and their failure ends the run. The suites that compute follow, while the real
  * programs are installed. Those that depend on timing come last, and have the machine to themselves.
  */
-async function runAll(chosen: readonly ChosenSuite[]): Promise<number> {
+async function runAll(
+	chosen: readonly ChosenSuite[],
+	onPass = (_name: string) => {},
+): Promise<number> {
 	const startMs = performance.now();
 	const linters = chosen.filter(({ name }) => name === 'lint');
 	const computing = chosen.filter(({ kind, name }) => kind === 'computing' && name !== 'lint');
 	const realTime = chosen.filter(({ kind }) => kind === 'real-time');
 	console.log(`Suites: ${chosen.map(({ name }) => name).join(', ') || 'none'}`);
-	if (!(await setUp(linters)) || (await runSuites(linters, startMs)).length > 0) return 1;
+	if (!(await setUp(linters)) || (await runSuites(linters, startMs, onPass)).length > 0) return 1;
 	if (!(await setUp(computing))) return 1;
-	const [failed, isSetUp] = await Promise.all([runSuites(computing, startMs), setUp(realTime)]);
+	const [failed, isSetUp] = await Promise.all([
+		runSuites(computing, startMs, onPass),
+		setUp(realTime),
+	]);
 	if (!isSetUp) return 1;
-	failed.push(...(await runSuites(realTime, startMs)));
+	failed.push(...(await runSuites(realTime, startMs, onPass)));
 	console.log(`The suites and their set-up took ${secondsSince(startMs)}.`);
 	if (failed.length > 0) console.log(`Failed: ${failed.map(({ name }) => name).join(', ')}`);
 	console.log(`suites: ${chosen.length - failed.length} passed, ${failed.length} failed`);
@@ -128,6 +144,13 @@ async function main(): Promise<number> {
 	}
 	// A run that stands for a whole tier must not pass by skipping OpenStack.
 	if (request.ci || request.all) process.env['HOSTMONITOR_REQUIRE_OPENSTACK'] = '1';
+	if (request.all) {
+		const passed = await openPassedSuites(root);
+		return runAll(
+			chosen.filter(({ name }) => !(request.resume && passed.has(name))),
+			passed.add,
+		);
+	}
 	const [only] = chosen;
 	if (!only || chosen.length > 1 || (only.shards && args.length === 0)) return runAll(chosen);
 	return (await setUp(chosen)) ? runVisibly(only.command, args, only.env) : 1;

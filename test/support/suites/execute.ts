@@ -83,15 +83,20 @@ function shardsOf(suite: ChosenSuite): ChosenSuite[] {
 export async function runSuites(
 	chosen: readonly ChosenSuite[],
 	startMs: number,
+	onPass: (name: string) => void,
 ): Promise<ChosenSuite[]> {
 	const [running, failed] = [new Set<string>(), new Set<ChosenSuite>()];
 	const jobs = chosen.flatMap((suite) => shardsOf(suite).map((shard) => ({ ...shard, suite })));
+	const unfinished = new Set(jobs);
 	mkdirSync(logs, { recursive: true });
 	const timer = setInterval(printProgress, progressMs, running, startMs);
 	await runSideBySide(jobs, availableParallelism(), async (job) => {
 		running.add(job.name);
 		if (!(await runLogged(job))) failed.add(job.suite);
 		running.delete(job.name);
+		unfinished.delete(job);
+		const isComplete = ![...unfinished].some(({ suite }) => suite === job.suite);
+		if (isComplete && !failed.has(job.suite)) onPass(job.suite.name);
 	});
 	clearInterval(timer);
 	return [...failed];
