@@ -78,15 +78,21 @@ export class MasakariEngine {
 	 * `error` are taken up again. Nova completes the moves that it has begun, and their VMs stay locked.
 	 */
 	restart(): void {
-		const { time, masakari, journal } = this.#cloud;
+		const { time, masakari } = this.#cloud;
 		for (const row of masakari.rows) {
 			if (row.status !== 'running' || this.#dropped.has(row)) continue;
 			this.#dropped.add(row);
-			time.at(row.createdAt + expirySeconds, () => {
-				row.status = 'failed';
-				masakari.changeCount++;
-				journal.emit('happening', 'evacuation-failed', row.host);
-			});
+			time.at(row.createdAt + expirySeconds, () => this.expireLost([row]));
+		}
+	}
+
+	/** Ends dropped notifications, as it does once they are older than `notifications_expired_interval`. */
+	expireLost(rows = [...this.#dropped]): void {
+		const { masakari, journal } = this.#cloud;
+		for (const row of rows.filter(isUnfinished)) {
+			row.status = 'failed';
+			masakari.changeCount++;
+			journal.emit('happening', 'evacuation-failed', row.host);
 		}
 	}
 

@@ -36,20 +36,16 @@ export async function startCloud(variant: Variant = {}) {
 	};
 	/** `changes` are to the call, such as a terminal. */
 	const run = async (command: Command, args = '', changes: Partial<Call> = {}) => {
-		let [hasEnded, isAnyDown] = [false, false];
-		const recorded = async (call: Call) => {
-			const outcome = await command.run({ ...call, ...changes });
-			isAnyDown = outcome.exit === 1;
-			return outcome;
-		};
+		let hasEnded = false;
+		const changed = (call: Call) => command.run({ ...call, ...changes });
 		const argv = args.split(' ').filter(Boolean);
-		const result = programs.runCommand('c1', { run: recorded }, argv).finally(() => {
+		const result = programs.runCommand('c1', { run: changed }, argv).finally(() => {
 			hasEnded = true;
 		});
 		await until(() => hasEnded);
 		assert.deepEqual(cloud.bugs, []);
-		const { ok, text } = await result;
-		return { ok: ok && !isAnyDown, text };
+		const { isComplete, text } = await result;
+		return { ok: isComplete, text };
 	};
 	const own = nova.vmsOn('n01');
 	const copies = () => own.map((vm) => vm.copies.size);

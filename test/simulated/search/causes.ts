@@ -49,9 +49,9 @@ export const isSerious = (harm: Harm): boolean =>
 	seriousOracles.some((oracle) => harm.startsWith(`${oracle}/`)) &&
 	!needlessOnFailedHost.includes(harm);
 
-/** One fault must do no harm at all. Several must do no serious harm. */
+/** One fault must do no harm at all. Several must do no serious harm, and end well if attended. */
 export const isIntolerable = ({ harm, story }: Case): boolean =>
-	story.steps.length === 1 || isSerious(harm);
+	story.steps.length === 1 || isSerious(harm) || harm.startsWith('bad-advice/');
 
 /** Whether each verb can be given a place of its own, and no place stays empty. */
 function fillsPlaces(

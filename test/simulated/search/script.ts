@@ -63,7 +63,16 @@ export class Script {
 	/** Takes no further step, and ends the faults that `stays` does not keep. Returns whether any ended. */
 	endFaults(stays: (step: Step) => boolean): boolean {
 		[this.#isOver, this.lastStepAt] = [true, this.#world.now];
-		const open = [...this.#endings.keys()].filter((step) => !stays(step));
+		return this.repair((step) => !stays(step));
+	}
+
+	hasLastingCrash(host: string): boolean {
+		return [...this.#endings.keys()].some((step) => step.do === 'crash' && !step.until && step.on.includes(host));
+	}
+
+	/** Ends these faults before their time. Returns whether there were any. */
+	repair(isRepaired: (step: Step) => boolean): boolean {
+		const open = [...this.#endings.keys()].filter(isRepaired);
 		for (const step of open) this.#end(step);
 		return open.length > 0;
 	}

@@ -84,6 +84,8 @@ export interface Story {
 	readonly seed: number;
 	readonly setup: Setup;
 	readonly steps: readonly Step[];
+	/** An operator does what each event says, and the story must then end well. */
+	readonly isAttended?: true;
 }
 
 export const hostsOf = ({ hosts }: Pick<Setup, 'hosts'>): string[] =>
@@ -111,11 +113,12 @@ function stepText(step: Step): string {
 }
 
 /** Returns a story as a few lines for people. */
-export function storyLines({ seed, setup, steps }: Story): string[] {
+export function storyLines({ seed, setup, steps, isAttended }: Story): string[] {
 	const cloud = [
 		`${setup.hosts} hosts`,
 		`${setup.controllers} controllers`,
 		`fencing ${setup.fencing}`,
+...(isAttended ? ['attended'] : []),
 	];
 	return [[...cloud, ...setup.features, `seed ${seed}`].join(', '), ...steps.map(stepText)];
 }

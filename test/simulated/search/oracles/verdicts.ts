@@ -9,6 +9,7 @@ export type Oracle =
 	| 'not-recovered'
 	| 'leftover'
 	| 'needless-page'
+	| 'bad-advice'
 	| 'false-vms'
 	| 'false-event'
 	| 'false-finding'

@@ -38,17 +38,23 @@ export async function* playPairs(workers: Workers, selection: Selection): AsyncG
 		playedAlone.set(key, outcome);
 		return outcome;
 	};
+	// The operator's steps would hide the harms that take longer to show.
+	const playBothWays = async (story: Story) => {
+		const attended = await workers.run({ ...story, isAttended: true });
+		return attended.played.hasOperatorActed ? [attended, await workers.run(story)] : [attended];
+	};
 	const playPair = async (pair: Pair) => {
 		const all = await storiesOf(pair, async (story) => (await playAlone(story)).played.moments);
 		const sampled = Math.floor(lotOf(pair, 'sample') * all.length);
 		const stories = pairCount < Infinity ? all.slice(sampled, sampled + 1) : all;
+		if (pair.first === 'crash') return (await Promise.all(stories.map(playBothWays))).flat();
 		return Promise.all(stories.map((story) => workers.run(story)));
 	};
 	const chosen = pairs.slice(0, pairCount);
 	console.log(
 		`${verb}, with the defaults and with fencing: ${singles.length} single faults, and ${chosen.length} of ${pairs.length} pairs`,
 	);
-	yield* inOrder(singles, playAlone);
+	for await (const outcomes of inOrder(singles, playBothWays)) yield* outcomes;
 	if (chosen.length === 0) return;
 	let [meaningful, stories, unreached] = [0, 0, 0];
 	for await (const outcomes of inOrder(chosen, playPair)) {

@@ -105,9 +105,16 @@ const alone = (form: Form): Form =>
 		? { ...form, duration: Math.min(form.duration, longSeconds) }
 		: form;
 
+/** Returns the story as it is, and with `start_vms: auto` if its fault can stop a VM. */
+function withAndWithoutAutoStart(story: Story): Story[] {
+	const { setup, steps } = story;
+	if (!steps.some((step) => isHostFailure(step.do))) return [story];
+	return [story, { ...story, setup: { ...setup, features: [...setup.features, 'auto-start'] } }];
+}
+
 export const singleFaults = (): Story[] =>
 	clouds.flatMap((cloud) =>
 		verbsIn(cloud)
 			.flatMap(formsOf)
-			.map((form) => storyOf(cloud, alone(form))),
+			.flatMap((form) => withAndWithoutAutoStart(storyOf(cloud, alone(form)))),
 	);

@@ -44,13 +44,7 @@ export function disableInNova({ nova, history }: World, host: string, reason: st
 export async function retireHost(world: World, host: string): Promise<void> {
 	const { nova, cloud, history } = world;
 	if (world.controllers.includes(host)) return;
-	const wait = () =>
-		new Promise<void>((resolve) =>
-			cloud.time.after(patienceSeconds, () => {
-				cloud.time.requestFlush();
-				resolve();
-			}),
-		);
+	const wait = () => world.sleep(patienceSeconds);
 	const tryUntil = async (isDone: () => boolean, attempt: () => unknown = () => {}) => {
 		for (let i = 0; i < attempts && !isDone(); i++) await Promise.all([attempt(), wait()]);
 		return isDone();

@@ -3,6 +3,9 @@
  * was true in it. It knows no rule of the product.
  */
 
+import { explain } from '#cli/operate/explain.ts';
+import { status } from '#cli/operate/status/command.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge, forget } from '#cli/operate/incidents.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
@@ -33,6 +36,7 @@ import { applySetup } from './setup.ts';
 
 const commands = {
 	acknowledge,
+	explain,
 	forget,
 	maintenance,
 	pause,
@@ -41,12 +45,16 @@ const commands = {
 	'restart-vms': restartVms,
 	return: returnHost,
 	'shutting-down': shuttingDown,
+status,
+vms,
 };
 export type CommandLine = readonly [keyof typeof commands, ...string[]];
 
+export const isCommandLine = (words: readonly string[]): words is CommandLine => Object.hasOwn(commands, words[0] ?? '');
+
 /** An event as its receiver gets it. `hosts` are all that it is about. */
 export interface SentEvent
-	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'powered_off' | 'unreachable'> {
+	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'fix' | 'parts' | 'powered_off' | 'unreachable'> {
 	/** When the host of a recovery has failed, in wall ms. */
 	readonly failed_at?: number;
 	readonly at: number;
@@ -230,6 +238,17 @@ export class World {
 		return this.cloud.machine(name);
 	}
 
+	lastEventOf(host: string): SentEvent | undefined {
+		return this.events.findLast(({ hosts }) => hosts.includes(host));
+	}
+
+	/** Whether an event is the last about one of its hosts, or else has had no all-clear. */
+	isStanding(event: SentEvent): boolean {
+		if (event.hosts.length > 0) return event.hosts.some((host) => this.lastEventOf(host) === event);
+		const later = this.events.slice(this.events.indexOf(event));
+		return !later.some(({ kind, code }) => kind === 'controller-back' && code === event.code);
+	}
+
 	lastReportOf(host: string): VirtualRow | undefined {
 		return this.cloud.masakari.rows.findLast((row) => row.host === host && row.event === 'STOPPED');
 	}
@@ -286,13 +305,27 @@ export class World {
 	}
 
 	/** Runs `hostmonitor`, and resolves with whether it succeeded. */
-	async command([name, ...argv]: CommandLine, controller = this.desk): Promise<boolean> {
-		const { ok, text } = controller
+	async command(line: CommandLine, controller = this.desk): Promise<boolean> {
+		return (await this.commandWithOutput(line, controller)).ok;
+	}
+
+	async commandWithOutput([name, ...argv]: CommandLine, controller = this.desk) {
+		const { ok, isComplete, text } = controller
 			? await this.programs.runCommand(controller, commands[name], argv)
-			: { ok: false, text: 'no controller runs' };
+			: { ok: false, isComplete: false, text: 'no controller runs' };
 		const line = [name, ...argv].join(' ');
 		this.note(`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`);
-		return ok;
+		return { ok, isComplete, text };
+	}
+
+	sleep(seconds: number): Promise<void> {
+		const { time } = this.cloud;
+		return new Promise((resolve) =>
+			time.after(seconds, () => {
+				time.requestFlush();
+				resolve();
+			}),
+		);
 	}
 
 	/** Presses the power button, or the reset button of a machine that hangs. */

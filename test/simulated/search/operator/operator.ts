@@ -1,0 +1,103 @@
+/**
+ * An operator who does what events and commands say, and nothing else. `phrases.ts` has the steps
+ * that this operator understands.
+ */
+
+import type { Verdicts } from '../oracles/verdicts.ts';
+import type { Script } from '../script.ts';
+import { isCommandLine, type SentEvent, type World } from '../world/world.ts';
+import { stepsIn, type Task } from './phrases.ts';
+
+/** How long an event stays unread. */
+const reactionSeconds: Readonly<Record<string, number>> = { critical: 180, warning: 300, info: 120 };
+/** One event leads to at most this many commands. Further advice goes in a circle. */
+const maxCommands = 12;
+
+/** Returns the texts after each "Next:". A finding has its other branches in the lines below that. */
+const nextStepsOf = (text: string): string[] =>
+	[...text.matchAll(/Next:\s+(.*)/g)].map(([, next = '']) => next);
+
+export class Operator {
+	hasActed = false;
+	#openTasks = 0;
+	readonly #runningCommands = new Set<string>();
+	readonly #world: World;
+	readonly #script: Script;
+	readonly #verdicts: Verdicts;
+
+	constructor(world: World, script: Script, verdicts: Verdicts) {
+		[this.#world, this.#script, this.#verdicts] = [world, script, verdicts];
+	}
+
+	get isBusy(): boolean {
+		return this.#openTasks > 0;
+	}
+
+	async receive(event: SentEvent): Promise<void> {
+		const world = this.#world;
+		const { level, text, parts } = event;
+		// Good news has no urgent step, so it is read to its end.
+		const advice = parts ? `${parts.next} ${level === 'info' ? parts.details : ''}` : text;
+		if (stepsIn(advice).length === 0) {
+			if (level !== 'info') this.#verdicts.judge('bad-advice/no-step', text);
+			return;
+		}
+		this.#openTasks++;
+		await world.sleep(reactionSeconds[level] ?? 0);
+		const hosts = event.hosts.filter((host) => world.lastEventOf(host) === event);
+		const example = /Treat each like this one: .*?\b(n\d\d)\b/.exec(text)?.[1];
+		if (example && advice.includes(example))
+			await Promise.all(
+				hosts.map((host) => this.#begin(advice.replaceAll(example, host), event, [host])),
+			);
+		else if (world.isStanding(event)) await this.#begin(advice, event, hosts);
+		this.#openTasks--;
+	}
+
+	#begin(advice: string, event: SentEvent, hosts: readonly string[]): Promise<void> {
+		const [world, script] = [this.#world, this.#script];
+		let commands = 0;
+		const task: Task = {
+			world,
+			hosts,
+			event,
+			command: null,
+			repair: (isNamed) => script.repair(isNamed),
+			isBroken: (host) => script.hasLastingCrash(host),
+			follow: (text) => this.#follow(text, task),
+			run: async (line, controller) => {
+				if (++commands <= maxCommands) await this.#run(line, task, controller);
+			},
+		};
+		this.hasActed = true;
+		return task.follow(advice);
+	}
+
+	async #follow(advice: string, task: Task): Promise<void> {
+		for (const { words, take } of stepsIn(advice)) {
+			this.#world.note(`-- the operator reads "${words}"`);
+			if ((await take(task)) === 'stop') return;
+		}
+	}
+
+	async #run(line: string, task: Task, controller?: string): Promise<void> {
+		const [world, words] = [this.#world, line.replace('"TEXT"', 'paged').split(' ')];
+		if (!isCommandLine(words)) return this.#verdicts.judge('bad-advice/unknown-command', line);
+		if (this.#runningCommands.has(line)) return;
+		const named = world.hosts.filter((host) => words.includes(host));
+		if (words[0] === 'recover') for (const host of named) world.history('recover', host).mark();
+		this.#runningCommands.add(line);
+		const { ok, isComplete, text } = await world.commandWithOutput(words, world.workingControllers().find((name) => name === controller));
+		this.#runningCommands.delete(line);
+		if (ok && words[0] === 'acknowledge')
+			for (const host of named) world.history('acknowledged', host).mark();
+		const nextSteps = nextStepsOf(text);
+		const advice = [...new Set(nextSteps.length > 0 ? nextSteps : text.split('\n'))].filter(
+			(one) => stepsIn(one).length > 0,
+		);
+		if (!isComplete && advice.length === 0)
+			this.#verdicts.judge('bad-advice/dead-end', `${line}: ${text.replaceAll('\n', ' ')}`);
+		const hosts = named.length > 0 ? named : task.hosts;
+		for (const one of advice) await this.#follow(one, { ...task, hosts, command: line });
+	}
+}

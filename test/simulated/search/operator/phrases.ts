@@ -1,0 +1,219 @@
+/**
+ * The steps that the operator understands, by their words in the product's texts. A repair ends only
+ * the faults that its words name. A condition is judged by what a person could see at the machine.
+ */
+
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { networks, type Step } from '../story.ts';
+import type { VerbName } from '../vocabulary.ts';
+import type { SentEvent, World } from '../world/world.ts';
+
+/** The work that one event has caused. */
+export interface Task {
+	readonly world: World;
+	readonly event: SentEvent;
+	/** The hosts that the text is about. */
+	readonly hosts: readonly string[];
+	/** The command that has printed the text, or null for that of the event. */
+	readonly command: string | null;
+	/** Ends these faults, and returns whether there were any. */
+	repair(isNamed: (fault: Step) => boolean): boolean;
+	/** A host with a lasting crash does not start before its repair. */
+	isBroken(host: string): boolean;
+	follow(advice: string): Promise<void>;
+	/** Runs `hostmonitor`, and follows what it prints. */
+	run(line: string, controller?: string): Promise<void>;
+}
+
+/** Gets the groups of its pattern. With `stop`, the rest of the text does not apply. */
+type Action = (task: Task, ...groups: string[]) => unknown;
+
+const power: VerbName[] = ['power-loss', 'power-loss-with-bmc'];
+const links: VerbName[] = ['link-down', 'switch-down-with-bmcs', 'core-switch-down'];
+const agents: VerbName[] = ['firewall', 'agents-hang'];
+const bmcs: VerbName[] = ['bmc-silent', 'bmc-slow', 'bmc-ignores'];
+const nova: VerbName[] = ['nova-away', 'nova-slow', 'controller-loses-nova'];
+const masakari: VerbName[] = ['masakari-away', 'masakari-refuses'];
+const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', 'consul-stalls'];
+
+/** What "that cause" is, by the words of the event. */
+const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
+	[/BMC/, bmcs],
+	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
+	[/Nova/, [...nova, 'cell-down']],
+	[/notify Masakari/, [...masakari, 'rabbitmq-away']],
+];
+
+const repairs =
+	(...verbs: readonly VerbName[]): Action =>
+	({ repair }) =>
+		repair((fault) => verbs.includes(fault.do));
+
+const repairsOnHosts =
+	(...verbs: readonly VerbName[]): Action =>
+	({ repair, hosts }) =>
+		repair((fault) => verbs.includes(fault.do) && fault.on.some((one) => hosts.includes(one)));
+
+const onlyIf =
+	(isTrue: (world: World, host: string) => boolean): Action =>
+	({ world, hosts }) =>
+		hosts.every((host) => isTrue(world, host)) || 'stop';
+
+/** Where a text offers two ways, the story's seed chooses. */
+const either =
+	(first: Action, second: Action): Action =>
+	(task) =>
+		(task.world.cloud.randomOf('operator').chance(0.5) ? first : second)(task);
+
+const isOff = (world: World, host: string) => world.machine(host).state === 'off';
+const isRunning = (world: World, host: string) => world.machine(host).state === 'running';
+
+async function powerOff({ world, hosts }: Task, named?: string) {
+	const powered = (named ? [named] : hosts).filter((host) => !isOff(world, host));
+	for (const host of powered) world.machine(host).enter('off');
+	if (powered.length > 0) await world.sleep(30);
+}
+
+/** A host that does not start stays off, which is the condition of the event's `recover`. */
+async function tryToStart(task: Task) {
+	const { world, hosts, event, isBroken, run } = task;
+	for (const host of hosts.filter((one) => !isRunning(world, one))) {
+		if (isBroken(host)) await powerOff(task, host);
+		else world.powerOn(host);
+	}
+	const dead = hosts.filter((host) => isOff(world, host));
+	const options = /^hostmonitor recover .*?( --.*)/.exec(event.fix ?? '')?.[1];
+	if (dead.length > 0 && options) await run(`recover ${dead.join(' ')}${options}`);
+}
+
+async function repairHosts(task: Task) {
+	const { world, hosts } = task;
+	repairsOnHosts('crash', ...power, ...links, ...agents, ...bmcs)(task);
+	for (const host of hosts) world.powerOn(host);
+	await world.sleep(240);
+	return onlyIf(isRunning)(task);
+}
+
+async function runAgain({ world, command, run }: Task, minutes = '3') {
+	await world.sleep(60 * Number(minutes));
+	if (command) await run(command);
+}
+
+/** After a step that only says to wait, an alert that still stands is looked up under its "More:". */
+async function waitAndLookUp({ world, event, run }: Task) {
+	await world.sleep(300);
+	const [, line] = /^hostmonitor (.*)/.exec(event.parts?.more ?? '') ?? [];
+	if (line && world.isStanding(event) && event.level !== 'info') await run(line);
+}
+
+const phrases: readonly (readonly [RegExp, Action])[] = [
+	// Conditions
+	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
+	[/only if you have seen that \S+ has no power/, onlyIf(isOff)],
+	[/if masakari-engine has restarted/, onlyIf(({ history }) => history('engine-restart').was())],
+	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],
+	[
+		/if virsh lists a VM on \S+|if \S+ stays on/,
+		async (task) => {
+			if (task.hosts.some((host) => task.world.nova.copiesOn(host).length > 0)) return;
+			await waitAndLookUp(task);
+			return 'stop';
+		},
+	],
+
+	// Hosts
+	[
+		/power it off or repair that link|repair its link\. Or power it off/,
+		either(powerOff, repairsOnHosts(...links)),
+	],
+	[/power off evacuated (n\d\d)/, powerOff],
+	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
+	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
+	[/once it is repaired and up|repair n\d\d/, repairHosts],
+	[
+		/reboot (it|n\d\d)/,
+		({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting')),
+	],
+	[/(hard-reboot|start) its VMs/, ({ world, hosts }) => hosts.map((one) => world.startVms(one))],
+	[/check the rack's power/, repairsOnHosts(...power)],
+	[/check (the )?power and (the )?switches/, repairsOnHosts(...power, ...links)],
+	[
+		/check on site whether \S+ has power/,
+		({ event, follow }) => follow(event.parts?.details ?? ''),
+	],
+	[/its Consul agents?|restart consul@\S+/, repairsOnHosts(...agents)],
+	[/check the BMC/, repairs(...bmcs)],
+
+	// Networks
+	[/(check|repair) its (link|networks)|check its cable/, repairsOnHosts(...links)],
+	[/check (the|its) switches/, repairs(...links, 'controller-link-down')],
+	[
+		/repair (?:the )?(management|tenant|storage)/,
+		({ repair }, network) =>
+			repair((fault) => links.includes(fault.do) && (fault.networks ?? networks).includes(network)),
+	],
+
+	// Services
+	[/systemctl status '?consul@/, repairs(...consulServers, 'core-switch-down')],
+	[/chronyc makestep/, repairs('clock-wrong')],
+	[/Nova's clock is right/, repairs('nova-clock-wrong')],
+	[/(restore|check) Nova's API|repair Nova/, repairs(...nova)],
+	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
+	[/nova-conductor/, repairs('evacuation-hangs')],
+	[/the database of its cell/, repairs('cell-down')],
+	[/check (that )?masakari-api/, repairs(...masakari)],
+	[/check masakari-engine/, repairs('engine-away')],
+	[/lower notifications_expired_interval/, ({ world }) => world.cloud.engine.expireLost()],
+	[/check the section "block"/, repairs('ceph-monitors-away')],
+	[
+		/fix that cause/,
+		(task) =>
+			repairs(...causes.flatMap(([words, verbs]) => (words.test(task.event.text) ? verbs : [])))(
+				task,
+			),
+	],
+
+	// Commands
+	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
+	[/if the work is done, run: hostmonitor maintenance --clear/, repairsOnHosts('maintenance')],
+	[
+		/on (c\d|each controller), run: hostmonitor status/,
+		(task, name) =>
+			task.repair(
+				({ do: verb, on }) =>
+					consulServers.includes(verb) && (name === 'each controller' || on.includes(name)),
+			) ||
+			(task.command === null && task.run('status', name)),
+	],
+	[
+		/run(?:: | `)hostmonitor ([\w-]+(?: (?:n\d\d|--[\w-]+|"TEXT"|\d+h))*)/,
+		({ run }, line) => run(line),
+	],
+	[
+		/openstack server set --state error (\w+)/,
+		({ world }, id) => {
+			const vm = world.nova.vms.find((one) => one.id === id);
+			if (vm) requestOnVm(world.nova, vm, 'resetState', 'admin');
+		},
+	],
+	[/(?:try again in|no further move for|within about) (\d+) min/, runAgain],
+	[/still down in (\d+) min, run this command again/, runAgain],
+	[/try again|this command again/, (task) => runAgain(task)],
+	[/^wait\b|keep \S+ off|leave \S+ on/, waitAndLookUp],
+];
+
+const patterns = phrases.map(([words, action]) => [new RegExp(words, 'gi'), action] as const);
+
+/** Returns the steps of a text in their order. Of two that overlap, the one that begins first counts. */
+export function stepsIn(text: string) {
+	let end = 0;
+	return patterns
+		.flatMap(([pattern, action]) => [...text.matchAll(pattern)].map((match) => ({ match, action })))
+		.sort((a, b) => a.match.index - b.match.index)
+		.flatMap(({ match, action }) => {
+			const [words, ...groups] = match;
+			if (match.index < end) return [];
+			end = match.index + words.length;
+			return { words, take: (task: Task) => action(task, ...groups) };
+		});
+}

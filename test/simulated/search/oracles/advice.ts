@@ -1,0 +1,45 @@
+/** The oracle `bad-advice`: an operator has done all that the product said, and it has not ended well. */
+
+import { type Finding, levels } from '#checks/model/finding.ts';
+import type { World } from '../world/world.ts';
+import { isOnHold } from './questions.ts';
+import type { Verdicts } from './verdicts.ts';
+
+const lastWordOn = (world: World, host: string) => world.lastEventOf(host)?.text ?? 'no event';
+
+/** This is also judged before the tail, whose repairs nobody has asked for. */
+export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
+	for (const [{ id }, { host }] of world.downVms)
+		verdicts.judge('bad-advice/vms-down', `${id} is down after: ${lastWordOn(world, host)}`, {
+			'pause-or-maintenance': () => isOnHold(world, host),
+		});
+}
+
+function isInService({ nova, cloud }: World, host: string): boolean {
+	const { isEnabled, isForcedDown } = nova.serviceOf(host).flags;
+	if (cloud.masakari.isOnMaintenance(host) || cloud.ceph.isBlocked(host)) return false;
+	return isEnabled && !isForcedDown;
+}
+
+const unprotectedHosts = (world: World) =>
+	world.cloud.presentHosts.filter((host) => world.history('running', host).isTrue && !isInService(world, host));
+
+const standingAlarms = (world: World) =>
+	world.events.filter((event) => event.level !== 'info' && world.isStanding(event));
+
+export const isAllWell = (world: World): boolean =>
+	world.downVms.size + unprotectedHosts(world).length + standingAlarms(world).length === 0;
+
+export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly Finding[]): void {
+	const { history } = world;
+	judgeVmsAfterAdvice(world, verdicts);
+	for (const host of unprotectedHosts(world))
+			verdicts.judge('bad-advice/unprotected', `${host} after: ${lastWordOn(world, host)}`, {
+				'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
+			});
+	const alarms = [
+		...findings.filter(({ level }) => level === levels.critical),
+		...standingAlarms(world),
+	];
+	for (const { code, text } of alarms) verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`);
+}
