@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { acknowledge } from '#cli/operate/incidents.ts';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call, Command } from '#cli/cli/command.ts';
 import { history } from '#cli/operate/history.ts';
-import { acknowledge } from '#cli/operate/incidents.ts';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';

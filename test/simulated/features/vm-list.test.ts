@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { QueuedEvent } from '#checks/model/event.ts';
-import { acknowledge } from '#cli/operate/incidents.ts';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';

@@ -1,0 +1,204 @@
+/** `hostmonitor acknowledge`: ends the alerts about a host that an operator has taken over. */
+
+import type { Finding } from '#checks/model/finding.ts';
+import {
+	decidePipelineFindings,
+	rewrittenHealthCheckFindings,
+} from '#checks/report/findings/pipeline-findings.ts';
+import { needsPowerOff } from '#checks/report/findings/still-in-use.ts';
+import { forgetRemovedBlock, isBlockEnabled } from '#core/act/block.ts';
+import { InputError, UsageError } from '#core/base/errors.ts';
+import { addressChanges, networksListing } from '#core/decide/host/address.ts';
+import {
+	currentSnapshots,
+	vectorsOf,
+	withNewAddress,
+	withoutHost,
+} from '#core/decide/network/snapshot.ts';
+import { type Plan, plan } from '#core/decide/plan.ts';
+import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
+import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
+import {
+	lostAtMs,
+	powerOffsWithoutNotification,
+	problemsOfReturnedHosts,
+	recoveryProblem,
+} from '#core/decide/recovery/problems.ts';
+import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/store.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
+import type { CommandRecord, Incident } from '#core/model/incident.ts';
+import { decideVerdict } from '#core/model/matrix.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { openOverlapsOf } from '#core/model/vm-list.ts';
+import { isSameJson, type Stored, type World } from '#core/model/world.ts';
+import { observe } from '#core/observe/observe.ts';
+import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
+import type { KvValueParser } from '#core/schema/parse.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
+import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
+import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
+import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
+import { hasText } from '../cli/output.ts';
+import {
+	createOverride,
+	parseOptionalReason,
+	printResolvedHosts,
+} from '../cli/override-arguments.ts';
+import { readDownVms } from './affected.ts';
+
+/** Where a host's alerts are stored. Each place has its own acknowledgement. */
+interface Alerts {
+	/** Their keys in the history. */
+	readonly closedIncidents: readonly string[];
+	readonly hasVmList: boolean;
+	readonly hasEarlyReturn: boolean;
+	readonly openIncident: Incident | null;
+}
+
+/** The VMs of a held host stay on their list, because they are still to be evacuated. */
+function hasVmAlert(host: string, findings: readonly Finding[], stored: Stored): boolean {
+	const list = vmListOf(host, stored);
+	if (!list || downVmsOn(host, stored).length === 0) return false;
+	const isOver = list.back_at !== undefined || (list.is_planned && !stored.incidents[host]);
+	return isOver || findings.some(({ code }) => code === 'vms-stopped' || code === 'vms-down');
+}
+
+function needsOperator(host: string, incident: Incident, current: Plan, kvPrefix: string): boolean {
+	const [{ world }, facts] = [current, current.hosts.get(host)];
+	return (
+		(facts !== undefined && needsPowerOff(facts, world)) ||
+		rewrittenHealthCheckFindings(current, kvPrefix).some((found) => found.host === host) ||
+		recoveryProblem(incident, world.now, lostAtMs(host, world)) !== null ||
+		// Scripts may acknowledge whatever Masakari calls a failure, although all VMs run.
+		incident.masakari_status === 'failed' ||
+		incident.masakari_status === 'ignored' ||
+		stillSendsHeartbeats(incident)
+	);
+}
+
+function refusalText(host: string, findings: readonly Finding[], incident?: Incident): string {
+	const state = incident
+		? `The recovery of ${host} has the status "${incident.masakari_status ?? incident.state}" and needs no operator`
+		: `${host} has no open incident`;
+	const advice = findings.map(({ text, details }) => `${text} ${details}`.trimEnd());
+	return [`${state}, so there is nothing to acknowledge.`, ...advice].join(' ');
+}
+
+/** Throws if the host has no alert that this command ends, with the advice of its findings. */
+function decideAlerts(host: string, current: Plan, kvPrefix: string): Alerts {
+	const { world } = current;
+	const isAbout = (other: { readonly host: string | null }) => other.host === host;
+	const findings = decidePipelineFindings(current, kvPrefix).filter(isAbout);
+	const closed = [
+		...problemsOfReturnedHosts(world),
+		...powerOffsWithoutNotification(world).filter((one) => one.needsOperator),
+	].filter(isAbout);
+	// A stalled recovery that then fails alerts again, so its VMs stay on their list.
+	const hasVmList = closed.every(({ record }) => record.state !== 'notified') && hasVmAlert(host, findings, world.stored);
+	const hasEarlyReturn = unacknowledgedEarlyReturns(world).some(isAbout);
+	const incident = world.stored.incidents[host]?.value;
+	const openIncident = incident && (hasEarlyReturn || needsOperator(host, incident, current, kvPrefix)) ? incident : null;
+	if (closed.length === 0 && !hasVmList && !hasEarlyReturn && !openIncident)
+		throw new InputError(refusalText(host, findings, incident));
+	return { closedIncidents: closed.map(({ key }) => key), hasVmList, hasEarlyReturn, openIncident };
+}
+
+async function endAlerts(
+	host: string,
+	{ closedIncidents, hasVmList, hasEarlyReturn, openIncident }: Alerts,
+	stored: Stored,
+	acknowledged: CommandRecord,
+	operator: OperatorContext,
+): Promise<void> {
+	const [{ kv }, list] = [operator, vmListOf(host, stored)];
+	for (const key of closedIncidents)
+		await updateClosedIncident(kv, key, (closed) => ({ ...closed, acknowledged }));
+	if (hasVmList && list) {
+		await updateAnnotation(kv, 'must-run', host, (last) => ({ ...(last ?? list), acknowledged }));
+		// Compat 0.5.0 (peer): that release has the alert by this annotation.
+		await updateAnnotation(kv, 'vm-watch', host, (last) => last && { ...last, acknowledged });
+	}
+	if (hasEarlyReturn)
+		await updateAnnotation(kv, 'early-return', host, (last) => last && { ...last, acknowledged });
+	if (!openIncident) return;
+	await updateKvValue(operator, incidentKey(host), parseIncident, (incident) => {
+		// The question may have waited for an hour.
+		if (incident?.opened_at === openIncident.opened_at) return { ...incident, acknowledged };
+		throw new InputError(`The incident of ${host} has closed meanwhile. Run this command again.`);
+	});
+}
+
+/** The VMs stay on their list, because they may still have to be started. */
+async function acknowledgeOverlaps(
+	host: string,
+	acknowledged: CommandRecord,
+	{ kv }: OperatorContext,
+) {
+	await updateAnnotation(
+		kv,
+		'must-run',
+		host,
+		(last) =>
+			last && { ...last, overlaps: (last.overlaps ?? []).map((one) => ({ acknowledged, ...one })) },
+	);
+}
+
+const acknowledgeOptions = {
+	reason: { value: '"TEXT"', help: 'why; stored in the history' },
+	yes: { help: 'do not ask' },
+} as const satisfies Options;
+
+async function runAcknowledge(
+	call: Call,
+	{ values, operands }: Arguments<typeof acknowledgeOptions>,
+): Promise<Result> {
+	const name = requireOneArgument(operands, 'HOST');
+	const why = parseOptionalReason(values.reason);
+	const operator = await call.open(call, values);
+	const acknowledged = createOverride(operator, call.env, why);
+	const world = await observe(operator, { reads: {}, masakari: null });
+	const { stored } = world;
+	const host = resolveOneHost(name, hostsInKv(stored));
+	if (openOverlapsOf(vmListOf(host, stored)).length > 0) {
+		await acknowledgeOverlaps(host, acknowledged, operator);
+		return {
+			output: 'Acknowledged: the alert evacuated-twice ends. Any other alert of the host stays.',
+		};
+	}
+	const alerts = decideAlerts(host, plan(world), operator.config.kvPrefix);
+	const downVms = await readDownVms(host, world, operator);
+	const hint = `Acknowledged VMs are no longer listed, and restart-vms then leaves them down. To bring them back instead, run: ${fixes.restartVms({ name: host })}`;
+	if (hasText(downVms)) call.printToStderr([downVms, '', hint]);
+	const question = 'This starts no VM. End the alert all the same? [y/N] ';
+	if (hasText(downVms) && !values.yes && (await call.screen?.confirm?.(question)) === false)
+		throw new InputError('Nothing was changed.');
+	await endAlerts(host, alerts, stored, acknowledged, operator);
+	const rest = stored.incidents[host] ? ` A warning stays until ${host} is back.` : '';
+	return { output: `Acknowledged: the alert ends.${rest}` };
+}
+
+/** Records that an operator is handling a recovery that Masakari could not complete. */
+export const acknowledge = defineCommand({
+	summary: 'end the alert of a failed evacuation that you are handling',
+	options: acknowledgeOptions,
+	operands: { usage: 'HOST', offers: 'hosts' },
+	// It may wait for an answer.
+	deadlineSeconds: 3600,
+	isAudited: true,
+	help: [
+		[
+			'For an evacuation that has failed or is stuck, also after the host is back or may have',
+			'failed again. Also for a fenced host that still sends heartbeats, or that came back',
+			'before its VMs were moved, and for a host that is back with stopped VMs. The finding is',
+			'no longer critical. No VM is moved or started, and the incident stays open until the',
+			'host is back. A fenced host that boots during its evacuation is then no longer powered',
+			'off again. It first lists the VMs that are still down, and on a terminal then asks.',
+			'Those VMs leave the list of `vms`, so run `restart-vms` first if they should run.',
+			'While the host has the alert `evacuated-twice`, the command ends only that one.',
+		],
+	],
+	run: runAcknowledge,
+});
