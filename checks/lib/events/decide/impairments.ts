@@ -10,7 +10,7 @@ import type { Plan } from '#core/decide/plan.ts';
 import { dependsOn } from '#core/model/matrix.ts';
 import type { View } from '#core/model/view.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
-import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/controllers.ts';
+import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/impairments.ts';
 import { lineOf, reworded, sentences } from '../../messages/parts.ts';
 import { type Code, type Finding, type Level, levels } from '../../model/finding.ts';
 import {

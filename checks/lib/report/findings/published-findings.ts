@@ -4,7 +4,7 @@ import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { shorten } from '#core/messages/text.ts';
 import type { PublishedFinding } from '#core/model/annotations.ts';
 import { isInForce, type World } from '#core/model/world.ts';
-import { alsoFoundText } from '../../messages/controllers.ts';
+import { alsoFoundText } from '../../messages/impairments.ts';
 import { sentences } from '../../messages/parts.ts';
 import { type Finding, levels } from '../../model/finding.ts';
 import { alertCodes, sourceOf } from '../../model/finding-traits.ts';

@@ -1,5 +1,6 @@
 /** Updates a list of VMs with one reading of Nova, and says which action logs that takes. */
 
+import { isByOwner } from './action-log.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -170,7 +171,7 @@ export function withReading(
 	const { is_partial, is_unlistable, stopped_after, ...list } = kept;
 
 	const listed = withJoiningVms(last, reading, circumstances);
-	const notByOwners = listed.filter((vm) => (stopCauseOf(vm, list, reading) ?? 'nova') === 'nova');
+	const notByOwners = listed.filter((vm) => !isByOwner(stopCauseOf(vm, list, reading)));
 	const newStops = judgeNewStops(notByOwners, list, reading, now);
 	const evidence = { ...circumstances, list, reading, newStops };
 	const onHost = new Map(reading.onHost.map((vm) => [vm.id, vm]));

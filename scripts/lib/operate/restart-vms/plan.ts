@@ -43,8 +43,6 @@ export interface HostPlan {
 	readonly of: HostVms;
 	readonly world: World;
 	readonly masakari: MasakariProgress;
-	/** The records of this outage, newest first. */
-	readonly evacuations: readonly Evacuation[];
 	/** Absent if no decision depends on it. */
 	readonly proof: FencingProof | undefined;
 	readonly steps: readonly Step[];
@@ -166,5 +164,5 @@ export async function planHost(
 		needsProof || isDeclaredOff
 			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
 			: undefined;
-	return { of, world, masakari, evacuations, proof, steps: stepsIf(isProven(proof)) };
+	return { of, world, masakari, proof, steps: stepsIf(isProven(proof)) };
 }

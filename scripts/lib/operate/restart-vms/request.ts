@@ -1,6 +1,6 @@
 /** Asks Nova to start or evacuate one VM, after a last look at it, and waits for the result. */
 
-import { stopCauseIn } from '#core/decide/vms/action-log.ts';
+import { isByOwner, stopCauseIn } from '#core/decide/vms/action-log.ts';
 import { currentEvacuations, isBeingEvacuated } from '#core/decide/vms/evacuations.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import type { Vm } from '#core/model/openstack.ts';
@@ -55,10 +55,10 @@ export async function readLastObjection(
 	if (!log.ok) return stillDown(failureText(log));
 	if (!all.ok) return stillDown(failureText(all));
 	const records = currentEvacuations(all.value, of.list);
-	if ((stopCauseIn(log.value, vm.since ?? of.list.at) ?? 'nova') !== 'nova')
+	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at)))
 		return { kind: 'gone' };
 	if (!isEvacuation) return isBeingEvacuated(shown.value, records) ? 'changed' : null;
-	const known = new Set(batch.evacuations.map(({ id }) => id));
+	const known = new Set(of.reading?.evacuations.map(({ id }) => id));
 	const isOfBatch = (id: string) => batch.steps.some((other) => other.vm.id === id);
 	const hasOtherMover = records.some(
 		(record) => !known.has(record.id) && (record.vm === vm.id || !isOfBatch(record.vm)),

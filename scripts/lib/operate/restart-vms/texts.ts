@@ -18,9 +18,9 @@ const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`
 
 function movingText(
 	{ vm: { id, on }, inNova }: Step,
-	{ of: { list }, evacuations, world }: HostPlan,
+	{ of: { list, reading }, world }: HostPlan,
 ): string {
-	const open = openEvacuationsOf(id, evacuations);
+	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
 	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
 	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
 	if (leftMs > 0)

@@ -1,0 +1,79 @@
+/** The texts of events about findings that end protection, and of their all-clears. */
+
+import { maxExpandedNames } from '#core/base/limits.ts';
+import {
+	capitalize,
+	countText,
+	fixes,
+	type Message,
+	nameListText,
+	pauseText,
+	shellQuote,
+	shellQuotePath,
+} from '#core/messages/text.ts';
+import type {
+	Code,
+	ControllerFindingFacts,
+	CycleLimit,
+	EntryFault,
+	Finding,
+	Parts,
+} from '../model/finding.ts';
+import {
+	lineOf,
+	onlyIf,
+	run,
+	sentences,
+	type Templates,
+	validateAsAgent,
+	type Wording,
+} from './parts.ts';
+
+import { noneActs } from './controllers.ts';
+
+/** Names the further findings of a code, for which one event stands. */
+export function alsoFoundText(others: readonly Finding[]): string {
+	const hosts = others.flatMap(({ host }) => host ?? []);
+	if (hosts.length > 0) return `Also affected: ${nameListText(hosts)}`;
+	return others.length > 0 ? `The check has ${others.length} more like it` : '';
+}
+
+/** Any controller may send the event, so "this controller" in a message needs a name. */
+export const foundByText = (controllers: readonly string[]): string =>
+	`Found on ${nameListText(controllers)}`;
+
+/** For hosts whose BMC no controller can use. `first` is the finding of one of them. */
+export const unfenceableWording = (
+	first: Finding,
+	others: readonly Finding[],
+	isAll: boolean,
+): Wording => ({
+	summary: `No controller can fence ${isAll ? 'any host' : others.length > 0 ? countText(others.length + 1, 'host') : first.host}`,
+	evidence: sentences(`Host: ${first.host}`, first.evidence, alsoFoundText(others)),
+	outlook: `This stops no VM. ${isAll ? noneActs : 'Such a host would not be evacuated if it failed.'}`,
+	next:
+		others.length > 0 ? "check the BMCs' network, and their entries in fencing.yaml." : first.next,
+});
+
+const backSummaries: Partial<Record<Code, string>> = {
+	'no-controller-works': 'A controller is running its checks again',
+	'controller-silent': 'All controllers are running their checks again',
+	'bmc-unreadable': 'The hosts in service can be fenced again',
+	'hub-unreadable': "This controller can use Consul's KV again",
+	'controller-cannot-notify': 'The controllers can notify Masakari again',
+	'network-unreadable': 'The controllers can query Consul on all networks again',
+};
+
+/** Compat 0.5.0 (peer): that release may send the event, and would take one without parts for an evacuation. */
+export function controllersBackMessage(code: Code): Message & { parts: Parts } {
+	const parts = {
+		summary: backSummaries[code] ?? `The finding ${code} has ended`,
+		evidence: '',
+		outlook: 'That alert is over.',
+		next: 'nothing.',
+		more: 'hostmonitor status',
+		details: '',
+	};
+	return { fix: null, text: lineOf(parts), parts };
+}
+
