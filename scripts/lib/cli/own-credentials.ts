@@ -22,9 +22,10 @@ export function loadOwnCloud(env: Run['env']) {
 /**
  * The same, but variables do not change a cloud that is complete in its files. `protect` copies the
  * addresses into the monitor's clouds.yaml, and the playbook runs it in whatever shell it was given.
+ * A cloud that the operator's files lack is looked for beside `configFile`.
  */
-export const loadOwnCloudPreferringFiles = (env: Run['env']): CloudConfig =>
-	orNullOnError(() => loadCloud(undefined, env).cloud) ?? loadOwnCloud(env);
+export const loadOwnCloudPreferringFiles = (env: Run['env'], configFile?: string): CloudConfig =>
+	orNullOnError(() => loadCloud(undefined, env).cloud) ?? orNullOnError(() => loadOwnCloud(env)) ?? orNullOnError(() => loadCloud(undefined, env, configFile).cloud) ?? loadOwnCloud(env);
 
 const regionOf = (cloud: CloudConfig | null) => (cloud?.nova ?? cloud)?.region;
 

@@ -49,8 +49,8 @@ interface AdminClient {
 }
 
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
-async function openAdmin({ env, signal }: Call, isDryRun: boolean): Promise<AdminClient> {
-	const cloud = loadOwnCloudPreferringFiles(env);
+async function openAdmin({ env, signal }: Call, isDryRun: boolean, configFile?: string): Promise<AdminClient> {
+	const cloud = loadOwnCloudPreferringFiles(env, configFile);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
 	const { token, urls } = await openKeystoneSession(cloud, requestOptions);
@@ -319,7 +319,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			`${file}: masakari.auth is none, but protect needs Keystone. Set masakari.cloud, or add the hosts to a failover segment yourself`,
 		);
 	}
-	const admin = await openAdmin(call, isDryRun);
+	const admin = await openAdmin(call, isDryRun, file);
 	const name = masakari.cloud ?? 'monitor';
 	const loadMonitors = () =>
 		keysDirectory === undefined
