@@ -13,15 +13,16 @@ import {
 } from './report/findings/published-findings.ts';
 
 /**
- * An earlier finding stays if the run cannot tell that it has ended: a read has failed (`isPartial`), or
- * its host has. A failed write is only logged, because the check's output must not be lost.
+ * An earlier finding stays if the run cannot tell that it has ended: a read has failed (`isPartial`, or
+ * for some codes `undecided`), or its host has.
+ * A failed write is only logged, because the check's output must not be lost.
  */
 export async function publishFindings(
 	{ kv, self, log }: Pick<Context, 'kv' | 'self' | 'log'>,
 	cloud: Pick<World, 'stored' | 'now'>,
 	check: CheckName,
 	found: readonly Finding[],
-	{ isPartial = false, hasFailed = (_host: string): boolean => false } = {},
+	{ isPartial = false, undecided = [] as readonly string[], hasFailed = (_host: string): boolean => false } = {},
 ): Promise<void> {
 	const { stored, now } = cloud;
 	const { at = now, findings: before = [] } =
@@ -30,7 +31,7 @@ export async function publishFindings(
 	const isHidden = (host: string) => hasFailed(host) && needsProtection(host, cloud);
 	const kept = before.filter(
 		({ code, hosts }) =>
-			(isPartial || hosts.some(isHidden)) && !current.some((one) => one.code === code),
+			(isPartial || undecided.includes(code) || hosts.some(isHidden)) && !current.some((one) => one.code === code),
 	);
 	const findings = [...current, ...kept];
 	if (isSameJson(findings, before) && Math.abs(now - at) < publishedRenewalMs) return;

@@ -59,6 +59,7 @@ const backSummaries: Partial<Record<Code, string>> = {
 	'no-controller-works': 'A controller is running its checks again',
 	'controller-silent': 'All controllers are running their checks again',
 	'bmc-unreadable': 'The hosts in service can be fenced again',
+	'nova-unreadable': 'Nova answers again',
 	'hub-unreadable': "This controller can use Consul's KV again",
 	'controller-cannot-notify': 'The controllers can notify Masakari again',
 	'network-unreadable': 'The controllers can query Consul on all networks again',
@@ -69,7 +70,7 @@ export function controllersBackMessage(code: Code): Message & { parts: Parts } {
 	const parts = {
 		summary: backSummaries[code] ?? `The finding ${code} has ended`,
 		evidence: '',
-		outlook: 'That alert is over.',
+		outlook: `That alert is over.${code === 'hub-unreadable' ? ' VMs that are still down get their own events.' : ''}`,
 		next: 'nothing.',
 		more: 'hostmonitor status',
 		details: '',

@@ -25,6 +25,9 @@ type Traits = { readonly source: Source } & (
 /** A controller's restart. Each of these durations is that of something which needs no event. */
 const restartSeconds = 60;
 export const apiRestartSeconds = 120;
+const novaRestartSeconds = 300;
+/** VMs come and go, and a host is drained for a reboot. */
+const threeForecastsSeconds = 1800;
 /** A host is added to Consul and to Masakari, or removed from both, one after the other. */
 const installationSeconds = 300;
 /** That check runs every 5 min, and one failed reading is common. */
@@ -79,6 +82,9 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'segment-host-unknown': ends('openstack', installationSeconds),
 	'segment-host-unseen': ends('openstack', installationSeconds),
 	'segment-name-wrong': ends('openstack', installationSeconds),
+	'nova-unreadable': ends('openstack', novaRestartSeconds),
+	'host-unmonitored': ends('openstack', rolloutSeconds),
+	'no-room': ends('openstack', threeForecastsSeconds),
 
 	// Protection is about to end.
 	'ca-ends': foretells('check'),
@@ -103,8 +109,6 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'check-late': sentAs('controller-silent', 'cycle'),
 
 	// No check looks for these, so nothing can send their event.
-	'host-unmonitored': ends('command'),
-	'nova-unreadable': ends('command'),
 	'nova-refuses': ends('command'),
 	'vms-unlisted': ends('command'),
 	'agent-names-differ': ends('command'),
@@ -167,7 +171,6 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'event-unsent': keeps('check'),
 	'events-not-executable': keeps('check'),
 	'clock-unknown': keeps('openstack'),
-	'no-room': keeps('openstack'),
 	'kdump-port-unusable': keeps('command'),
 	'cloud-near-limit': keeps('command'),
 	'datacenter-shared': keeps('command'),

@@ -226,7 +226,8 @@ export interface ControllerFindingFacts {
 	'configuration-differs': { controller: string };
 	/** The hub's Consul does not answer. */
 	'hub-silent': NoFacts;
-	'hub-unreadable': { error: string };
+	/** `silent`: the nodes that have failed in gossip, if a server is among them. */
+	'hub-unreadable': { error: string; silent?: readonly string[] };
 	'network-unreadable': { controller?: string; network: string; error: string; all?: true };
 	'networks-lost': { networks: readonly string[] };
 	'key-unreadable': { prefix: string; key: string; error: string };

@@ -299,3 +299,10 @@ export function sharedDatacenters(reads: NetworkReadings): ReadonlyMap<string, r
 	}
 	return new Map([...byDc].filter(([, networks]) => networks.length > 1));
 }
+
+/** Names the failed members, servers first. Without a failed server they explain no loss of the quorum. */
+export function failedNodesWithServers(members: readonly Member[]): string[] {
+	const lost = members.filter(({ Status }) => Status === failed);
+	const servers = lost.filter(({ Tags }) => Tags?.role === 'consul');
+	return servers.length > 0 ? [...new Set([...servers, ...lost])].map(({ Name }) => Name) : [];
+}

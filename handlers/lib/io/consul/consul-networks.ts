@@ -109,6 +109,10 @@ export const waitForCriticalChange = (
  */
 const unreadableNetworkTimeoutMs = 500;
 
+/** Reads only gossip, on a network that has just been unreadable. */
+export const readMembers = async (consul: Consul): Promise<readonly Member[]> =>
+ parseMembers(await readJson(consul, membersPath, { timeoutMs: unreadableNetworkTimeoutMs }), membersPath);
+
 /**
  * Reads one network: the catalog in consistent mode, the agent's gossip members, and Raft's peers.
  * Any failure makes the whole network unreadable, and all its nodes `unknown`.

@@ -1,0 +1,35 @@
+/**
+ * What in Nova ends protection. The check `masakari` passes it on for events, because the check
+ * `events` does not list Nova's services, and `room` does not use Consul.
+ */
+
+import type { World } from '#core/model/world.ts';
+import type { CapacityReport } from '../../model/capacity.ts';
+import { type Code, type Finding, levels } from '../../model/finding.ts';
+import { shortageFindings } from './capacity-findings.ts';
+import { unmonitoredFindings } from './coverage.ts';
+import { finding } from './findings.ts';
+
+/** `undecided` has the codes of which a failed read tells nothing. */
+export function decideNovaImpairments(
+	world: World,
+	services: World['services'],
+	capacity: CapacityReport | null,
+): { readonly found: Finding[]; readonly undecided: Code[] } {
+	const { masakari } = world;
+	// Nova most likely fails for the same reason, which has its own event.
+	if (!masakari?.ok) return { found: [], undecided: ['nova-unreadable', 'host-unmonitored', 'no-room'] };
+	// A Nova that only refuses our credentials still moves VMs.
+	if (services?.ok === false && services.reason !== 'refused')
+		return {
+			found: [finding('nova-unreadable', levels.warning, { error: services.error })],
+			undecided: ['host-unmonitored', 'no-room'],
+		};
+	return {
+		found: [
+			...unmonitoredFindings(world, masakari, (services?.ok && services.all) || []),
+			...(capacity ? shortageFindings(capacity) : []),
+		],
+		undecided: capacity && !capacity.outlook ? ['no-room'] : [],
+	};
+}
