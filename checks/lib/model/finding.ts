@@ -177,6 +177,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		/** Ceph did not answer the request, and has not been read since. */
 		unconfirmed?: true;
 		down?: true;
+		/** Its nova-compute has removed the old copies, or may be about to. */
+		clean_up?: 'done' | 'awaited';
 	}>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it

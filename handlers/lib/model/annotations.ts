@@ -88,6 +88,8 @@ const earlyReturnShape = shape.kvValue({
 	error: shape.optional(shape.text),
 	/** When Nova showed that it has old copies, although it had been powered off again. */
 	copies_at: shape.optional(shape.time),
+	/** When it was off again, and Nova had begun to move no VM. Absent if it has run since. */
+	unmoved_at: shape.optional(shape.time),
 	/** The last round that was one in Ceph, and why it set no block. */
 	block_round: shape.optional(shape.count),
 	block_error: shape.optional(shape.text),
@@ -125,6 +127,8 @@ const blockShape = shape.kvValue({
 	confirmed_at: shape.optional(shape.time),
 	/** Whether Ceph had it at the last fencing check, or after a failed attempt. It is no proof. */
 	listed: shape.optional(shape.boolean),
+	/** Once its nova-compute is back: whether Nova shows all old copies removed. Only alerts use it. */
+	is_cleaned_up: shape.optional(shape.boolean),
 	/** When a controller last began to lift it. */
 	lifting_at: shape.optional(shape.time),
 });

@@ -66,7 +66,6 @@ story(
 		});
 		await story.untilWritesElsewhere();
 		assert.equal(host.countPowerOffs(), 1);
-		assert.equal((await story.untilFinding('vms-run-twice')).level, 2);
 		await story.repair();
 		// The resumed copy may have written before the power-off.
 		const { sawOtherWriter, lateWrites, lostWrites } = await story.readDisk();

@@ -86,9 +86,19 @@ export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 	});
 }
 
-/** Returns the early returns that are critical, because no operator has acknowledged them. */
+/** Whether the host was off again before any VM began to move, so that none can have run twice. */
+const wasHarmless = ({ unmoved_at, off_at = 0, copies_at }: EarlyReturn): boolean =>
+	unmoved_at !== undefined && unmoved_at >= off_at && copies_at === undefined;
+
+export const needsAlert = (earlyReturn: EarlyReturn): boolean => !earlyReturn.acknowledged && !wasHarmless(earlyReturn);
+
+/** Returns the early return of a host that runs. If its last run was harmless, this one counts anew. */
+export const withFurtherRun = ({ unmoved_at, ...rest }: EarlyReturn, now: number): EarlyReturn =>
+	unmoved_at === undefined ? rest : { ...rest, at: now };
+
+/** Returns the early returns that may do harm, and that no operator has acknowledged. */
 export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored'>) =>
-	currentEarlyReturns(world).filter(({ earlyReturn }) => !earlyReturn.acknowledged);
+	currentEarlyReturns(world).filter(({ earlyReturn }) => needsAlert(earlyReturn));
 
 /**
  * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
@@ -175,7 +185,7 @@ export function withRefenceReading(
 	if (reading.kind === 'error')
 		return withRefenceError(earlyReturn, reasons.bmcUnreadable(reading.error), now);
 	const { error: _, read_off, ...rest } = earlyReturn;
-	if (reading.kind === 'on') return { ...rest, on_at: now, next_try: 0 };
+	if (reading.kind === 'on') return { ...withFurtherRun(rest, now), on_at: now, next_try: 0 };
 	const isConsecutive = read_off && Math.abs(now - read_off.last) < 3 * timersMs.firstRetry;
 	const first = isConsecutive ? read_off.first : now;
 	return now - first >= timersMs.powerOffDetection

@@ -123,7 +123,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 
 	// Hosts
 	[
-		/power it off or repair that link|repair its link\. Or power it off/,
+		/repair that link, or power it off|repair its link\. Or power it off/,
 		either(powerOff, repairsOnHosts(...links)),
 	],
 	[/power off evacuated (n\d\d)/, powerOff],
