@@ -22,7 +22,11 @@ export async function publishFindings(
 	cloud: Pick<World, 'stored' | 'now'>,
 	check: CheckName,
 	found: readonly Finding[],
-	{ isPartial = false, undecided = [] as readonly string[], hasFailed = (_host: string): boolean => false } = {},
+	{
+		isPartial = false,
+		undecided = [] as readonly string[],
+		hasFailed = (_host: string): boolean => false,
+	} = {},
 ): Promise<void> {
 	const { stored, now } = cloud;
 	const { at = now, findings: before = [] } =
@@ -31,7 +35,8 @@ export async function publishFindings(
 	const isHidden = (host: string) => hasFailed(host) && needsProtection(host, cloud);
 	const kept = before.filter(
 		({ code, hosts }) =>
-			(isPartial || undecided.includes(code) || hosts.some(isHidden)) && !current.some((one) => one.code === code),
+			(isPartial || undecided.includes(code) || hosts.some(isHidden)) &&
+			!current.some((one) => one.code === code),
 	);
 	const findings = [...current, ...kept];
 	if (isSameJson(findings, before) && Math.abs(now - at) < publishedRenewalMs) return;

@@ -1,33 +1,9 @@
 /** Message templates for findings about the entries of `hosts.include` and `hosts.exclude`. */
 
 import { maxExpandedNames } from '#core/base/limits.ts';
-import {
-	capitalize,
-	countText,
-	fixes,
-	type Message,
-	nameListText,
-	pauseText,
-	shellQuote,
-	shellQuotePath,
-} from '#core/messages/text.ts';
-import type {
-	Code,
-	ControllerFindingFacts,
-	CycleLimit,
-	EntryFault,
-	Finding,
-	Parts,
-} from '../model/finding.ts';
-import {
-	lineOf,
-	onlyIf,
-	run,
-	sentences,
-	type Templates,
-	validateAsAgent,
-	type Wording,
-} from './parts.ts';
+import { nameListText } from '#core/messages/text.ts';
+import type { ControllerFindingFacts, EntryFault } from '../model/finding.ts';
+import type { Templates } from './parts.ts';
 
 const characterNames: readonly (readonly [RegExp, string])[] = [
 	[/[“”„‘’‚«»]/, 'a typographic quote'],

@@ -1,35 +1,7 @@
-/** The texts of events about findings that end protection, and of their all-clears. */
-
-import { maxExpandedNames } from '#core/base/limits.ts';
-import {
-	capitalize,
-	countText,
-	fixes,
-	type Message,
-	nameListText,
-	pauseText,
-	shellQuote,
-	shellQuotePath,
-} from '#core/messages/text.ts';
-import type {
-	Code,
-	ControllerFindingFacts,
-	CycleLimit,
-	EntryFault,
-	Finding,
-	Parts,
-} from '../model/finding.ts';
-import {
-	lineOf,
-	onlyIf,
-	run,
-	sentences,
-	type Templates,
-	validateAsAgent,
-	type Wording,
-} from './parts.ts';
-
+import { countText, type Message, nameListText } from '#core/messages/text.ts';
+import type { Code, Finding, Parts } from '../model/finding.ts';
 import { noneActs } from './controllers.ts';
+import { lineOf, sentences, type Wording } from './parts.ts';
 
 /** Names the further findings of a code, for which one event stands. */
 export function alsoFoundText(others: readonly Finding[]): string {
@@ -77,4 +49,3 @@ export function controllersBackMessage(code: Code): Message & { parts: Parts } {
 	};
 	return { fix: null, text: lineOf(parts), parts };
 }
-

@@ -70,7 +70,7 @@ export type NotifiedHostFacts = AboutHost<{
  */
 export interface EarlyReturnFacts {
 	state: 'powering-off' | 'left-on' | 'blocked' | 'down';
-	/** Set if it is down, and Masakari moves no more VMs. */
+	/** Set if Masakari moves no more VMs. */
 	ended?: true;
 	offs: number;
 	reason: string | null;

@@ -110,7 +110,8 @@ export function earlyReturnStep(
 	const { stored, now } = world;
 	if (!incident || !mustStayOff(incident) || !isRunningAgain(host, incident, world)) return null;
 	const earlyReturn = earlyReturnOf(host, incident, stored);
-	const runsOnceMore = Math.abs(now - (earlyReturn?.unmoved_at ?? now)) >= timersMs.powerOffDetection;
+	const runsOnceMore =
+		Math.abs(now - (earlyReturn?.unmoved_at ?? now)) >= timersMs.powerOffDetection;
 	if (earlyReturn === undefined || runsOnceMore) return { kind: 'record-return', host, incident };
 	const isLeftOn = reasonNotToRefence(facts, incident, earlyReturn, world) !== null;
 	const isBlockNext =

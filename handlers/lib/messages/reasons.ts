@@ -105,14 +105,15 @@ export const reasons = {
 	enableByHand: ({ name, segment }: Pick<SegmentHost, 'name' | 'segment'>) => {
 		// Masakari comes first, so that the host gets no VMs while its failure would be ignored.
 		const enable = `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)} && openstack compute service set --enable ${shellQuote(name)} nova-compute`;
-		return `Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
+		return `To protect its VMs while it stays disabled, run only the first command below. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
 	baselineUnknown: `${baselineUnknownText}.`,
 	enabledWithoutBaseline: (name: string) =>
 		`${baselineUnknownText}. If it should stay disabled, run: openstack compute service set --disable ${shellQuote(name)} nova-compute`,
 	partlyReturned: 'Masakari has it in service, but Nova still has it disabled or forced down.',
 	computeUnlisted: 'Nova does not list its nova-compute service. Check that its cell is up.',
-	noComputeHeartbeat: 'its nova-compute sends no heartbeats to Nova. Check that it is running.',
+	noComputeHeartbeat:
+		'its nova-compute sends no heartbeats to Nova. Check that it is running, and reaches RabbitMQ.',
 	oldCopies: (count: number) =>
 		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}. It does that when it starts: if this lasts, restart it.`,
 	changeNotShown: 'Nova has accepted the change, but does not show it yet.',

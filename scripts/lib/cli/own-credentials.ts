@@ -25,7 +25,10 @@ export function loadOwnCloud(env: Run['env']) {
  * A cloud that the operator's files lack is looked for beside `configFile`.
  */
 export const loadOwnCloudPreferringFiles = (env: Run['env'], configFile?: string): CloudConfig =>
-	orNullOnError(() => loadCloud(undefined, env).cloud) ?? orNullOnError(() => loadOwnCloud(env)) ?? orNullOnError(() => loadCloud(undefined, env, configFile).cloud) ?? loadOwnCloud(env);
+	orNullOnError(() => loadCloud(undefined, env).cloud) ??
+	orNullOnError(() => loadOwnCloud(env)) ??
+	orNullOnError(() => loadCloud(undefined, env, configFile).cloud) ??
+	loadOwnCloud(env);
 
 const regionOf = (cloud: CloudConfig | null) => (cloud?.nova ?? cloud)?.region;
 

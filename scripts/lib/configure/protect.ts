@@ -49,7 +49,11 @@ interface AdminClient {
 }
 
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
-async function openAdmin({ env, signal }: Call, isDryRun: boolean, configFile?: string): Promise<AdminClient> {
+async function openAdmin(
+	{ env, signal }: Call,
+	isDryRun: boolean,
+	configFile?: string,
+): Promise<AdminClient> {
 	const cloud = loadOwnCloudPreferringFiles(env, configFile);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };

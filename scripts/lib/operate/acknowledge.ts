@@ -6,47 +6,30 @@ import {
 	rewrittenHealthCheckFindings,
 } from '#checks/report/findings/pipeline-findings.ts';
 import { needsPowerOff } from '#checks/report/findings/still-in-use.ts';
-import { forgetRemovedBlock, isBlockEnabled } from '#core/act/block.ts';
-import { InputError, UsageError } from '#core/base/errors.ts';
-import { addressChanges, networksListing } from '#core/decide/host/address.ts';
-import {
-	currentSnapshots,
-	vectorsOf,
-	withNewAddress,
-	withoutHost,
-} from '#core/decide/network/snapshot.ts';
+import { InputError } from '#core/base/errors.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
-import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
+import { currentEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
 	lostAtMs,
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
 	recoveryProblem,
 } from '#core/decide/recovery/problems.ts';
-import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/store.ts';
-import { reasons } from '#core/messages/reasons.ts';
-import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
+import { fixes } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
-import { decideVerdict } from '#core/model/matrix.ts';
-import { escapeForKey } from '#core/model/names.ts';
 import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { openOverlapsOf } from '#core/model/vm-list.ts';
-import { isSameJson, type Stored, type World } from '#core/model/world.ts';
+import type { Stored } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
-import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
-import type { KvValueParser } from '#core/schema/parse.ts';
+import { parseIncident } from '#core/schema/kv/stored.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
-import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
+import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
 import { hasText } from '../cli/output.ts';
-import {
-	createOverride,
-	parseOptionalReason,
-	printResolvedHosts,
-} from '../cli/override-arguments.ts';
+import { createOverride, parseOptionalReason } from '../cli/override-arguments.ts';
 import { readDownVms } from './affected.ts';
 
 /** Where a host's alerts are stored. Each place has its own acknowledgement. */
@@ -97,10 +80,16 @@ function decideAlerts(host: string, current: Plan, kvPrefix: string): Alerts {
 		...powerOffsWithoutNotification(world).filter((one) => one.needsOperator),
 	].filter(isAbout);
 	// A stalled recovery that then fails alerts again, so its VMs stay on their list.
-	const hasVmList = closed.every(({ record }) => record.state !== 'notified') && hasVmAlert(host, findings, world.stored);
-	const hasEarlyReturn = unacknowledgedEarlyReturns(world).some(isAbout);
+	const hasVmList =
+		closed.every(({ record }) => record.state !== 'notified') &&
+		hasVmAlert(host, findings, world.stored);
+	// A harmless one has no alert, but its acknowledgement still prevents the next power-off.
+	const hasEarlyReturn = currentEarlyReturns(world).some((one) => isAbout(one) && !one.earlyReturn.acknowledged);
 	const incident = world.stored.incidents[host]?.value;
-	const openIncident = incident && (hasEarlyReturn || needsOperator(host, incident, current, kvPrefix)) ? incident : null;
+	const openIncident =
+		incident && (hasEarlyReturn || needsOperator(host, incident, current, kvPrefix))
+			? incident
+			: null;
 	if (closed.length === 0 && !hasVmList && !hasEarlyReturn && !openIncident)
 		throw new InputError(refusalText(host, findings, incident));
 	return { closedIncidents: closed.map(({ key }) => key), hasVmList, hasEarlyReturn, openIncident };
@@ -168,6 +157,8 @@ async function runAcknowledge(
 			output: 'Acknowledged: the alert evacuated-twice ends. Any other alert of the host stays.',
 		};
 	}
+	// An observation leaves out an incident that does not parse. This throws, and says how to view it.
+	await updateKvValue(withDryRunKv(operator), incidentKey(host), parseIncident, (same) => same);
 	const alerts = decideAlerts(host, plan(world), operator.config.kvPrefix);
 	const downVms = await readDownVms(host, world, operator);
 	const hint = `Acknowledged VMs are no longer listed, and restart-vms then leaves them down. To bring them back instead, run: ${fixes.restartVms({ name: host })}`;

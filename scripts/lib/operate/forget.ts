@@ -1,11 +1,5 @@
 /** `hostmonitor forget`: removes a retired host, or its old address, from KV. */
 
-import type { Finding } from '#checks/model/finding.ts';
-import {
-	decidePipelineFindings,
-	rewrittenHealthCheckFindings,
-} from '#checks/report/findings/pipeline-findings.ts';
-import { needsPowerOff } from '#checks/report/findings/still-in-use.ts';
 import { forgetRemovedBlock, isBlockEnabled } from '#core/act/block.ts';
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { addressChanges, networksListing } from '#core/decide/host/address.ts';
@@ -15,24 +9,12 @@ import {
 	withNewAddress,
 	withoutHost,
 } from '#core/decide/network/snapshot.ts';
-import { plan } from '#core/decide/plan.ts';
-import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
-import { unacknowledgedEarlyReturns } from '#core/decide/recovery/early-return.ts';
-import {
-	lostAtMs,
-	powerOffsWithoutNotification,
-	problemsOfReturnedHosts,
-	recoveryProblem,
-} from '#core/decide/recovery/problems.ts';
-import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/store.ts';
+import { incidentKey, updateAnnotation } from '#core/kv/store.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { openOverlapsOf } from '#core/model/vm-list.ts';
 import { isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
@@ -41,13 +23,11 @@ import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
-import { hasText } from '../cli/output.ts';
 import {
 	createOverride,
 	parseOptionalReason,
 	printResolvedHosts,
 } from '../cli/override-arguments.ts';
-import { readDownVms } from './affected.ts';
 
 /** Changes a KV value, but never creates one. Returns the new value, or null if there is none. */
 const updateIfPresent = <T>(
@@ -241,4 +221,3 @@ export const forget = defineCommand({
 	],
 	run: runForget,
 });
-

@@ -66,6 +66,8 @@ async function duringEvacuation() {
 	await run(10);
 	assert.equal(incidentIn(sandbox)?.masakari_status, 'running');
 	sandbox.onMaintenance.add('n1');
+	// A move has been tried, so no boot is harmless.
+	sandbox.nova.evacuations = [{ vm: 'vm1', status: 'failed', to: 'n2' }];
 	const boot = () => {
 		sandbox.bmcs['n1'] = { power: 'on' };
 		sandbox.hosts = fourHealthyHosts;
@@ -90,7 +92,6 @@ test('a fenced host that boots during its evacuation is powered off again, and p
 	const { sandbox, given, run, boot, offs, critical, cycle } = await duringEvacuation();
 	boot();
 	await run(1);
-	assert.deepEqual(await critical(), ['vms-run-twice powering-off']);
 	await run(12);
 	assert.deepEqual(
 		[offs(), sandbox.posts.length, await critical()],
@@ -111,6 +112,18 @@ test('a fenced host that boots during its evacuation is powered off again, and p
 	);
 	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await critical(), []);
+});
+
+test('a harmless boot has no alert, but the next one has if the host stays on', async () => {
+	const { sandbox, run, boot, offs, critical } = await duringEvacuation();
+	sandbox.nova.evacuations = [];
+	boot();
+	await run(12);
+	assert.deepEqual([offs(), await critical()], [1, []]);
+	putInKv(sandbox, 'paused', pause);
+	boot();
+	await run(3);
+	assert.deepEqual(await critical(), ['vms-run-twice left-on']);
 });
 
 test('only a host that has stayed off since its proof is shown as powered off', async () => {

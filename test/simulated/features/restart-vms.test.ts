@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call, Command } from '#cli/cli/command.ts';
-import { history } from '#cli/operate/history.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { history } from '#cli/operate/history.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
@@ -160,7 +160,7 @@ test('a host that is back and forced down is to be powered off, or returned once
 	await wait(200);
 	assert.match((await run(restartVms, 'n01')).text, /Power it off, and run this command again/);
 	for (const row of cloud.masakari.rows) row.status = 'failed';
-	assert.match((await run(restartVms, 'n01')).text, /First run: hostmonitor return n01/);
+	assert.match((await run(restartVms, 'n01')).text, /First run `hostmonitor return n01/);
 	assert.deepEqual(copies(), [0, 0]);
 });
 

@@ -45,12 +45,13 @@ test('a host that reboots while Nova is away gets no all-clear until its VM runs
 	nova.isAway = true;
 	await reboot(['n1'], 150);
 	await runFor(300);
-	assert.deepEqual(told(), ['critical held-by-nova']);
+	assert.deepEqual(told(), ['critical held-by-nova', 'warning nova-unreadable']);
 	nova.isAway = false;
 	await runFor(60);
 	nova.startVm(vm);
 	await runFor(90);
-	assert.deepEqual(told().slice(1), ['critical vms-stopped', 'info host-back']);
+	const ofHost = told().filter((event) => !event.endsWith('nova-unreadable'));
+	assert.deepEqual(ofHost.slice(1), ['critical vms-stopped', 'info host-back']);
 });
 
 test('a VM that runs on through a reported outage causes no page', async () => {

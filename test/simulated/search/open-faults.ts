@@ -30,6 +30,11 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no event.',
 	},
+	'guest-shuts-down-just-after-its-move': {
+		harm: 'needless/revived',
+		sentence:
+			'If a guest shuts itself down within seconds of its evacuation, it counts as down, and `restart-vms` starts it.',
+	},
 	'controllers-reboot-during-a-long-crash-dump': {
 		harm: 'silent-outage/host-is-down',
 		sentence:

@@ -67,7 +67,9 @@ export class Script {
 	}
 
 	hasLastingCrash(host: string): boolean {
-		return [...this.#endings.keys()].some((step) => step.do === 'crash' && !step.until && step.on.includes(host));
+		return [...this.#endings.keys()].some(
+			(step) => step.do === 'crash' && !step.until && step.on.includes(host),
+		);
 	}
 
 	/** Ends these faults before their time. Returns whether there were any. */

@@ -118,7 +118,7 @@ export function storyLines({ seed, setup, steps, isAttended }: Story): string[] 
 		`${setup.hosts} hosts`,
 		`${setup.controllers} controllers`,
 		`fencing ${setup.fencing}`,
-...(isAttended ? ['attended'] : []),
+		...(isAttended ? ['attended'] : []),
 	];
 	return [[...cloud, ...setup.features, `seed ${seed}`].join(', '), ...steps.map(stepText)];
 }

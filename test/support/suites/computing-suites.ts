@@ -85,7 +85,8 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		cores: 2,
 	},
 	'search/singles': {
-		proves: 'No single fault does any harm, and no pair of a fixed sample does serious harm',
+		proves:
+			'Each single fault does no harm and ends well, and no pair of a fixed sample does serious harm',
 		tier: 'ci',
 		setup: ['node24'],
 		command: `${search} --singles --sample 40`,

@@ -78,7 +78,6 @@ describe('a fenced host that boots again', slow, () => {
 
 	async function untilPoweredOffAgain(host: string): Promise<void> {
 		await eventually(() => bmcOf(host).power() === 'off', { what: `${host} off`, timeoutMs });
-		await untilCheckMatches(findingLinePattern('vms-run-twice', 2, host));
 	}
 
 	async function untilEvacuated(host: string, vm: string): Promise<void> {
@@ -124,12 +123,12 @@ describe('a fenced host that boots again', slow, () => {
 			await nova.untilVm(vm, 'REBUILD', ({ status }) => status === 'REBUILD');
 			// Without nova-compute, whose start would race with the rebuild for the migration's status.
 			await boot(second, agentsOf(second));
-			await eventually(() => bmcOf(second).power() === 'off', { what: 'power off', timeoutMs });
+			await untilPoweredOffAgain(second);
 			assert.deepEqual([...new Set(await evacuationsOf(second))], ['accepted']);
 			assert.equal(await setForcedDown(second, false), null, 'Nova would allow the withdrawal');
 			assert.equal(await setForcedDown(second, true), null);
 		});
-		await untilPoweredOffAgain(second);
+		await untilCheckMatches(findingLinePattern('vms-run-twice', 2, second));
 		await untilEvacuated(second, vm);
 	});
 

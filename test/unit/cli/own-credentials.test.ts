@@ -129,3 +129,13 @@ test("protect does not replace the monitor's credential by one of another cloud"
 	await protect();
 	await assert.rejects(protect(), /another region or cloud/);
 });
+
+test('protect also finds a cloud beside the configuration', () => {
+	shellWith({}, { password: 'stored', domain_id: 'd' });
+	const shell = { HOME: resolve(directory, 'empty'), OS_CLOUD: 'mine' };
+	assert.throws(() => loadOwnCloudPreferringFiles(shell));
+	assert.equal(
+		loadOwnCloudPreferringFiles(shell, resolve(directory, 'hostmonitor.yaml')).secret,
+		'stored',
+	);
+});

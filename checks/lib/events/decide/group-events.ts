@@ -142,7 +142,11 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 		level: 'info',
 		code: null,
 		host: null,
-		...groupEndMessage({ back, evacuated, excluded }, event.code),
+		...groupEndMessage(
+			{ back, evacuated, excluded },
+			event.code,
+			back.filter((host) => observation.needsReturn?.(host)),
+		),
 		group: { hosts: [...progress.keys()], ends: id },
 	};
 	return { event: next, allClear };

@@ -18,7 +18,8 @@ export function decideNovaImpairments(
 ): { readonly found: Finding[]; readonly undecided: Code[] } {
 	const { masakari } = world;
 	// Nova most likely fails for the same reason, which has its own event.
-	if (!masakari?.ok) return { found: [], undecided: ['nova-unreadable', 'host-unmonitored', 'no-room'] };
+	if (!masakari?.ok)
+		return { found: [], undecided: ['nova-unreadable', 'host-unmonitored', 'no-room'] };
 	// A Nova that only refuses our credentials still moves VMs.
 	if (services?.ok === false && services.reason !== 'refused')
 		return {

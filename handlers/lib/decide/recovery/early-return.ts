@@ -90,7 +90,8 @@ export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 const wasHarmless = ({ unmoved_at, off_at = 0, copies_at }: EarlyReturn): boolean =>
 	unmoved_at !== undefined && unmoved_at >= off_at && copies_at === undefined;
 
-export const needsAlert = (earlyReturn: EarlyReturn): boolean => !earlyReturn.acknowledged && !wasHarmless(earlyReturn);
+export const needsAlert = (earlyReturn: EarlyReturn): boolean =>
+	!earlyReturn.acknowledged && !wasHarmless(earlyReturn);
 
 /** Returns the early return of a host that runs. If its last run was harmless, this one counts anew. */
 export const withFurtherRun = ({ unmoved_at, ...rest }: EarlyReturn, now: number): EarlyReturn =>

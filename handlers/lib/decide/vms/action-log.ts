@@ -28,7 +28,8 @@ const overridingActions = ['evacuate', 'rebuild', 'resetState'];
 /** `nova`: nova-compute found it not running, as after a boot of its host or a shutdown from within. */
 export type StopCause = 'nova' | 'owner' | 'deletion' | 'pause';
 
-export const isByOwner = (cause: StopCause | null | undefined): boolean => !!cause && cause !== 'nova';
+export const isByOwner = (cause: StopCause | null | undefined): boolean =>
+	!!cause && cause !== 'nova';
 
 const causesByAction: ReadonlyMap<string, StopCause> = new Map([
 	['stop', 'owner'],

@@ -99,3 +99,16 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
 	}
 	return withOldCopy.size;
 }
+
+/** Whether a VM has moved, and nova-compute has completed no later record of it since. */
+export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boolean {
+	const isCleanedUp = ({ id, vm, updatedAt = Infinity }: Evacuation) =>
+		evacuations.some(
+			(other) =>
+				other.vm === vm &&
+				other.status === 'completed' &&
+				other.id > id &&
+				(other.updatedAt ?? 0) > updatedAt,
+		);
+	return evacuations.some((record) => record.status === 'done' && !isCleanedUp(record));
+}

@@ -1,6 +1,5 @@
 /** Updates a list of VMs with one reading of Nova, and says which action logs that takes. */
 
-import { isByOwner } from './action-log.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -18,6 +17,7 @@ import {
 	type VmList,
 } from '../../model/vm-list.ts';
 import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
+import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
 import { overlappingDestinations } from './evacuations.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';

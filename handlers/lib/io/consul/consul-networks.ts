@@ -111,7 +111,10 @@ const unreadableNetworkTimeoutMs = 500;
 
 /** Reads only gossip, on a network that has just been unreadable. */
 export const readMembers = async (consul: Consul): Promise<readonly Member[]> =>
- parseMembers(await readJson(consul, membersPath, { timeoutMs: unreadableNetworkTimeoutMs }), membersPath);
+	parseMembers(
+		await readJson(consul, membersPath, { timeoutMs: unreadableNetworkTimeoutMs }),
+		membersPath,
+	);
 
 /**
  * Reads one network: the catalog in consistent mode, the agent's gossip members, and Raft's peers.

@@ -63,7 +63,7 @@ async function readPlan(
 	const surroundings = await readSurroundings(world, context);
 	if (!surroundings.ok)
 		throw new MasakariError(
-			`Nova cannot be read: ${failureText(surroundings)}. Nothing was changed.`,
+			`Nova cannot be read: ${failureText(surroundings)}. Nothing was changed. Check Nova's API, and run this command again.`,
 		);
 	const stored = storedHostVms(world, names).map((one) =>
 		context.takesAcknowledged ? { ...one, isAcknowledged: false } : one,

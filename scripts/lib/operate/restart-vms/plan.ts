@@ -6,7 +6,7 @@ import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
 import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
+import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { openOverlapsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';

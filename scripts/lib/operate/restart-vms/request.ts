@@ -55,8 +55,7 @@ export async function readLastObjection(
 	if (!log.ok) return stillDown(failureText(log));
 	if (!all.ok) return stillDown(failureText(all));
 	const records = currentEvacuations(all.value, of.list);
-	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at)))
-		return { kind: 'gone' };
+	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at))) return { kind: 'gone' };
 	if (!isEvacuation) return isBeingEvacuated(shown.value, records) ? 'changed' : null;
 	const known = new Set(of.reading?.evacuations.map(({ id }) => id));
 	const isOfBatch = (id: string) => batch.steps.some((other) => other.vm.id === id);

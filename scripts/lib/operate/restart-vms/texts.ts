@@ -52,9 +52,9 @@ export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): st
 	const isRecoveryOpen = !step.vm.on && (masakari === 'working' || masakari === 'lost');
 	const host = step.vm.on ?? name;
 	const unproven = proof && 'why' in proof ? printable(proof.why) : 'it was not checked';
-	const declaration = `Only if you have seen that it has no power, run: ${fixes.restartVms({ name })} --is-off`;
+	const declaration = `Make sure that it is off. Only if you have seen that it has no power, run: ${fixes.restartVms({ name })} --is-off`;
 	const texts: Readonly<Record<Obstacle, string>> = {
-		unknown: `Nova does not show yet whether it runs${of.error ? ` (${printable(of.error)})` : ''}. Try again in 3 min. If that stays, check nova-compute on ${host}, and the VM with \`openstack server show\`.`,
+		unknown: `Nova does not show yet whether it runs${of.error ? ` (${printable(of.error)}). Check Nova's API, and that its cell is up` : ''}. Try again in 3 min. If that stays, check nova-compute on ${host}, and the VM with \`openstack server show\`.`,
 		moving: movingText(step, plan),
 		busy: `Nova is busy with it (${task}). If that lasts 5 min, ${resetText(id)}`,
 		migrating: `it was being migrated (${task}). \`openstack server migration list --server ${id}\` names the other host. Only if virsh lists no guest of it there, ${resetText(id)}`,
@@ -64,13 +64,13 @@ export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): st
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed its old copy. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
 		'out-of-service': isRecoveryOpen
 			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`
-			: `${host} is blocked in Ceph or forced down in Nova. First run: ${fixes.return({ name: host })}`,
+			: `${host} is blocked in Ceph or forced down in Nova. First run \`${fixes.return({ name: host })}\`, and then this command again.`,
 		unready: `${host} is not yet up on all networks and in Nova, or its incident is still open. Try again in a few minutes.`,
 		failed: `it is on ${host}, which has failed too. Try again once that host is back or evacuated: ${fixes.explain({ name: host })}`,
-		'not-notified': `Masakari has not been notified of ${name}. To see why, run \`${fixes.explain({ name })}\`. Such a host is evacuated by \`hostmonitor recover\`.`,
+		'not-notified': `Masakari has not been notified of ${name}. To see why, run \`${fixes.explain({ name })}\`. Such a host is evacuated by \`hostmonitor recover\`. If it comes back instead, run this command again.`,
 		'masakari-works': `Masakari may still move it: ${masakariText(plan)}`,
 		skipped: `Masakari skips it on purpose. It can be started once ${name} is back. Only if that is off, and its owner wants it moved, run: ${evacuateCommand('ID')}`,
-		unfenced: `it may still run on ${name}, which is not proven off: ${unproven}. ${proof?.kind === 'running' ? 'Power it off first.' : declaration}`,
+		unfenced: `it may still run on ${name}, which is not proven off: ${unproven}. ${proof?.kind === 'running' ? 'Power it off first, and run this command again.' : declaration}`,
 	};
 	return texts[obstacle];
 }

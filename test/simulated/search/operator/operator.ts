@@ -9,7 +9,11 @@ import { isCommandLine, type SentEvent, type World } from '../world/world.ts';
 import { stepsIn, type Task } from './phrases.ts';
 
 /** How long an event stays unread. */
-const reactionSeconds: Readonly<Record<string, number>> = { critical: 180, warning: 300, info: 120 };
+const reactionSeconds: Readonly<Record<string, number>> = {
+	critical: 180,
+	warning: 300,
+	info: 120,
+};
 /** One event leads to at most this many commands. Further advice goes in a circle. */
 const maxCommands = 12;
 
@@ -44,13 +48,17 @@ export class Operator {
 		}
 		this.#openTasks++;
 		await world.sleep(reactionSeconds[level] ?? 0);
-		const hosts = event.hosts.filter((host) => world.lastEventOf(host) === event);
+		// The all-clear of a group does not replace the good news of its hosts, which has their steps.
+		const news = world.events
+			.slice(world.events.indexOf(event) + 1)
+			.filter((later) => level !== 'info' || later.level !== 'info' || later.hosts.length === 1);
+		const hosts = event.hosts.filter((host) => !news.some((later) => later.hosts.includes(host)));
 		const example = /Treat each like this one: .*?\b(n\d\d)\b/.exec(text)?.[1];
 		if (example && advice.includes(example))
 			await Promise.all(
 				hosts.map((host) => this.#begin(advice.replaceAll(example, host), event, [host])),
 			);
-		else if (world.isStanding(event)) await this.#begin(advice, event, hosts);
+		else if (hosts.length > 0 || world.isStanding(event)) await this.#begin(advice, event, hosts);
 		this.#openTasks--;
 	}
 
@@ -61,6 +69,7 @@ export class Operator {
 			world,
 			hosts,
 			event,
+			text: event.text,
 			command: null,
 			repair: (isNamed) => script.repair(isNamed),
 			isBroken: (host) => script.hasLastingCrash(host),
@@ -87,17 +96,26 @@ export class Operator {
 		const named = world.hosts.filter((host) => words.includes(host));
 		if (words[0] === 'recover') for (const host of named) world.history('recover', host).mark();
 		this.#runningCommands.add(line);
-		const { ok, isComplete, text } = await world.commandWithOutput(words, world.workingControllers().find((name) => name === controller));
+		const { ok, isComplete, wasKilled, text } = await world.commandWithOutput(
+			words,
+			world.workingControllers().find((name) => name === controller),
+		);
 		this.#runningCommands.delete(line);
+		if (wasKilled) return world.sleep(60).then(() => task.run(line));
 		if (ok && words[0] === 'acknowledge')
-			for (const host of named) world.history('acknowledged', host).mark();
+			for (const host of named) {
+				world.history('acknowledged', host).mark();
+				world.history('told-to-acknowledge', host).mark();
+			}
+		// What a command was waiting for is over, or is repeated in its error.
+		const lines = text.split('\n').filter((one) => !one.includes(': waiting: '));
 		const nextSteps = nextStepsOf(text);
-		const advice = [...new Set(nextSteps.length > 0 ? nextSteps : text.split('\n'))].filter(
+		const advice = [...new Set(nextSteps.length > 0 ? nextSteps : lines)].filter(
 			(one) => stepsIn(one).length > 0,
 		);
 		if (!isComplete && advice.length === 0)
 			this.#verdicts.judge('bad-advice/dead-end', `${line}: ${text.replaceAll('\n', ' ')}`);
 		const hosts = named.length > 0 ? named : task.hosts;
-		for (const one of advice) await this.#follow(one, { ...task, hosts, command: line });
+		for (const one of advice) await this.#follow(one, { ...task, text, hosts, command: line });
 	}
 }

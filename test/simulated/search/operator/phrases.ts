@@ -12,6 +12,8 @@ import type { SentEvent, World } from '../world/world.ts';
 export interface Task {
 	readonly world: World;
 	readonly event: SentEvent;
+	/** All of what the operator is reading. */
+	readonly text: string;
 	/** The hosts that the text is about. */
 	readonly hosts: readonly string[];
 	/** The command that has printed the text, or null for that of the event. */
@@ -36,12 +38,12 @@ const nova: VerbName[] = ['nova-away', 'nova-slow', 'controller-loses-nova'];
 const masakari: VerbName[] = ['masakari-away', 'masakari-refuses'];
 const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', 'consul-stalls'];
 
-/** What "that cause" is, by the words of the event. */
+/** What "that cause" is, by the words of the text. */
 const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
 	[/BMC/, bmcs],
 	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
 	[/Nova/, [...nova, 'cell-down']],
-	[/notify Masakari/, [...masakari, 'rabbitmq-away']],
+	[/notify Masakari|Masakari cannot be|Masakari refuses/, [...masakari, 'rabbitmq-away']],
 ];
 
 const repairs =
@@ -53,6 +55,9 @@ const repairsOnHosts =
 	(...verbs: readonly VerbName[]): Action =>
 	({ repair, hosts }) =>
 		repair((fault) => verbs.includes(fault.do) && fault.on.some((one) => hosts.includes(one)));
+
+const repairCause: Action = (task) =>
+	repairs(...causes.flatMap(([words, verbs]) => (words.test(task.text) ? verbs : [])))(task);
 
 const onlyIf =
 	(isTrue: (world: World, host: string) => boolean): Action =>
@@ -88,7 +93,7 @@ async function tryToStart(task: Task) {
 
 async function repairHosts(task: Task) {
 	const { world, hosts } = task;
-	repairsOnHosts('crash', ...power, ...links, ...agents, ...bmcs)(task);
+	repairsOnHosts('crash', 'panic', ...power, ...links, ...agents, ...bmcs)(task);
 	for (const host of hosts) world.powerOn(host);
 	await world.sleep(240);
 	return onlyIf(isRunning)(task);
@@ -99,29 +104,64 @@ async function runAgain({ world, command, run }: Task, minutes = '3') {
 	if (command) await run(command);
 }
 
-/** After a step that only says to wait, an alert that still stands is looked up under its "More:". */
+/** After a step that only says to wait or to look, an alert that still stands is looked up under its "More:". */
 async function waitAndLookUp({ world, event, run }: Task) {
 	await world.sleep(300);
 	const [, line] = /^hostmonitor (.*)/.exec(event.parts?.more ?? '') ?? [];
 	if (line && world.isStanding(event) && event.level !== 'info') await run(line);
 }
 
+async function lookForGuests(task: Task, ifAny = '', otherwise = '') {
+	const hasGuests = task.hosts.some((host) => task.world.nova.copiesOn(host).length > 0);
+	await task.follow(hasGuests ? ifAny : otherwise);
+	await waitAndLookUp(task);
+}
+
+/** The event's details have the command for a host without power. */
+async function goOnSite(task: Task) {
+	const isRepairable = task.world.cloud.randomOf('operator').chance(0.5);
+	if (isRepairable && repairsOnHosts(...links, ...bmcs)(task)) return;
+	await powerOff(task);
+	await task.follow(task.event.parts?.details ?? '');
+}
+
+async function powerCycleAfterEvacuation(task: Task) {
+	while (task.hosts.some((host) => task.world.isEvacuating(host))) await task.world.sleep(60);
+	await powerOff(task);
+	await repairHosts(task);
+}
+
+/** The end of a story's maintenance runs that command, unless the maintenance was to expire. */
+async function endMaintenance(task: Task) {
+	if (repairsOnHosts('maintenance')(task)) return;
+	for (const host of task.hosts) {
+		task.world.history('maintenance', host).set(false);
+		task.world.history('maintenance-cleared', host).mark();
+	}
+	await task.run(`maintenance --clear ${task.hosts.join(' ')}`);
+}
+
+/** The command that ends such an alert is never its next step, but its `fix`. */
+async function checkVms({ world, event, run }: Task) {
+	const [, line] = /^hostmonitor (acknowledge .*)/.exec(event.fix ?? '') ?? [];
+	if (line && world.downVms.size === 0) await run(line);
+}
+
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
 	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
-	[/only if you have seen that \S+ has no power/, onlyIf(isOff)],
-	[/if masakari-engine has restarted/, onlyIf(({ history }) => history('engine-restart').was())],
+	[/only if you have seen that \S+ has no power|only if it is (powered )?off/, onlyIf(isOff)],
+	[/if it has restarted/, onlyIf(({ history }) => history('engine-restart').was())],
 	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],
-	[
-		/if virsh lists a VM on \S+|if \S+ stays on/,
-		async (task) => {
-			if (task.hosts.some((host) => task.world.nova.copiesOn(host).length > 0)) return;
-			await waitAndLookUp(task);
-			return 'stop';
-		},
-	],
+	[/if that is intended, add --yes/, ({ run, command }) => run(`${command} --yes`)],
+	[/if it comes back instead/, (task) => task.world.sleep(240).then(() => onlyIf(isRunning)(task))],
+	[/only if no operator objects/, () => 'stop'],
+	[/if its VMs stay down/, onlyIf((world, host) => !world.isEvacuating(host))],
+	[/(?:if virsh lists a VM on \S+|if \S+ stays on,) ([^.]*)\.(.*)/, lookForGuests],
+	[/ask \S+ whether the work goes on/, tryToStart],
 
 	// Hosts
+	[/find out which machine the BMC/, tryToStart],
 	[
 		/repair that link, or power it off|repair its link\. Or power it off/,
 		either(powerOff, repairsOnHosts(...links)),
@@ -130,16 +170,15 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
 	[/once it is repaired and up|repair n\d\d/, repairHosts],
-	[
-		/reboot (it|n\d\d)/,
-		({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting')),
-	],
+	[/reboot (it|n\d\d)/, ({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting'))],
 	[/(hard-reboot|start) its VMs/, ({ world, hosts }) => hosts.map((one) => world.startVms(one))],
 	[/check the rack's power/, repairsOnHosts(...power)],
 	[/check (the )?power and (the )?switches/, repairsOnHosts(...power, ...links)],
+	[/repair its links and BMC, or cut its power/, goOnSite],
+	[/power-cycle it once this has ended/, powerCycleAfterEvacuation],
 	[
-		/check on site whether \S+ has power/,
-		({ event, follow }) => follow(event.parts?.details ?? ''),
+		/when it starts: if this lasts, restart it/,
+		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
 	],
 	[/its Consul agents?|restart consul@\S+/, repairsOnHosts(...agents)],
 	[/check the BMC/, repairs(...bmcs)],
@@ -154,28 +193,32 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	],
 
 	// Services
+	[/remove any NAT or second address/, ({ world }) => world.cloud.ceph.clientAddresses.clear()],
 	[/systemctl status '?consul@/, repairs(...consulServers, 'core-switch-down')],
 	[/chronyc makestep/, repairs('clock-wrong')],
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
 	[/(restore|check) Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
 	[/nova-conductor/, repairs('evacuation-hangs')],
-	[/the database of its cell/, repairs('cell-down')],
+	[/the database of its cell|that its cell is up/, repairs('cell-down')],
 	[/check (that )?masakari-api/, repairs(...masakari)],
 	[/check masakari-engine/, repairs('engine-away')],
 	[/lower notifications_expired_interval/, ({ world }) => world.cloud.engine.expireLost()],
 	[/check the section "block"/, repairs('ceph-monitors-away')],
-	[
-		/fix that cause/,
-		(task) =>
-			repairs(...causes.flatMap(([words, verbs]) => (words.test(task.event.text) ? verbs : [])))(
-				task,
-			),
-	],
+	[/fix that cause|mend that|once that is mended/, repairCause],
 
 	// Commands
+	[
+		/run only the first command(?=.* --on_maintenance False)/,
+		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),
+	],
+	[/check (its VMs' disks for damage|that its VMs work)/, checkVms],
+	[
+		/still out of service: (.*?)\. For each .* run: hostmonitor (\w+) HOST/,
+		({ run }, hosts, name) => Promise.all(hosts.split(', ').map((host) => run(`${name} ${host}`))),
+	],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
-	[/if the work is done, run: hostmonitor maintenance --clear/, repairsOnHosts('maintenance')],
+	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[
 		/on (c\d|each controller), run: hostmonitor status/,
 		(task, name) =>
@@ -199,7 +242,9 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/(?:try again in|no further move for|within about) (\d+) min/, runAgain],
 	[/still down in (\d+) min, run this command again/, runAgain],
 	[/try again|this command again/, (task) => runAgain(task)],
-	[/^wait\b|keep \S+ off|leave \S+ on/, waitAndLookUp],
+	// This is no refusal, and has its own page.
+	[/^no leader$/, (task) => runAgain(task)],
+	[/^wait\b|keep \S+ off|leave \S+ on|openstack server list/, waitAndLookUp],
 ];
 
 const patterns = phrases.map(([words, action]) => [new RegExp(words, 'gi'), action] as const);

@@ -1,7 +1,7 @@
 /** The oracle `bad-advice`: an operator has done all that the product said, and it has not ended well. */
 
-import { type Finding, levels } from '#checks/model/finding.ts';
-import type { World } from '../world/world.ts';
+import type { Finding } from '#checks/model/finding.ts';
+import type { SentEvent, World } from '../world/world.ts';
 import { isOnHold } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
@@ -12,6 +12,9 @@ export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
 	for (const [{ id }, { host }] of world.downVms)
 		verdicts.judge('bad-advice/vms-down', `${id} is down after: ${lastWordOn(world, host)}`, {
 			'pause-or-maintenance': () => isOnHold(world, host),
+			acknowledged: () =>
+				world.history('acknowledged', host).was() &&
+				!world.history('told-to-acknowledge', host).was(),
 		});
 }
 
@@ -22,24 +25,29 @@ function isInService({ nova, cloud }: World, host: string): boolean {
 }
 
 const unprotectedHosts = (world: World) =>
-	world.cloud.presentHosts.filter((host) => world.history('running', host).isTrue && !isInService(world, host));
+	world.cloud.presentHosts.filter(
+		(host) => world.history('running', host).isTrue && !isInService(world, host),
+	);
+
+const isAcknowledged = ({ history }: World, { hosts, at }: SentEvent) =>
+	hosts.length > 0 && hosts.every((host) => history('acknowledged', host).beganAt > at);
 
 const standingAlarms = (world: World) =>
-	world.events.filter((event) => event.level !== 'info' && world.isStanding(event));
+	world.events.filter(
+		(event) => event.level !== 'info' && world.isStanding(event) && !isAcknowledged(world, event),
+	);
 
 export const isAllWell = (world: World): boolean =>
+	!world.machines.some(({ state }) => state === 'booting') &&
 	world.downVms.size + unprotectedHosts(world).length + standingAlarms(world).length === 0;
 
 export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly Finding[]): void {
 	const { history } = world;
 	judgeVmsAfterAdvice(world, verdicts);
 	for (const host of unprotectedHosts(world))
-			verdicts.judge('bad-advice/unprotected', `${host} after: ${lastWordOn(world, host)}`, {
-				'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
-			});
-	const alarms = [
-		...findings.filter(({ level }) => level === levels.critical),
-		...standingAlarms(world),
-	];
+		verdicts.judge('bad-advice/unprotected', `${host} after: ${lastWordOn(world, host)}`, {
+			'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
+		});
+	const alarms = [...findings.filter(({ level }) => level === 2), ...standingAlarms(world)];
 	for (const { code, text } of alarms) verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`);
 }

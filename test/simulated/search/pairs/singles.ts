@@ -105,10 +105,10 @@ const alone = (form: Form): Form =>
 		? { ...form, duration: Math.min(form.duration, longSeconds) }
 		: form;
 
-/** Returns the story as it is, and with `start_vms: auto` if its fault can stop a VM. */
+/** Returns the story as it is, and with `start_vms: auto` if an unfenced host may come back with its VMs. */
 function withAndWithoutAutoStart(story: Story): Story[] {
 	const { setup, steps } = story;
-	if (!steps.some((step) => isHostFailure(step.do))) return [story];
+	if (setup.fencing !== 'none' || !steps.some((step) => isHostFailure(step.do))) return [story];
 	return [story, { ...story, setup: { ...setup, features: [...setup.features, 'auto-start'] } }];
 }
 

@@ -74,6 +74,8 @@ export type MachineCondition =
 	| 'maintenance-cleared'
 	| 'recover'
 	| 'acknowledged'
+	/** The product has advised that, so it is no excuse for VMs that stay down. */
+	| 'told-to-acknowledge'
 	| 'evacuated-by-hand'
 	| 'disabled-by-hand'
 	| 'enabled-by-hand';

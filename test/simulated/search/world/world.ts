@@ -3,17 +3,17 @@
  * was true in it. It knows no rule of the product.
  */
 
-import { explain } from '#cli/operate/explain.ts';
-import { status } from '#cli/operate/status/command.ts';
-import { vms } from '#cli/operate/vms/list-command.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { explain } from '#cli/operate/explain.ts';
 import { forget } from '#cli/operate/forget.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
 import { shuttingDown } from '#cli/operate/shutting-down.ts';
+import { status } from '#cli/operate/status/command.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import type { Action } from '#cli/simulator/journal.ts';
 import type { Machine } from '#cli/simulator/machine.ts';
@@ -46,16 +46,20 @@ const commands = {
 	'restart-vms': restartVms,
 	return: returnHost,
 	'shutting-down': shuttingDown,
-status,
-vms,
+	status,
+	vms,
 };
 export type CommandLine = readonly [keyof typeof commands, ...string[]];
 
-export const isCommandLine = (words: readonly string[]): words is CommandLine => Object.hasOwn(commands, words[0] ?? '');
+export const isCommandLine = (words: readonly string[]): words is CommandLine =>
+	Object.hasOwn(commands, words[0] ?? '');
 
 /** An event as its receiver gets it. `hosts` are all that it is about. */
 export interface SentEvent
-	extends Pick<QueuedEvent, 'kind' | 'level' | 'code' | 'text' | 'fix' | 'parts' | 'powered_off' | 'unreachable'> {
+	extends Pick<
+		QueuedEvent,
+		'kind' | 'level' | 'code' | 'text' | 'fix' | 'parts' | 'powered_off' | 'unreachable'
+	> {
 	/** When the host of a recovery has failed, in wall ms. */
 	readonly failed_at?: number;
 	readonly at: number;
@@ -311,12 +315,13 @@ export class World {
 	}
 
 	async commandWithOutput([name, ...argv]: CommandLine, controller = this.desk) {
-		const { ok, isComplete, text } = controller
+		const result = controller
 			? await this.programs.runCommand(controller, commands[name], argv)
-			: { ok: false, isComplete: false, text: 'no controller runs' };
+			: { ok: false, isComplete: false, wasKilled: true, text: 'no controller runs' };
+		const { ok, text } = result;
 		const line = [name, ...argv].join(' ');
 		this.note(`$ hostmonitor ${line}: ${ok ? '' : 'REFUSED: '}${text.replaceAll('\n', ' ')}`);
-		return { ok, isComplete, text };
+		return result;
 	}
 
 	sleep(seconds: number): Promise<void> {

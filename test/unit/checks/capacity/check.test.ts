@@ -16,9 +16,11 @@ import {
 } from '#checks/capacity/check.ts';
 import { capacityText } from '#checks/messages/capacity.ts';
 import { shortageFindings } from '#checks/report/findings/capacity-findings.ts';
+import { decideNovaImpairments } from '#checks/report/findings/nova-impairments.ts';
 import { readForecastOfDownHosts, requestForecast } from '#core/io/forecast-file.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { defaultCapacitySettings } from '#test/support/memory/capacity.ts';
+import { masakariOf, worldOf } from '#test/support/memory/world.ts';
 import type { ApiResponse } from '#test/support/stand-in/http.ts';
 import type { User } from '#test/support/stand-in/keystone.ts';
 import { serverFields } from '#test/support/stand-in/nova/fields.ts';
@@ -74,6 +76,8 @@ test('the check caches its report, which is valid for 40 minutes', async (t) => 
 	const report = await check();
 	const [finding] = shortageFindings(report);
 	assert.deepEqual([finding?.code, finding?.level, finding?.host], ['no-room', 1, 'n1']);
+	const world = { ...worldOf(), masakari: masakariOf([]) };
+	assert.deepEqual(decideNovaImpairments(world, null, report).found[0], finding);
 	const reportAfter = (minutes: number) =>
 		readCachedCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
 	assert.deepEqual(reportAfter(40), report);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { otherMonitorFindings, unmonitoredFindings } from '#checks/report/findings/coverage.ts';
+import { decideNovaImpairments } from '#checks/report/findings/nova-impairments.ts';
 import {
 	masakariOf,
 	notificationRowOf,
@@ -55,3 +56,18 @@ for (const [what, foreignRows, count] of [
 		);
 	});
 }
+
+test('an unmonitored host is passed on for an event, and has no all-clear while Nova is away', () => {
+	const world = { ...worldOf(), masakari: masakariOf([]) };
+	const listed = decideNovaImpairments(
+		world,
+		{ ok: true, byHost: new Map(), all: [service('gpu-1')] },
+		null,
+	);
+	assert.deepEqual(
+		listed.found.map(({ code }) => code),
+		['host-unmonitored'],
+	);
+	const away = decideNovaImpairments(world, { ok: false, error: '503', reason: 'away' }, null);
+	assert.deepEqual(away.undecided, ['host-unmonitored', 'no-room']);
+});
