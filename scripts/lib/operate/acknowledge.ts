@@ -84,7 +84,9 @@ function decideAlerts(host: string, current: Plan, kvPrefix: string): Alerts {
 		closed.every(({ record }) => record.state !== 'notified') &&
 		hasVmAlert(host, findings, world.stored);
 	// A harmless one has no alert, but its acknowledgement still prevents the next power-off.
-	const hasEarlyReturn = currentEarlyReturns(world).some((one) => isAbout(one) && !one.earlyReturn.acknowledged);
+	const hasEarlyReturn = currentEarlyReturns(world).some(
+		(one) => isAbout(one) && !one.earlyReturn.acknowledged,
+	);
 	const incident = world.stored.incidents[host]?.value;
 	const openIncident =
 		incident && (hasEarlyReturn || needsOperator(host, incident, current, kvPrefix))
