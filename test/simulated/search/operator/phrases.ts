@@ -91,12 +91,14 @@ async function tryToStart(task: Task) {
 	if (dead.length > 0 && options) await run(`recover ${dead.join(' ')}${options}`);
 }
 
-async function repairHosts(task: Task) {
+/** A further fault can undo a repair. */
+async function repairHosts(task: Task, attempts = 3): Promise<unknown> {
 	const { world, hosts } = task;
 	repairsOnHosts('crash', 'panic', ...power, ...links, ...agents, ...bmcs)(task);
 	for (const host of hosts) world.powerOn(host);
 	await world.sleep(240);
-	return onlyIf(isRunning)(task);
+	if (hosts.every((host) => isRunning(world, host))) return;
+	return attempts > 1 ? repairHosts(task, attempts - 1) : 'stop';
 }
 
 async function runAgain({ world, command, run }: Task, minutes = '3') {
@@ -169,7 +171,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/power off evacuated (n\d\d)/, powerOff],
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
-	[/once it is repaired and up|repair n\d\d/, repairHosts],
+	[/once it is repaired and up|repair n\d\d/, (task) => repairHosts(task)],
 	[/reboot (it|n\d\d)/, ({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting'))],
 	[/(hard-reboot|start) its VMs/, ({ world, hosts }) => hosts.map((one) => world.startVms(one))],
 	[/check the rack's power/, repairsOnHosts(...power)],
@@ -180,7 +182,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/when it starts: if this lasts, restart it/,
 		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
 	],
-	[/its Consul agents?|restart consul@\S+/, repairsOnHosts(...agents)],
+	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agents)],
 	[/check the BMC/, repairs(...bmcs)],
 
 	// Networks
