@@ -4,6 +4,7 @@
  *     npm run search -- --pairs                    plays every fault alone, and every pair of faults
  *         --singles, --sample N                    only the single faults, only N fixed pairs, or both
  *         --verb NAME                              only the stories with this verb
+ *         --first NAME, --cloud NAME               only the pairs that begin with it, or of that cloud
  *         --part K/N                               only the Kth of N parts
  *     npm run search -- --variants [FILE…]         plays kept stories with other seeds and times
  *     npm run search -- --failed [FOLDER…]         replays the failures of the last of those runs
@@ -23,6 +24,7 @@ import { isMainThread } from 'node:worker_threads';
 import { isSerious } from './causes.ts';
 import { keptFiles, readStory } from './kept.ts';
 import { playPairs, type Selection } from './pairs/play-pairs.ts';
+import { clouds } from './pairs/singles.ts';
 import { measureRates, searchRandomly } from './random-search.ts';
 import { replay, replayOpenFaults, replayWithLog } from './replay.ts';
 import type { Story } from './story.ts';
@@ -33,7 +35,7 @@ import { inOrder, Workers } from './workers.ts';
 
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
 const options = {
-	...{ pairs: flag, singles: flag, sample: text, verb: text, part: text },
+	...{ pairs: flag, singles: flag, sample: text, verb: text, first: text, cloud: text, part: text },
 	...{ variants: flag, failed: flag, kept: flag, exact: flag },
 	...{ seed: text, stories: text, serious: flag, rates: flag },
 };
@@ -45,18 +47,44 @@ function parseCount(option: string, value: string): number {
 	return Number(value);
 }
 
-function parseSelection({ singles = false, sample, verb: name, part = '1/1' }: Values): Selection {
-	const verb = verbNames.find((known) => known === name);
-	if (name !== verb) throw new Error(`--verb ${name}: expected one of ${verbNames.join(', ')}`);
+function parseChoice<T extends string>(
+	option: string,
+	name: string | undefined,
+	all: readonly T[],
+) {
+	const found = all.find((known) => known === name);
+	if (name !== found) throw new Error(`--${option} ${name}: expected one of ${all.join(', ')}`);
+	return found;
+}
+
+function parseSelection({ singles = false, sample, part = '1/1', ...names }: Values): Selection {
+	const verb = parseChoice('verb', names.verb, verbNames);
+	const first = parseChoice('first', names.first, verbNames);
+	const cloud = parseChoice('cloud', names.cloud, clouds);
 	const [number = 0, count = 0] = /^\d+\/\d+$/.test(part) ? part.split('/').map(Number) : [];
 	if (number < 1 || number > count) throw new Error(`--part ${part}: expected K/N, such as 1/4`);
 	const pairCount = sample !== undefined ? parseCount('sample', sample) : singles ? 0 : Infinity;
-	return { hasSingles: singles || sample === undefined, pairCount, verb, part: [number, count] };
+	return {
+		hasSingles: singles || !(sample || first || cloud),
+		pairCount,
+		verb,
+		first,
+		cloud,
+		part: [number, count],
+	};
 }
 
 /** A small run has a folder of its own, so that it does not replace the failures of a whole one. */
-const folderNameOf = ({ singles, sample, verb, part }: Values) =>
-	['pairs', singles && 'singles', sample && 'sample', verb, part?.replace('/', '-of-')]
+const folderNameOf = ({ singles, sample, verb, first, cloud, part }: Values) =>
+	[
+		'pairs',
+		singles && 'singles',
+		sample && 'sample',
+		verb,
+		first,
+		cloud,
+		part?.replace('/', '-of-'),
+	]
 		.filter(Boolean)
 		.join('-');
 

@@ -4,18 +4,21 @@ import type { Story } from '../story.ts';
 import { type VerbName, verbNames } from '../vocabulary.ts';
 import { inOrder, type Outcome, type Workers } from '../workers.ts';
 import { allPairs, lotOf, type Pair, storiesOf } from './pairs.ts';
-import { singleFaults } from './singles.ts';
+import { type CloudName, singleFaults } from './singles.ts';
 
 export interface Selection {
 	readonly hasSingles: boolean;
 	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
 	readonly pairCount: number;
 	readonly verb: VerbName | undefined;
+	/** These select only among the pairs. */
+	readonly first: VerbName | undefined;
+	readonly cloud: CloudName | undefined;
 	/** The parts from 1 to `count` together have each story once. */
 	readonly part: readonly [number: number, count: number];
 }
 
-function select({ hasSingles, verb, part: [number, count] }: Selection) {
+function select({ hasSingles, verb, first, cloud, part: [number, count] }: Selection) {
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
 	return {
@@ -23,7 +26,10 @@ function select({ hasSingles, verb, part: [number, count] }: Selection) {
 			.filter(({ steps }) => hasVerb(...steps.map((step) => step.do)))
 			.filter(isInPart),
 		pairs: allPairs()
-			.filter(({ first, second }) => hasVerb(first, second))
+			.filter((pair) => hasVerb(pair.first, pair.second))
+			.filter(
+				(pair) => pair.first === (first ?? pair.first) && pair.cloud === (cloud ?? pair.cloud),
+			)
 			.filter(isInPart),
 	};
 }
@@ -52,7 +58,7 @@ export async function* playPairs(workers: Workers, selection: Selection): AsyncG
 	};
 	const chosen = pairs.slice(0, pairCount);
 	console.log(
-		`${verb}, with the defaults and with fencing: ${singles.length} single faults, and ${chosen.length} of ${pairs.length} pairs`,
+		`${verb}: ${singles.length} single faults, and ${chosen.length} of ${pairs.length} pairs`,
 	);
 	for await (const outcomes of inOrder(singles, playBothWays)) yield* outcomes;
 	if (chosen.length === 0) return;
