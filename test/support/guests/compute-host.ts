@@ -5,12 +5,13 @@ import { existsSync } from 'node:fs';
 import { execa } from 'execa';
 import type { Nets } from '#test/system/partition/nets.ts';
 import { type Bmc, startBmc } from '../fence/bmc.ts';
-import type { Ini } from '../openstack/backends.ts';
+import { authOptions, type Ini } from '../openstack/backends.ts';
 import { createComputeService } from '../openstack/real-nova.ts';
 import { createService, type Service, type Site } from '../openstack/service.ts';
 import { withParentDeathSignal } from '../processes.ts';
 import { createAgents, networks } from './agents.ts';
 import type { Machine } from './machine.ts';
+import { createSwitchServices } from './neutron.ts';
 
 /** A compute host, and the ways in which it fails. */
 export interface ComputeHost {
@@ -21,7 +22,11 @@ export interface ComputeHost {
 	readonly bmc: Bmc;
 	readonly agents: readonly Service[];
 	readonly libvirtd: Service;
+	/** libvirt starts no guest without it. */
+	readonly virtlogd: Service;
 	readonly novaCompute: Service;
+	/** Starts Open vSwitch and Neutron's agent, now and at each boot. */
+	addSwitch(): Promise<void>;
 	/**
 	 * Resets the host or switches it on, with all links up. Resolves when its programs are started,
 	 * and rejects if it is powered off before that.
@@ -44,14 +49,21 @@ interface Surroundings {
 	readonly ceph: { readonly mon_host: string; readonly key: string };
 }
 
-const secretUuid = '00000000-0000-4000-8000-000000000001';
+/** Under which libvirt has Nova's key for Ceph. */
+export const secretUuid = '00000000-0000-4000-8000-000000000001';
 
 const novaOptions = (site: Site, address: string, resumesGuests: boolean): Ini => ({
 	DEFAULT: {
 		compute_driver: 'libvirt.LibvirtDriver',
 		my_ip: address,
 		resume_guests_state_on_host_boot: String(resumesGuests),
+		// No guest of the lab reacts to its power button.
+		shutdown_timeout: 0,
+		// Nova's defaults.
+		vif_plugging_is_fatal: 'true',
+		vif_plugging_timeout: 300,
 	},
+	service_user: { ...authOptions(site, 'nova'), send_service_user_token: 'true' },
 	libvirt: {
 		virt_type: 'qemu',
 		cpu_mode: 'none',
@@ -63,9 +75,12 @@ const novaOptions = (site: Site, address: string, resumesGuests: boolean): Ini =
 		// What Ceph's guide for OpenStack recommends.
 		disk_cachemodes: 'network=writeback',
 	},
-	nova_sys_admin: {
-		helper_command: `privsep-helper --config-file ${site.path('conf', 'nova.conf')}`,
-	},
+	...Object.fromEntries(
+		['nova_sys_admin', 'privsep_osbrick', 'vif_plug_ovs_privileged'].map((section) => [
+			section,
+			{ helper_command: `privsep-helper --config-file ${site.path('conf', 'nova.conf')}` },
+		]),
+	),
 	oslo_concurrency: { lock_path: '/run/lock' },
 });
 
@@ -102,6 +117,10 @@ export async function createComputeHost(
 		createComputeService(site, name, novaOptions(site, nets.address(0, number), resumesGuests));
 	const novaCompute = configureNova(false);
 	const agents = createAgents(site, machine, 'compute');
+	let switchServices: readonly Service[] = [];
+	const startSwitch = async () => {
+		for (const { start } of switchServices) await start();
+	};
 	// The sockets of killed processes would otherwise deliver their last data once the links are back.
 	await execa('env', [...nets.enter(number), 'sysctl', '-q', 'net.ipv4.tcp_orphan_retries=1']);
 
@@ -115,12 +134,17 @@ export async function createComputeHost(
 			// The links go first, because a dead machine closes no TCP connection.
 			await nets.cut(name);
 			await machine.kill();
-			await Promise.all([virtlogd, libvirtd, novaCompute, ...agents].map(({ kill }) => kill()));
+			const services = [virtlogd, libvirtd, novaCompute, ...agents, ...switchServices];
+			await Promise.all(services.map(({ kill }) => kill()));
 		});
 		return stopped;
 	};
 	return {
-		...{ name, machine, bmc, agents, libvirtd, novaCompute, hang },
+		...{ name, machine, bmc, agents, libvirtd, virtlogd, novaCompute, hang },
+		addSwitch: () => {
+			switchServices = createSwitchServices(site, machine);
+			return startSwitch();
+		},
 		storageAddress: nets.address(networks.indexOf('storage'), number),
 		boot: async ({ resumesGuests = false } = {}) => {
 			await hang();
@@ -134,7 +158,7 @@ export async function createComputeHost(
 			await nets.reconnect(name);
 			await Promise.all([...agents, virtlogd].map(({ start }) => start()));
 			await libvirtd.start();
-			await novaCompute.start();
+			await Promise.all([startSwitch(), novaCompute.start()]);
 		},
 		losePower: async () => {
 			await hang();

@@ -74,19 +74,26 @@ function tail(path: string) {
 }
 
 /** Prints the beginning of each sector that has a record, in hex. Sector 1 counts the lanes. */
-const dumpRecords = (pool: string, image: string) =>
+const dumpRecords = (pool: string, image: string, offsetBytes: number) =>
 	[
 		`disk = rbd.Image(c.open_ioctx('${pool}'), '${image}', read_only=True)`,
 		`lane = ${sectorBytes * sectorsPerLane}`,
-		`data = disk.read(lane, lane * int.from_bytes(disk.read(${sectorBytes}, 2), 'little'))`,
+		`data = disk.read(${offsetBytes} + lane, lane * int.from_bytes(disk.read(${offsetBytes + sectorBytes}, 2), 'little'))`,
 		'disk.close()',
 		`sectors = (data[at:at + ${recordBytes}] for at in range(0, len(data), ${sectorBytes}))`,
 		'print(*(sector.hex() for sector in sectors if any(sector)))',
 	].join('; ');
 
+/** A VM, and where its records are. The default is the beginning of Nova's own disk. */
+interface GuestVm {
+	readonly id: string;
+	readonly disk?: string;
+	readonly offsetBytes?: number;
+}
+
 /** `stateDirs` has Nova's `state_path` of each host on which the VM may run. */
 export function followGuest(
-	id: string,
+	{ id, disk = `vms/${id}_disk`, offsetBytes = 0 }: GuestVm,
 	stateDirs: Readonly<Record<string, string>>,
 	ceph: Ceph,
 ): Guest {
@@ -102,7 +109,6 @@ export function followGuest(
 	}, 100);
 	const untilWrite: Guest['untilWrite'] = (what, condition) =>
 		eventually(() => writes.find(condition), { what, timeoutMs: 2 * defaultTimeoutMs });
-	const disk = `vms/${id}_disk`;
 	return {
 		id,
 		disk,
@@ -113,7 +119,9 @@ export function followGuest(
 			// Whatever the consoles show as acknowledged now must be on the disk afterwards.
 			const lines = [...writes];
 			const [pool = '', image = ''] = disk.split('/');
-			const sectors = (await ceph.python(dumpRecords(pool, image))).split(' ').filter(Boolean);
+			const sectors = (await ceph.python(dumpRecords(pool, image, offsetBytes)))
+				.split(' ')
+				.filter(Boolean);
 			return judgeDisk(
 				sectors.map((hex) => parseRecord(Buffer.from(hex, 'hex'))),
 				lines,

@@ -21,7 +21,9 @@ import { atExit } from '../processes.ts';
 import { consulPathOf, networks } from './agents.ts';
 import { type ComputeHost, createComputeHost } from './compute-host.ts';
 import { type Controllers, createControllers, type Installation } from './controllers.ts';
+import { type Customer, startCustomer } from './customer.ts';
 import { buildGuestImage, followGuest, type Guest, isStored } from './guest.ts';
+import { prepareLinuxVms } from './linux-vms.ts';
 import { checkout, createMachine, type LabDirs } from './machine.ts';
 
 /** What watches the hosts: hostmonitor with one of five kinds of fencing, or only Consul. `restarts` is `power-off` with `restartSettings`. */
@@ -53,6 +55,8 @@ export interface Lab {
 	configure(monitoring: Monitoring, masakariWaitSeconds: number): Promise<void>;
 	/** Boots a VM on this host, and resolves once it has stored a record. */
 	bootGuest(host: ComputeHost): Promise<Guest>;
+	/** The same with a volume and a port, once it answers. The first call starts their services. */
+	bootLinuxGuest(host: ComputeHost): Promise<Guest & { readonly customer: Customer }>;
 	/** Deletes all VMs, and stops following them. */
 	deleteGuests(): Promise<void>;
 	/** Waits until `status` counts this host as protected. */
@@ -68,7 +72,7 @@ const computeNames = ['compute-1', 'compute-2', 'compute-3'];
 const keptLogsDir = join(checkout, '.cache/logs/guests');
 
 /** The disks are in memory, because the machine's own file system may be unfit for overlays. */
-async function makeDirs(): Promise<LabDirs & { remove(): void }> {
+export async function makeDirs(): Promise<LabDirs & { remove(): void }> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-guests-'));
 	await execa('mount', ['-t', 'tmpfs', '-o', 'mode=755', 'tmpfs', dir]);
 	const [sharedDir, disksDir] = [join(dir, 'shared'), join(dir, 'disks')];
@@ -169,7 +173,8 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 	await untilComputesUp(site, rest, computeNames);
 
 	let configured = { monitoring: 'consul-only', masakariWaitSeconds: 0 };
-	const guests: Guest[] = [];
+	const followers: (Guest | Customer)[] = [];
+	let linuxVms: ReturnType<typeof prepareLinuxVms> | undefined;
 	const stateDirs = Object.fromEntries(
 		computeNames.map((name) => [name, site.path('state', name)]),
 	);
@@ -186,13 +191,21 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 			configured = { monitoring, masakariWaitSeconds };
 		},
 		bootGuest: async ({ name }) => {
-			const guest = followGuest(await nova.bootVm(`on-${name}`, name), stateDirs, ceph);
-			guests.push(guest);
+			const guest = followGuest({ id: await nova.bootVm(`on-${name}`, name) }, stateDirs, ceph);
+			followers.push(guest);
 			await guest.untilWrite(`a first write on ${name}`, isStored);
 			return guest;
 		},
+		bootLinuxGuest: async ({ name }) => {
+			linuxVms ??= prepareLinuxVms(openstack, nova, hosts, nets.switchOf('tenant'));
+			const vm = await (await linuxVms)(name);
+			const [guest, customer] = [followGuest(vm, stateDirs, ceph), startCustomer(vm.address)];
+			followers.push(guest, customer);
+			await customer.untilAnswer(`a first answer from ${name}`, () => true);
+			return { ...guest, customer };
+		},
 		deleteGuests: async () => {
-			for (const guest of guests.splice(0)) guest.close();
+			for (const { close } of followers.splice(0)) close();
 			await nova.deleteAllVms();
 		},
 		untilProtected: async ({ name }) => {
@@ -216,7 +229,7 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 			await nova.untilService(name, 'enabled', 'up');
 		},
 		close: async () => {
-			for (const guest of guests) guest.close();
+			for (const { close } of followers) close();
 			await Promise.all([controllers, ...hosts].map(({ close }) => close()));
 			// After a pause its nsenter may have stayed stopped, and the machine would wait for that.
 			await openstack.service('masakari-engine').kill();

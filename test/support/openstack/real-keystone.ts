@@ -92,18 +92,27 @@ export async function createUsersAndCatalog(site: Site, rest: AdminRequest): Pro
 		const id = textAt(await rest('POST', `${api}/users`, { user }), 'user', 'id');
 		await rest('PUT', `${api}/projects/${project}/users/${id}/roles/${role}`);
 	};
-	const addService = async ([name, type, url]: readonly [string, string, string]) => {
-		const created = await rest('POST', `${api}/services`, { service: { name, type } });
-		const endpointFields = { service_id: textAt(created, 'service', 'id'), url, region_id: REGION };
-		for (const kind of ['public', 'internal']) {
-			await rest('POST', `${api}/endpoints`, { endpoint: { ...endpointFields, interface: kind } });
-		}
-	};
+	const addService = (entry: CatalogEntry) => addToCatalog(site, rest, entry);
 	const users = ['masakari', 'nova', 'placement', 'glance', 'neutron', 'monitor'];
 	await Promise.all([...users.map(addUser), ...catalog(site).map(addService)]);
 }
 
-function catalog(site: Site): readonly (readonly [string, string, string])[] {
+type CatalogEntry = readonly [name: string, type: string, url: string];
+
+export async function addToCatalog(
+	site: Site,
+	rest: AdminRequest,
+	[name, type, url]: CatalogEntry,
+): Promise<void> {
+	const api = `${site.url('keystone')}/v3`;
+	const created = await rest('POST', `${api}/services`, { service: { name, type } });
+	const endpointFields = { service_id: textAt(created, 'service', 'id'), url, region_id: REGION };
+	for (const kind of ['public', 'internal']) {
+		await rest('POST', `${api}/endpoints`, { endpoint: { ...endpointFields, interface: kind } });
+	}
+}
+
+function catalog(site: Site): readonly CatalogEntry[] {
 	return [
 		['masakari', 'instance-ha', `${site.url('masakari')}/v1/%(tenant_id)s`],
 		['nova', 'compute', `${site.url('nova')}/v2.1`],

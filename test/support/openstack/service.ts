@@ -36,6 +36,7 @@ const PORTS = {
 	postgres: 25432,
 	rabbit: 25672,
 	nova: 28774,
+	cinder: 28776,
 	placement: 28778,
 	glance: 29292,
 	neutron: 29696,

@@ -125,8 +125,8 @@ export interface Vm {
 export interface Nova {
 	/** The id of the only image. */
 	readonly imageId: string;
-	/** Boots a VM on a host. Returns its id once it is ACTIVE. */
-	bootVm(name: string, host: string): Promise<string>;
+	/** Boots a VM on a host. Returns its id once it is ACTIVE. `fields` go into Nova's request. */
+	bootVm(name: string, host: string, fields?: object): Promise<string>;
 	readVm(id: string): Promise<Vm>;
 	/** Waits until the VM meets the condition, and returns it. */
 	untilVm(id: string, what: string, condition: (vm: Vm) => boolean): Promise<Vm>;
@@ -147,16 +147,27 @@ export interface Nova {
 
 const waitOptions = { timeoutMs: 180_000, everyMs: 300 };
 
-/** Creates a minimal flavor and a raw image, and returns the helpers that use them. */
-export async function openNova(
-	{ rest, sql, novaUrl: url, glanceUrl }: OpenStack,
-	image: Uint8Array = new Uint8Array(65_536),
-): Promise<Nova> {
+/** Stores a raw image in Glance, and returns its id. */
+export async function uploadImage(
+	{ rest, glanceUrl }: OpenStack,
+	name: string,
+	image: Uint8Array,
+): Promise<string> {
 	const images = `${glanceUrl}/v2/images`;
 	const format = { disk_format: 'raw', container_format: 'bare', visibility: 'public' };
-	const imageId = textAt(await rest('POST', images, { name: 'tiny', ...format }), 'id');
+	const imageId = textAt(await rest('POST', images, { name, ...format }), 'id');
 	const binaryHeaders = { 'content-type': 'application/octet-stream' };
 	await rest('PUT', `${images}/${imageId}/file`, image, binaryHeaders);
+	return imageId;
+}
+
+/** Creates a minimal flavor and a raw image, and returns the helpers that use them. */
+export async function openNova(
+	openstack: OpenStack,
+	image: Uint8Array = new Uint8Array(65_536),
+): Promise<Nova> {
+	const { rest, sql, novaUrl: url } = openstack;
+	const imageId = await uploadImage(openstack, 'tiny', image);
 	const flavor = { id: randomUUID(), name: 'tiny', ram: 64, vcpus: 1, disk: 1 };
 	await rest('POST', `${url}/flavors`, { flavor });
 
@@ -170,8 +181,15 @@ export async function openNova(
 	const nova: Nova = {
 		imageId,
 		readVm,
-		bootVm: async (name, host) => {
-			const server = { name, host, imageRef: imageId, flavorRef: flavor.id, networks: 'none' };
+		bootVm: async (name, host, fields) => {
+			const server = {
+				name,
+				host,
+				imageRef: imageId,
+				flavorRef: flavor.id,
+				networks: 'none',
+				...fields,
+			};
 			// The first microversion that can request a host without bypassing the scheduler.
 			const version = { 'openstack-api-version': 'compute 2.74' };
 			const created = await rest('POST', `${url}/servers`, { server }, version);

@@ -14,6 +14,8 @@ import { claimCloudNumber } from '#test/support/processes.ts';
 export interface Nets extends HostPlacement {
 	/** This machine's address on the switch of the first network. Masakari listens there. */
 	readonly bridgeAddress: string;
+	/** Returns the name of a network's switch. */
+	switchOf(network: string): string;
 	/** Returns the name of a host's port on a network's switch. */
 	portOf(host: string, network: string): string;
 	/** Unplugs a host from these networks' switches (default: all). `reconnect` reverses that. */
@@ -125,6 +127,7 @@ export async function makeNets(
 	}
 	return {
 		bridgeAddress: address(0, 254),
+		switchOf: (network) => bridge(networkOf(network)),
 		portOf: (host, network) => port(networkOf(network), hostOf(host)),
 		address,
 		httpAddress: (host) => address(outOfBandNetwork, host),
