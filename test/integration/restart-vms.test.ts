@@ -1,14 +1,17 @@
 /** Tests the built `restart-vms` with an operator's OS_* variables, against the stand-in for OpenStack. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { runBundle } from '#test/support/bundle.ts';
+import { setBindings } from '#test/support/stand-in/bindings.ts';
 import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
-test("restart-vms starts a stopped VM only with an administrator's own credentials", async (t) => {
+const member = { name: 'bob', password: 'autumn', role: 'member' } as const;
+
+/** compute-1 has crashed and booted, which has stopped its VM. */
+async function afterReboot(t: TestContext) {
 	const shared = await openSharedCloud();
-	const member = { name: 'bob', password: 'autumn', role: 'member' } as const;
 	const standIn = await startStandIn({
 		hosts: ['compute-1', 'compute-2'],
 		users: [monitorUser, member],
@@ -28,7 +31,11 @@ test("restart-vms starts a stopped VM only with an administrator's own credentia
 		assert.equal(result.exitCode, exitCode, result.all);
 		return result.all;
 	};
+	return { standIn, server, run };
+}
 
+test("restart-vms starts a stopped VM only with an administrator's own credentials", async (t) => {
+	const { standIn, server, run } = await afterReboot(t);
 	assert.match(await run(64, {}), /Set OS_CLOUD, or source an openrc file/);
 	assert.match(await run(69, { ...standIn.env, OS_PASSWORD: 'wrong' }), /Keystone/);
 	const asMember = { ...standIn.env, OS_USER_ID: member.name, OS_PASSWORD: member.password };
@@ -37,4 +44,17 @@ test("restart-vms starts a stopped VM only with an administrator's own credentia
 	assert.match(await run(0, standIn.env), /\[1\/1\] vm-1 runs on compute-1\n1 of 1 VM runs again/);
 	assert.equal(server.status, 'ACTIVE');
 	assert.match(await run(0, standIn.env), /No VM is listed as down/);
+});
+
+test('after a failed evacuation, restart-vms starts a VM only once its port is seen on its host', async (t) => {
+	const { standIn, server, run } = await afterReboot(t);
+	const move = { id: 1, server, from: 'compute-1', to: 'compute-2', createdAt: Date.now() };
+	standIn.nova.evacuations.push({ ...move, status: 'error' });
+	server.status = 'ERROR';
+	assert.match(await run(1, standIn.env), /they cannot be read/);
+	setBindings(standIn, server.id, { port: 'compute-2' });
+	assert.match(await run(1, standIn.env), /^ +openstack port set --host compute-1 /m);
+	assert.equal(server.status, 'ERROR');
+	setBindings(standIn, server.id, { port: 'compute-1' });
+	assert.match(await run(0, standIn.env), /1 of 1 VM runs again/);
 });

@@ -8,6 +8,7 @@ import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
 import type { Run } from '#core/process/run.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
+import { openBindingsReader, type ReadBindings } from './vm-bindings.ts';
 
 /** Loads the cloud that OS_CLOUD or the other OS_* variables name, as `openstack` does. */
 export function loadOwnCloud(env: Run['env']) {
@@ -68,14 +69,17 @@ export async function isSameNova(own: Nova, monitor: Nova | null): Promise<boole
 	return found.value.some(({ id, host }) => hostsById.get(id) === host);
 }
 
+/** Nova with the operator's rights, and the ports and volumes of its region. */
+export type OwnNova = Nova & { readonly readBindings: ReadBindings };
+
 /** Logs in. If the credentials name no region, and the catalog has several, it takes the monitor's. */
 async function logInToNova(
 	cloud: CloudConfig,
 	region: string | undefined,
 	signal: AbortSignal,
-): Promise<Nova> {
+): Promise<OwnNova> {
 	const { authorize, nova } = openNovaOf(cloud, signal);
-	if ((await authorize()).nova) return nova;
+	if ((await authorize()).nova) return { ...nova, readBindings: openBindingsReader(cloud, signal) };
 	if (region && !cloud.region) return await logInToNova({ ...cloud, region }, region, signal);
 	throw new ConfigError(
 		`your credentials find no single Nova in ${placeText(cloud)}. Check OS_REGION_NAME, OS_INTERFACE and OS_PROJECT_NAME`,
@@ -91,7 +95,7 @@ export async function openOwnNova(
 	{ env, signal }: Pick<Run, 'env' | 'signal'>,
 	monitor: { readonly nova: Nova | null; readonly cloud: CloudConfig | null },
 	warn: (text: string) => void,
-): Promise<Nova> {
+): Promise<OwnNova> {
 	const cloud = loadOwnCloud(env);
 	const [ownRegion, region] = [regionOf(cloud), regionOf(monitor.cloud)];
 	const nova = await logInToNova(cloud, region, signal);

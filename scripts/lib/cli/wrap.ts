@@ -9,7 +9,7 @@ export const displayWidth = (text: string): number =>
 	// biome-ignore lint/suspicious/noControlCharactersInRegex: a colour begins with ESC
 	[...text.replace(/\x1b\[[\d;]*m|[\p{Mn}\p{Cf}]/gu, '').replace(wideCharacter, '..')].length;
 
-const programs = 'hostmonitor|consul|openstack|systemctl|journalctl';
+const programs = 'hostmonitor|consul|openstack|nova-manage|systemctl|journalctl';
 
 /**
  * Matches a command that a message offers. It follows "run: ", or follows another colon or stands

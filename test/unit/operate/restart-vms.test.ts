@@ -74,6 +74,7 @@ const vmCases: readonly (readonly [string, VmCase, string])[] = [
 		'masakari-works',
 	],
 	['with an old copy on a host that is up', { ...stopped, hasLiveOldCopy: true }, 'old-copy'],
+	['whose port is on another host', { ...stopped, mayBeCutOff: true }, 'stray-bindings'],
 	['that arrived stopped from a fenced host', arrived, 'start'],
 	['that arrived stopped from an unfenced host', { ...arrived, isFenced: false }, 'unfenced'],
 	['whose old copy is removed', { ...arrived, ...record('completed'), isFenced: false }, 'start'],

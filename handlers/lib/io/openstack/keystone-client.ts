@@ -178,6 +178,7 @@ export interface KeystoneSession {
 	readonly token: string;
 	readonly roles: readonly string[];
 	readonly tls: CloudConfig['tls'];
+	readonly catalog: NonNullable<TokenDetails['catalog']>;
 	readonly urls: {
 		readonly 'instance-ha': string;
 		readonly compute: string | null;
@@ -198,7 +199,7 @@ export async function openKeystoneSession(
 			compute: novaOrPlacementEndpoint('compute', cloud, issued),
 			placement: novaOrPlacementEndpoint('placement', cloud, issued),
 		};
-		return { token, roles, tls: cloud.tls, urls };
+		return { token, roles, tls: cloud.tls, catalog: issued.catalog ?? [], urls };
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
 	}

@@ -114,13 +114,13 @@ type EndpointResult =
 	| { readonly ok: true; readonly url: string }
 	| { readonly ok: false; readonly error: string };
 
-/**
- * The official service types with their aliases, from os-service-types. Only Masakari has an alias.
- */
+/** The official service types with their aliases, from os-service-types. */
 const serviceTypes = {
 	'instance-ha': ['instance-ha', 'ha'],
 	compute: ['compute'],
 	placement: ['placement'],
+	network: ['network'],
+	'block-storage': ['block-storage', 'volumev3', 'volume', 'block-store'],
 } as const;
 
 /**

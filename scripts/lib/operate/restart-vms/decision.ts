@@ -42,6 +42,8 @@ export interface VmCase {
 	readonly isWanted: boolean;
 	/** Whether the failed host is off or blocked now. */
 	readonly isFenced: boolean;
+	/** A failed evacuation has left a port or a volume on another host, or that cannot be read. */
+	readonly mayBeCutOff?: boolean;
 }
 
 export type Obstacle =
@@ -53,6 +55,7 @@ export type Obstacle =
 	| 'needs-reset'
 	| 'overlap'
 	| 'old-copy'
+	| 'stray-bindings'
 	| Exclude<HostCondition, 'healthy'>
 	| 'not-notified'
 	| 'masakari-works'
@@ -74,6 +77,7 @@ function decideStart({
 	evacuations,
 	masakari,
 	isFenced,
+	mayBeCutOff,
 }: VmCase): Decision {
 	if (host !== 'healthy') return leave(host);
 	if (state === 'starting' || vm?.task) return leave('busy');
@@ -83,7 +87,8 @@ function decideStart({
 	if (vm?.status === 'VERIFY_RESIZE') return leave('needs-confirmation');
 	// Its old host removes the copy only when nova-compute starts, and then completes a record.
 	const mayRunOnOldHost = hasMoved && evacuations.length > 0 && !isCleanedUp(evacuations);
-	return mayRunOnOldHost && !isFenced ? leave('unfenced') : { kind: 'start' };
+	if (mayRunOnOldHost && !isFenced) return leave('unfenced');
+	return mayBeCutOff ? leave('stray-bindings') : { kind: 'start' };
 }
 
 const isCleanedUp = (newestFirst: VmCase['evacuations']): boolean =>

@@ -13,6 +13,7 @@ import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/observe.ts';
 import { hostsInKv } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
+import type { OwnNova } from '../../cli/own-credentials.ts';
 import {
 	type DownVm,
 	type HostVms,
@@ -22,10 +23,11 @@ import {
 } from '../vms/down-vms.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+import { readStrayBindings, type StrayBindings } from './stray-bindings.ts';
 
-/** Its `nova` has the operator's own credentials. */
+/** Its `nova` has the operator's own credentials. A simulated one has no ports or volumes. */
 export type RestartContext = OperatorContext & {
-	readonly nova: Nova;
+	readonly nova: Nova & Partial<OwnNova>;
 	/** `--is-off` */
 	readonly isDeclaredOff: boolean;
 	/** `--vm` names VMs one by one, so it also takes those that are acknowledged. */
@@ -37,6 +39,7 @@ export interface Step extends DownVm {
 	readonly inNova: Vm | undefined;
 	/** The host that is up with an old copy of the VM. */
 	readonly oldCopyOn: string | undefined;
+	readonly strayBindings?: StrayBindings;
 }
 
 export interface HostPlan {
@@ -116,6 +119,8 @@ export async function readMasakariProgress(
 	return progress === 'lost' && isNovasClockBehind(world) ? 'working' : progress;
 }
 
+const maxBindingReadsAtOnce = 5;
+
 /** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
 export async function planHost(
 	of: HostVms,
@@ -151,10 +156,18 @@ export async function planHost(
 		};
 		return { vmCase, step: { ...one, inNova, oldCopyOn } };
 	});
+	// An evacuation binds ports and volumes anew, so only a start depends on them.
+	const strays = await mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
+		const { readBindings } = context.nova;
+		if (!readBindings || decideRestart({ ...vmCase, isFenced: true }).kind !== 'start') return null;
+		const { id, on: host = list.name } = step.vm;
+		return await readStrayBindings({ id, host }, evacuations, readBindings);
+	});
 	const stepsIf = (isFenced: boolean): Step[] =>
-		cases.map(({ vmCase, step }) => ({
+		cases.map(({ vmCase, step }, i) => ({
 			...step,
-			decision: decideRestart({ ...vmCase, isFenced }),
+			...(strays[i] && { strayBindings: strays[i] }),
+			decision: decideRestart({ ...vmCase, isFenced, mayBeCutOff: !!strays[i] }),
 		}));
 	const needsProof = stepsIf(false).some(
 		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',

@@ -8,6 +8,7 @@ import { type Output, table } from '../../cli/output.ts';
 import { printable, stoppedText, type VmNamer } from '../vms/vm-texts.ts';
 import type { Obstacle } from './decision.ts';
 import type { HostPlan, Step } from './plan.ts';
+import { strayBindingsText } from './stray-bindings.ts';
 
 const resetCommand = (id: string) => `openstack server set --state error ${id}`;
 const evacuateCommand = (id: string) =>
@@ -62,6 +63,7 @@ export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): st
 		'needs-reset': `Nova does not evacuate it while its resize is unconfirmed. To keep the new size, as Masakari would, ${resetText(id)}`,
 		overlap: `two hosts may have a guest of it. Use virsh to destroy any that is not on ${host}. Then run \`${fixes.acknowledge({ name })}\`, and this command again.`,
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed its old copy. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
+		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',
 		'out-of-service': isRecoveryOpen
 			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`
 			: `${host} is blocked in Ceph or forced down in Nova. First run \`${fixes.return({ name: host })}\`, and then this command again.`,

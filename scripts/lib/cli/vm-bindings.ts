@@ -1,0 +1,101 @@
+/** Reads for which hosts Neutron has bound a VM's ports, and Cinder has attached its volumes. */
+
+import { messageOf } from '#core/base/errors.ts';
+import * as shape from '#core/base/shape.ts';
+import { requestWithRetries } from '#core/io/http/retry.ts';
+import { describeResponse, type RequestOptions } from '#core/io/openstack/api-request.ts';
+import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
+import type { NovaResult } from '#core/io/openstack/nova-client.ts';
+import { selectEndpoint, versionedEndpoint } from '#core/schema/answers/keystone-answers.ts';
+import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
+import { type Parse, parserOf } from '#core/schema/parse.ts';
+import { uuid } from '#core/schema/primitives.ts';
+
+export interface Binding {
+	readonly kind: 'port' | 'volume';
+	readonly id: string;
+	/** Empty if it is bound nowhere. A volume can have several attachments for one VM. */
+	readonly hosts: readonly string[];
+}
+
+/** Never throws. */
+export type ReadBindings = (vm: string) => Promise<NovaResult<readonly Binding[]>>;
+
+const { object, listOf } = shape;
+const textOrNull = shape.orNull(shape.text);
+const parsePorts = parserOf(
+	'neutron-ports',
+	object({ ports: listOf(object({ id: uuid, 'binding:host_id': textOrNull })) }),
+);
+const parseVolumesOfVm = parserOf(
+	'nova-volume-attachments',
+	object({ volumeAttachments: listOf(object({ volumeId: uuid })) }),
+);
+const attachment = object({ server_id: textOrNull, host_name: textOrNull });
+const parseVolume = parserOf(
+	'cinder-volume',
+	object({ volume: object({ attachments: listOf(attachment) }) }),
+);
+
+const services = {
+	Nova: ['compute', 'v2.1'],
+	Neutron: ['network', 'v2.0'],
+	Cinder: ['block-storage', 'v3'],
+} as const;
+
+/** Logs in, and returns a function that sends a GET. Its errors name the service. */
+async function logIn(cloud: CloudConfig, requestOptions: RequestOptions) {
+	const { endpoint: _, ...place } = cloud;
+	// Any address of Masakari spares its look-up.
+	const login = { ...cloud, endpoint: cloud.authUrl };
+	const { token, tls, catalog } = await openKeystoneSession(login, requestOptions);
+	const headers = { Accept: 'application/json', 'X-Auth-Token': token };
+	return async <T>(service: keyof typeof services, path: string, parse: Parse<T>) => {
+		try {
+			const [type, version] = services[service];
+			const found = selectEndpoint(catalog, (service === 'Nova' && cloud.nova) || place, type);
+			if (!found.ok) throw new Error(found.error);
+			const url = `${versionedEndpoint(found.url, version)}${path}`;
+			const response = await requestWithRetries({
+				url,
+				method: 'GET',
+				headers,
+				tls,
+				...requestOptions,
+			});
+			if (response.status !== 200) throw new Error(describeResponse(response));
+			return parse(response.json(), `GET ${path}`);
+		} catch (cause) {
+			throw new Error(`${service}: ${messageOf(cause)}`, { cause });
+		}
+	};
+}
+
+/** Only an administrator is shown those hosts. Each reading logs in, because a command may outlast a token. */
+export function openBindingsReader(cloud: CloudConfig, signal: AbortSignal): ReadBindings {
+	const requestOptions = { signal, timeoutMs: 20_000, connectTimeoutMs: 3_000, now: Date.now };
+	return async (vm) => {
+		try {
+			const get = await logIn(cloud, requestOptions);
+			const [{ ports }, { volumeAttachments }] = await Promise.all([
+				get('Neutron', `/ports?device_id=${vm}`, parsePorts),
+				get('Nova', `/servers/${vm}/os-volume_attachments`, parseVolumesOfVm),
+			]);
+			const bindings = ports.map(
+				({ id, 'binding:host_id': host }): Binding => ({
+					kind: 'port',
+					id,
+					hosts: host ? [host] : [],
+				}),
+			);
+			for (const { volumeId: id } of volumeAttachments) {
+				const { volume } = await get('Cinder', `/volumes/${id}`, parseVolume);
+				const own = volume.attachments.filter(({ server_id }) => server_id === vm);
+				bindings.push({ kind: 'volume', id, hosts: own.flatMap((one) => one.host_name || []) });
+			}
+			return { ok: true, value: bindings };
+		} catch (error) {
+			return { ok: false, error: messageOf(error) };
+		}
+	};
+}

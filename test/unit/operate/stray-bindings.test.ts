@@ -1,0 +1,56 @@
+/** Tests what `restart-vms` makes of the answers of Neutron and Cinder after a failed evacuation. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { layOut } from '#cli/cli/layout.ts';
+import { loadOwnCloud } from '#cli/cli/own-credentials.ts';
+import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
+import { readStrayBindings, strayBindingsText } from '#cli/operate/restart-vms/stray-bindings.ts';
+import { type BoundHosts, setBindings } from '#test/support/stand-in/bindings.ts';
+import { startStandIn } from '#test/support/stand-in/openstack.ts';
+import { extendTimeouts } from '#test/support/timeouts.ts';
+
+const vm = { id: 'vm1', host: 'n1' };
+const failedOn = (to: string | null, id = vm.id) => ({ id: 1, vm: id, status: 'failed', to });
+
+const rows: readonly (readonly [string, BoundHosts, RegExp | null])[] = [
+	['all is bound to its host', { port: 'n1', volume: ['n1'] }, null],
+	['it has no volume, and the cloud no Cinder', { port: 'n1' }, null],
+	['its volume has a second attachment', { port: 'n1', volume: ['n2', 'n1'] }, null],
+	[
+		'its port is elsewhere',
+		{ port: 'n2', volume: ['n1'] },
+		/a port on n2\..*\n.* port set --host n1 .*\n.* reboot --hard vm1$/,
+	],
+	['its port is unbound', { port: '' }, /a port on no host/],
+	[
+		'its volume is elsewhere',
+		{ port: 'n1', volume: ['n2'] },
+		/left a volume on n2.* refresh vm1 /s,
+	],
+	['its volume is attached only to another VM', { port: 'n1', volume: [] }, /a volume on no host/],
+	['Neutron hides the binding', { port: undefined }, /cannot be read \(Neutron: /],
+];
+
+for (const [what, hosts, expected] of rows) {
+	test(`a VM is ${expected ? 'left down' : 'started'} if ${what}`, async (t) => {
+		extendTimeouts(t);
+		const standIn = await startStandIn();
+		t.after(() => standIn.close());
+		setBindings(standIn, vm.id, hosts);
+		const read = openBindingsReader(loadOwnCloud(standIn.env), t.signal);
+		const stray = await readStrayBindings(vm, [failedOn('n2')], read);
+		assert.match(stray ? strayBindingsText(vm, stray) : 'none', expected ?? /^none$/);
+	});
+}
+
+test('nothing is read unless another host has begun to rebuild this VM', async () => {
+	const records = [failedOn(null), failedOn('n1'), failedOn('n2', 'vm2')];
+	assert.equal(await readStrayBindings(vm, records, () => assert.fail()), null);
+});
+
+test('a narrow terminal breaks none of the commands', () => {
+	const text = strayBindingsText(vm, { ok: true, value: [{ kind: 'volume', id: 'v', hosts: [] }] });
+	const commandsIn = (output: string) => output.match(/(openstack|nova-manage) .*/g);
+	assert.deepEqual(commandsIn(layOut(text, { columns: 40, hasColour: false })), commandsIn(text));
+});
