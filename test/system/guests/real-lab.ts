@@ -4,12 +4,23 @@ import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import { defaultTimeoutMs, eventually } from '#test/support/eventually.ts';
 import type { ComputeHost } from '#test/support/guests/compute-host.ts';
+import type { Customer } from '#test/support/guests/customer.ts';
+import type { Guest } from '#test/support/guests/guest.ts';
 import { type Lab as RealCloud, startLab } from '#test/support/guests/lab.ts';
 import { slowDownNova } from '#test/support/guests/slow-nova.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { whilePaused } from '#test/support/openstack/service.ts';
 import { readStoredNotifications } from '#test/support/openstack/with-consul.ts';
 import type { Lab, LabGuest, LabHost, LabSettings } from './lab.ts';
+
+/** What the simulator does not offer. */
+export interface RealLab extends Lab {
+	readonly cloud: RealCloud;
+	/** Boots a VM with a port and a volume on `host`, and resolves once it answers. */
+	bootLinuxGuest(): Promise<LabGuest & { readonly customer: Customer }>;
+	/** As `restartVms`, but it may fail. */
+	tryToRestartVms(): ReturnType<RealCloud['controllers']['hostmonitor']>;
+}
 
 let started: Promise<RealCloud> | undefined;
 let storiesBegun = 0;
@@ -66,9 +77,9 @@ function openHost(cloud: RealCloud, host: ComputeHost): LabHost {
 	};
 }
 
-async function bootGuest(cloud: RealCloud, host: ComputeHost): Promise<LabGuest> {
+function openGuest(cloud: RealCloud, guest: Guest): LabGuest {
 	const { nova, ceph, openstack } = cloud;
-	const { id, disk, untilWrite, readDisk } = await cloud.bootGuest(host);
+	const { id, disk, untilWrite, readDisk } = guest;
 	const act = async (action: object) =>
 		void (await openstack.rest('POST', `${openstack.novaUrl}/servers/${id}/action`, action));
 	const rbd = async (...args: string[]) => void (await ceph.run('rbd', ...args));
@@ -89,7 +100,7 @@ async function bootGuest(cloud: RealCloud, host: ComputeHost): Promise<LabGuest>
 }
 
 /** The hosts take turns, because Masakari refuses a second notification for three minutes. */
-export async function openLab(t: TestContext, settings: LabSettings): Promise<Lab> {
+export async function openLab(t: TestContext, settings: LabSettings): Promise<RealLab> {
 	started ??= startLab(settings.monitoring);
 	const cloud = await started;
 	const { controllers, openstack, ceph, nova } = cloud;
@@ -120,10 +131,23 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 	const untilDisabled = () =>
 		eventually(async () => (await openstack.sql('nova', isDisabled))[0], { everyMs: 500 });
 	const earlierEvents = controllers.readEvents().length;
+	const tryToRestartVms = async () => {
+		const args = ['restart-vms', host.name, '--yes'];
+		const env = { OS_CLIENT_CONFIG_FILE: '/etc/hostmonitor/clouds.yaml', OS_CLOUD: 'admin' };
+		const result = await controllers.hostmonitor(args, undefined, env);
+		t.diagnostic(result.all);
+		return result;
+	};
 	return {
+		cloud,
+		tryToRestartVms,
 		host: openHost(cloud, host),
 		neighbour: openHost(cloud, neighbour),
-		bootGuest: (one) => bootGuest(cloud, named(one)),
+		bootGuest: async (one) => openGuest(cloud, await cloud.bootGuest(named(one))),
+		bootLinuxGuest: async () => {
+			const guest = await cloud.bootLinuxGuest(host);
+			return { ...openGuest(cloud, guest), customer: guest.customer };
+		},
 		now: Date.now,
 		until: (what, find, timeoutMs = defaultTimeoutMs) =>
 			eventually(find, { what, everyMs: 1000, timeoutMs }),
@@ -145,10 +169,7 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<La
 		},
 		expireNotifications,
 		restartVms: async () => {
-			const args = ['restart-vms', host.name, '--yes'];
-			const env = { OS_CLIENT_CONFIG_FILE: '/etc/hostmonitor/clouds.yaml', OS_CLOUD: 'admin' };
-			const { exitCode, all } = await controllers.hostmonitor(args, undefined, env);
-			t.diagnostic(all);
+			const { exitCode, all } = await tryToRestartVms();
 			assert.equal(exitCode, 0, all);
 		},
 		countNotifications: async () => (await countAllNotifications()) - earlierNotifications,

@@ -21,7 +21,7 @@ interface Setting extends LabSettings {
 /** What a story has to work with. */
 export type Story = ReturnType<typeof openStory>;
 
-function openStory(t: TestContext, lab: Lab, guest: LabGuest) {
+export function openStory(t: TestContext, lab: Lab, guest: LabGuest) {
 	const { host } = lab;
 	const beganAt = lab.now();
 	const readDisk = async () => {
