@@ -124,7 +124,7 @@ const nova = section({
 		}),
 		{
 			description:
-				'The shared stores in which compute hosts were seen to keep their disks. Two or more contradict `vm_disks: shared`, unless you also set `shared_disks_verified`.',
+				'The shared stores in which compute hosts were seen to keep their disks. Two or more contradict `vm_disks: shared`, unless you also set `shared_disks_verified`. The name of an export ends in `(NFS 3)` or `(NFS 4)`, by which the checklist judges `masakari.wait`.',
 		},
 	),
 	resumes_guests: setting(hostNames, {

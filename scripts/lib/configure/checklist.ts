@@ -7,7 +7,7 @@
 import { levels } from '#checks/model/finding.ts';
 import { pausesInForce } from '#core/model/world.ts';
 import { type Output, table, toned } from '../cli/output.ts';
-import { capacityPoint, disksPoint, waitPoint } from './checklist/evacuation.ts';
+import { capacityPoint, disksPoint } from './checklist/evacuation.ts';
 import {
 	alarmsPoint,
 	bmcsPoint,
@@ -17,6 +17,7 @@ import {
 	quorumPoint,
 } from './checklist/monitoring.ts';
 import type { ChecklistFacts } from './checklist/point.ts';
+import { waitPoint } from './checklist/wait.ts';
 
 export type { ChecklistFacts };
 

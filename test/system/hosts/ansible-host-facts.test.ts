@@ -45,7 +45,11 @@ test("an interface's address is the one that Consul takes", async () => {
 const rootMount = '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n';
 const nfsMount = '2 1 0:9 / /var/lib/nova/instances rw shared:1 - nfs4 nas:/vms rw\n';
 const libvirt = (lines: string) => `[libvirt]\n${lines}\n`;
-const onNfs = { kind: 'shared', store: 'nas:/vms' };
+const onNas = { kind: 'shared', store: 'nas:/vms' };
+const [onNfs3, onNfs] = [
+	{ ...onNas, nfs: 3 },
+	{ ...onNas, nfs: 4 },
+];
 const local = { kind: 'local' };
 
 for (const [what, conf, mounts, expected] of [
@@ -57,6 +61,8 @@ for (const [what, conf, mounts, expected] of [
 	],
 	['in files on a local disk', libvirt('images_type = raw'), rootMount, local],
 	['in files on NFS', '[DEFAULT]\ninstances_path = $state_path/instances', nfsMount, onNfs],
+	['on NFS 3', '', nfsMount.replace('nfs4', 'nfs'), onNfs3],
+	['on NFS without locks', '', nfsMount.replace(/nfs4(.*)/, 'nfs$1,nolock'), onNas],
 	[
 		'beside a mount of NFS',
 		'[DEFAULT]\ninstances_path = /var/lib/nova/instances2',
@@ -122,6 +128,21 @@ const clouds = [
 		'',
 		{ disk_stores: ['a', 'b'] },
 	],
+	[
+		'one export is mounted with two versions',
+		'local',
+		[disksOf(onNfs, 'h1'), disksOf(onNfs3, 'h2')],
+		'shared',
+		{ ...verified, disk_stores: ['nas:/vms (NFS 3)'] },
+	],
+	[
+		'--limit meets an export that was stored without its version',
+		'local',
+		[disksOf(onNfs, 'h1')],
+		'shared',
+		{ ...verified, disk_stores: ['nas:/vms (NFS 4)'] },
+		{ vm_disks: 'shared', nova: { ...verified, disk_stores: ['nas:/vms'] } },
+	],
 	['NFS is declared, and not seen', 'nfs:/n/instances', [disksOf(files, 'h1', 'h2')], 'shared', {}],
 	[
 		'--limit keeps what was verified',
@@ -169,9 +190,15 @@ clouds.forEach(([what, declared, found, vm_disks, nova, earlier], index) => {
 		const byDefault = { ...unmarked, value: true, hosts: ['h2'] };
 		// In every other row, the engines disagree.
 		const engines = index % 2 === 0 ? [byDefault] : [unmarked, byDefault];
+		const noKeyOfRoom = {
+			...unmarked,
+			key: 'wait_period_after_evacuation',
+			value: 360,
+			default: 90,
+		};
 		const vars = {
 			hostmonitor_computes: ['h1', 'h2'],
-			_hostmonitor_openstack: [...found, ...engines],
+			_hostmonitor_openstack: [...found, ...engines, noKeyOfRoom],
 			_hostmonitor_declared_disks: { h1: declared, h2: declared },
 			_hostmonitor_installed_config: join(dir, 'installed.yaml'),
 		};

@@ -109,10 +109,34 @@ test('each harmful setting is one warning, with its file and its hosts', slow, a
 
 test('settings that fit those of hostmonitor are no warning', slow, async () => {
 	const files = {
-		'masakari/masakari.conf': `${masakari.replace('90', '0')}[keystone_authtoken]\nservice_type = instance-ha`,
+		'masakari/masakari.conf': `${masakari.replace('90', '0\nwait_period_after_evacuation = 360')}[keystone_authtoken]\nservice_type = instance-ha`,
 		[main]: `${interval(20)}[keystone_authtoken]\nservice_type = compute`,
 	};
 	const room = { evacuate_all_instances: false };
 	const settings = { mode: 'act', fencing: { mode: 'power-off' }, room };
 	assert.deepEqual(await judge(files, settings), ['wait: 0s']);
 });
+
+for (const [wait, pluggingTimeout, canOvertake] of [
+	[0, 300, true],
+	[0, 60, false],
+	[180, 300, false],
+	[180, 600, true],
+] as const) {
+	test(
+		`a wait of ${wait} s beside a vif_plugging_timeout of ${pluggingTimeout} s is ${canOvertake ? 'a' : 'no'} warning`,
+		slow,
+		async () => {
+			const files = {
+				'kolla/masakari-engine/masakari.conf': `[DEFAULT]\nwait_period_after_service_update = ${wait}`,
+				'kolla/nova-compute/nova.conf': `[DEFAULT]\nvif_plugging_timeout = ${pluggingTimeout}`,
+			};
+			const warning =
+				'wait_period_after_evacuation is 90 in kolla/masakari-engine/masakari.conf on h1';
+			assert.deepEqual(await judge(files, { mode: 'act', fencing: { mode: 'power-off' } }), [
+				...(canOvertake ? [warning] : []),
+				`wait: ${wait}s`,
+			]);
+		},
+	);
+}

@@ -41,6 +41,7 @@ SERVICES = {
         [
             ("DEFAULT", "resume_guests_state_on_host_boot", False),
             ("DEFAULT", "sync_power_state_interval", 600),
+            ("DEFAULT", "vif_plugging_timeout", 300),
             ("DEFAULT", "report_interval", 10),
         ],
     ),
@@ -52,6 +53,9 @@ REFERENCE = re.compile(r"\$(?:\{(?:(\w+)\.)?(\w+)\}|(?:(\w+)\.)?(\w+))")
 MAX_REFERENCE_DEPTH = 10
 
 NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "ceph", "fuse.ceph-fuse", "fuse.glusterfs", "lustre", "cifs"}
+NFS_VERSIONS = {"nfs": 3, "nfs4": 4}
+# With these options of a mount, QEMU's locks do not reach the server.
+LOCAL_LOCK_OPTIONS = {"nolock", "local_lock=all", "local_lock=posix"}
 # These have another device name on each host.
 CLUSTER_FILE_SYSTEMS = {"gfs2", "ocfs2", "gpfs"}
 LOCAL_FILE_SYSTEMS = {"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "overlay", "tmpfs"}
@@ -126,16 +130,16 @@ def parse_value(values, section, key, default):
 
 
 def read_mount(process, path):
-    """Returns the type of the file system that a process has at `path`, and that directory's name in it."""
-    found = (None, None)
+    """Returns the type of a process's file system at `path`, that directory's name in it, and its options."""
+    found = (None, None, "")
     longest = -1
     with open(f"{process}/mountinfo", encoding="utf-8", errors="replace") as file:
         for line in file:
             mount, _, source = line.partition(" - ")
             root, point = mount.split()[3:5]
             if os.path.commonpath([path, point]) == point and len(point) >= longest:
-                kind, device = source.split(" ")[:2]
-                longest, found = len(point), (kind, os.path.normpath(f"{device}/{root}/{path[len(point) :]}"))
+                kind, device, options = source.rstrip().split(" ")[:3]
+                longest, found = len(point), (kind, os.path.normpath(f"{device}/{root}/{path[len(point) :]}"), options)
     return found
 
 
@@ -189,7 +193,11 @@ def read_disks(values, is_kolla):
         return {"kind": "unknown"}
     running = find_nova_compute(PROC)
     process = running or f"{PROC}/self"
-    file_system, store = read_mount(process, resolve_link(process, path)) if running or not is_kolla else (None, None)
+    if is_kolla and not running:
+        return {"kind": "files", "path": path}
+    file_system, store, options = read_mount(process, resolve_link(process, path))
+    if file_system in NFS_VERSIONS and LOCAL_LOCK_OPTIONS.isdisjoint(options.split(",")):
+        return {"kind": "shared", "store": store, "nfs": NFS_VERSIONS[file_system]}
     if file_system in NETWORK_FILE_SYSTEMS | CLUSTER_FILE_SYSTEMS:
         return {"kind": "shared", "store": store if file_system in NETWORK_FILE_SYSTEMS else file_system}
     if running:
