@@ -7,6 +7,7 @@
 import { levels } from '#checks/model/finding.ts';
 import { pausesInForce } from '#core/model/world.ts';
 import { type Output, table, toned } from '../cli/output.ts';
+import { downtimePoint } from './checklist/downtime.ts';
 import { capacityPoint, disksPoint } from './checklist/evacuation.ts';
 import {
 	alarmsPoint,
@@ -32,6 +33,7 @@ const pointsByName = {
 	wait: waitPoint,
 	checks: checksPoint,
 	quorum: quorumPoint,
+	downtime: downtimePoint,
 };
 
 /** The key `online.checklist` of the JSON. `missing` has open points and critical findings' codes. */
