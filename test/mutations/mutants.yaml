@@ -1780,6 +1780,12 @@
   replace: "0"
   test: "recover_after lets a rack boot"
 
+- name: rack-has-just-got-power
+  breaks: "A rack is powered off on readings of off that are seconds old."
+  find: "isUntouched && bmcAnswers(host, context).includes('off')"
+  replace: "false"
+  test: "recover_after lets a rack boot"
+
 - name: rack-uses-hourly-limit
   breaks: "After a rack, the next crash is held."
   find: "!isFencedInStorm(value) &&"

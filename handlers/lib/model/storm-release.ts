@@ -14,7 +14,7 @@ export interface StormRelease {
 export interface FailedDestinations {
 	/** Those that are about to be fenced, or to be forced down. */
 	readonly leaving: readonly string[];
-	/** Those that only an operator can take out of Nova's choice. */
+	/** Those that stay in Nova's choice for minutes or for good, unless an operator disables them. */
 	readonly staying: readonly string[];
 }
 

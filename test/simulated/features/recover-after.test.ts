@@ -21,15 +21,23 @@ interface Story {
 	readonly change?: (cloud: Cloud) => unknown;
 	/** Happens when a power-off is committed, and not yet sent. */
 	readonly afterCommit?: (cloud: Cloud) => unknown;
+	readonly hostCount?: number;
 	readonly until?: number;
 }
 
-async function play({ hasCeph = true, lost, change, afterCommit, until = dueAt + 120 }: Story) {
+async function play({
+	hasCeph = true,
+	hostCount = 9,
+	lost,
+	change,
+	afterCommit,
+	until = dueAt + 120,
+}: Story) {
 	const { settings } = await loadConfigFor({
 		fencing: 'power-off',
 		features: hasCeph ? ['recover-after', 'block'] : ['recover-after'],
 	});
-	const cloud = new Cloud(1, hostNames(9), settings);
+	const cloud = new Cloud(1, hostNames(hostCount), settings);
 	const actions: { action: string; host: string; at: number }[] = [];
 	cloud.journal.on('action', (action, host) =>
 		actions.push({ action, host, at: cloud.time.seconds }),
@@ -201,18 +209,58 @@ test('recover_after waits for the last port of a switch that is back in time', a
 	assert.deepEqual(actions, []);
 });
 
-test('recover_after lets a rack boot whose power has just returned', async () => {
-	const { actions } = await play({
-		lost: [],
-		change: (cloud) => {
-			for (const machine of rack.map((host) => cloud.machine(host))) {
-				machine.bootSeconds = 150;
-				machine.fail('off', failsAt);
-				cloud.time.at(dueAt - 60, () => machine.enter('booting'));
-			}
-		},
+for (const seconds of [-60, 15]) {
+	test(`recover_after lets a rack boot whose power returns ${seconds} s after its time`, async () => {
+		const { all } = await play({
+			lost: [],
+			change: (cloud) => {
+				for (const machine of rack.map((host) => cloud.machine(host))) {
+					machine.bootSeconds = 150;
+					machine.fail('off', failsAt);
+					cloud.time.at(dueAt + seconds, () => machine.enter('booting'));
+				}
+			},
+		});
+		assert.deepEqual(all('power-off'), []);
 	});
-	assert.deepEqual(actions, []);
+}
+
+test('a second page says why the announced recovery has not come', async () => {
+	const { pages } = await play({
+		change: ({ ceph }) => Object.assign(ceph, { canWrite: false }),
+		until: dueAt + 500,
+	});
+	assert.equal(pages.length, 2);
+	assert.match(pages[1] ?? '', /Ceph may be unable to write.*Not evacuating/);
+});
+
+test('a rack whose first power-off was withdrawn is reported at once after the next', async () => {
+	const { all } = await play({
+		lost: storage,
+		afterCommit: ({ ceph, time }) => {
+			ceph.canWrite = false;
+			time.after(60, () => Object.assign(ceph, { canWrite: true }));
+		},
+		until: dueAt + 300,
+	});
+	const [offAt = 0, reportedAt = Infinity] = [all('power-off').at(-1)?.at, all('report')[2]?.at];
+	assert.ok(reportedAt - offAt < 60, `${offAt} ${reportedAt}`);
+});
+
+test('a page names the hosts of a later storm, for which a rack that is off has to wait', async () => {
+	const { pages } = await play({
+		lost: storage,
+		afterCommit: ({ networks, time, power }) => {
+			power.slowPowerOffSeconds.set('n03', 40);
+			for (const host of ['n08', 'n09']) networks.cut(host, time.seconds + 5, Infinity, storage);
+		},
+		hostCount: 15,
+		until: dueAt + 240,
+	});
+	assert.match(
+		pages.join('\n'),
+		/for h in n0[89] n0[89]; do openstack compute service set --disable/,
+	);
 });
 
 test('no host of a rack is reported until Nova has all of them down', async () => {

@@ -78,7 +78,10 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 		const silentSince = Math.max(since, bmcAnsweredAt(host, context));
 		return { setting, action: 'block', at: silentSince + holdMs / 1000 };
 	}
-	const mayBoot = isUpNowhere(vector) && !incident && state.power?.answer === 'on';
+	// Its power may return at any moment, and it may then boot. If not, its readings become a proof.
+	const isUntouched = !wasPowerOffSent(incident);
+	if (isUntouched && bmcAnswers(host, context).includes('off')) return null;
+	const mayBoot = isUpNowhere(vector) && isUntouched && state.power?.answer === 'on';
 	const bootEnd = mayBoot ? state.power.firstAt + timers.stormBoot : 0;
 	return { setting, action: 'off', at: Math.max(since + holdMs / 1000, bootEnd) };
 }
@@ -170,12 +173,11 @@ function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 	);
 }
 
-/** Whether this rule will take a host out of Nova's choice, as far as the last cycle has shown. */
-function isLeaving({ last, incident }: HostFacts, release: StormRelease | undefined): boolean {
-	if (last?.holds.some(({ gate }) => gate !== 'together' && gate !== 'outvoted')) return false;
-	return wasPowerOffSent(incident)
-		? incident?.fencing?.failures === 0
-		: release?.objection === null;
+/** Returns when this rule begins to take a host out of Nova's choice, as far as the last cycle has shown. */
+function leavesAt({ last, incident }: HostFacts, release: StormRelease | undefined): number {
+	if (last?.holds.some(({ gate }) => gate !== 'together' && gate !== 'outvoted')) return Infinity;
+	if (wasPowerOffSent(incident)) return incident?.fencing?.failures === 0 ? 0 : Infinity;
+	return release?.objection === null ? release.at : Infinity;
 }
 
 /** No host is fenced while its VMs could be sent to a failed host that stays in Nova's choice. */
@@ -186,19 +188,25 @@ export function decideStormReleases(
 	if (longestStormHoldMs(context.settings) === 0) return noStormReleases;
 	const hosts = [...allHosts.values()];
 	const byHost = releasesOf(hosts, context);
-	const [leaving, staying]: [string[], string[]] = [[], []];
-	let lastLeavesAt = 0;
-	for (const facts of hosts.filter((one) => isFailedDestination(one, context))) {
-		const release = byHost.get(facts.host);
-		(isLeaving(facts, release) ? leaving : staying).push(nameInNova(facts, context));
-		if (!facts.incident) lastLeavesAt = Math.max(lastLeavesAt, release?.at ?? 0);
-	}
-	const obstacle = staying.length > 0 ? reasons.failedDestinations(staying) : null;
+	const destinations = hosts
+		.filter((facts) => isFailedDestination(facts, context))
+		.map((facts) => ({
+			name: nameInNova(facts, context),
+			at: leavesAt(facts, byHost.get(facts.host)),
+		}));
+	const namesThatLeave = (when: (at: number) => boolean) =>
+		destinations.flatMap(({ name, at }) => (when(at) ? [name] : []));
+	// A cycle without Nova's list cannot see that they are disabled. The notification still waits for that.
+	const never = context.services?.ok ? namesThatLeave((at) => at === Infinity) : [];
+	const obstacle = never.length > 0 ? reasons.failedDestinations(never) : null;
+	const lastLeavesAt = Math.max(0, ...destinations.map(({ at }) => at).filter(Number.isFinite));
 	for (const [host, release] of byHost) {
 		// A fencing that has begun goes on, or two hosts whose power-offs failed would hold each other.
 		if (isFencedInStorm(allHosts.get(host)?.incident)) continue;
 		const at = Math.max(release.at, lastLeavesAt);
 		byHost.set(host, { ...release, at, objection: release.objection ?? obstacle });
 	}
+	const leaving = namesThatLeave((at) => at <= context.uptime);
+	const staying = namesThatLeave((at) => at > context.uptime);
 	return { byHost, failedDestinations: { leaving, staying } };
 }

@@ -257,9 +257,13 @@ export const withRenewedLease = (
 	isSwitching: boolean,
 	progress: RoundProgress,
 ): Incident =>
-	updateRound(incident, progress, (fencing) =>
-		isSwitching ? { ...fencing, off_at: progress.now } : fencing,
-	);
+	updateRound(incident, progress, (fencing) => {
+		if (!isSwitching) return fencing;
+		// The failures before a storm's first power-off are mostly rounds that Ceph has withdrawn.
+		const { error: _, ...unfailed } = { ...fencing, failures: 0 };
+		const isFirstInStorm = fencing.in_storm && fencing.off_at === undefined;
+		return { ...(isFirstInStorm ? unfailed : fencing), off_at: progress.now };
+	});
 
 const maxVerifyPauseMs = 60_000;
 
