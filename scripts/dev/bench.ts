@@ -17,7 +17,7 @@
  *     --vms COUNT      sets the number of VMs on a host, which is 1
  *     --slow-switches  doubles the time in which a switch restarts
  *
- * So does `npm run bench -- guests`, which needs root and half an hour. It measures the downtime of
+ * So does `npm run bench -- guests`, which needs root and 35 minutes. It measures the downtime of
  * real guests, beside masakari-monitors. `threads` times the evacuation of forty VMs on a real Nova.
  *
  * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- guests`: a real guest's downtime, from its host's failure to its first write on
+ * `npm run bench -- guests`: a Linux guest's downtime, from its host's failure to its first answer from
  * another host. hostmonitor and masakari-monitors' Consul driver are measured in the same lab. Exits
  * with 1 if hostmonitor is the slower one. `RUNS` replaces the five runs of each row.
  */
@@ -24,6 +24,7 @@ const milestones = {
 	rebuilding: 'Nova begins to evacuate',
 	active: 'ACTIVE in Nova',
 	writes: 'the guest writes again',
+	answers: 'the guest answers again',
 };
 
 /** One row of the result: a monitor, and a way to fail. */
@@ -46,22 +47,31 @@ async function untilFinished({ openstack }: Lab, { name }: ComputeHost): Promise
 	return await eventually(readArrival, { everyMs: 1000, what: `the recovery of ${name}` });
 }
 
-/** Fails a host with one guest. Nothing is polled before the guest writes again, to spare the CPU. */
+/** Fails a host with one guest. Nothing is polled before the guest answers again, to spare the CPU. */
 async function measure(lab: Lab, host: ComputeHost, row: Row, hasFencing: boolean): Promise<void> {
 	const { name } = host;
-	const guest = await lab.bootGuest(host);
+	const guest = await lab.bootLinuxGuest(host);
 	const failedAt = Date.now();
 	await row.fail(host);
 	await untilSerfHealth(lab.controllers.urlOf('storage'), (nodes) => nodes.get(name) !== 'passing');
 	const detected = Date.now();
 	const { at: writes } = await guest.untilWritesElsewhere(name);
+	const { at: answers } = await guest.customer.untilAnswersAgain();
 	const { beganAt: rebuilding, endedAt: active } = await lab.nova.untilEvacuated(guest.id);
 	const notified = await untilFinished(lab, host);
 	const incident = hasFencing ? await lab.controllers.until(name, notifiedIncident(name)) : null;
 	const provenOff = incident?.fencing?.proven_at;
 	const { copies, sawOtherWriter, lostWrites } = await guest.readDisk();
 	assert.deepEqual([copies, sawOtherWriter, lostWrites], [2, 0, 0]);
-	const times = Object.entries({ detected, provenOff, notified, rebuilding, active, writes });
+	const times = Object.entries({
+		detected,
+		provenOff,
+		notified,
+		rebuilding,
+		active,
+		writes,
+		answers,
+	});
 	const seconds = new Map(
 		times.flatMap(([key, at]) => (at === undefined ? [] : [[key, (at - failedAt) / 1000]])),
 	);
@@ -134,7 +144,7 @@ async function main(): Promise<number> {
 	await lab.close();
 
 	printTable([...ours, upstream]);
-	const downtimeOf = (row: Row) => Number(minMedianMax(row.runs, 'writes')[1]);
+	const downtimeOf = (row: Row) => Number(minMedianMax(row.runs, 'answers')[1]);
 	const ratios = ours.map((row) => downtimeOf(row) / downtimeOf(upstream));
 	heading(
 		`Downtime against masakari-monitors: ${ratios.map((ratio) => ratio.toFixed(2)).join(' and ')}, limit 1`,
