@@ -81,7 +81,7 @@ export function overviewOf(
 			heading: 'Exit codes',
 			terms: {
 				0: 'success',
-				1: 'render found files that differ, or the test of fence failed',
+				1: 'render found files that differ, the test of fence failed, or restart-vms left VMs down',
 				64: 'invalid command line',
 				65: "invalid input, invalid value in Consul's KV store, or the request was refused",
 				69: 'Consul or an OpenStack service is unavailable or returned an error',

@@ -76,3 +76,15 @@ export const findSameCause = <Known extends KnownCase>(
 			featuresOf(story) === featuresOf(known.story) &&
 			fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb])),
 	);
+
+/** A story that was not shrunk has features that its harm does not need. */
+export const findCauseOfUnshrunk = <Known extends KnownCase>(
+	{ harm, story }: Case,
+	cases: readonly Known[],
+) =>
+	cases.find((known) => {
+		const features = story.setup.features.filter((one) => known.story.setup.features.includes(one));
+		return findSameCause({ harm, story: { ...story, setup: { ...story.setup, features } } }, [
+			known,
+		]);
+	});

@@ -27,8 +27,10 @@ export interface OpenFault extends Signature {
 export const openFaults: Readonly<Record<string, OpenFault>> = {
 	'kv-is-lost-while-a-host-is-shut-down': {
 		harm: 'silent-outage/host-is-down',
+		furtherHarms: ['silent-outage/host-runs'],
+		verbs: [['shut-down', 'clean-reboot'], ['kv-lost']],
 		sentence:
-			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no event.',
+			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no page. If it boots, the 25 minutes until the page begin again.',
 	},
 	'guest-shuts-down-just-after-its-move': {
 		harm: 'needless/revived',
@@ -58,5 +60,19 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		harm: 'false-finding/held-by-together',
 		sentence:
 			'If a host fails just after an evacuated one has returned with a hanging storage agent, it is held as if both had failed together.',
+	},
+	'host-dies-with-its-bmc-without-a-quorum': {
+		harm: 'not-recovered/never-reported',
+		sentence:
+			'A host that dies with its BMC while Consul has no quorum can drop out of the catalog. It pages as `host-lost`, but is not blocked or reported.',
+	},
+	'host-dies-with-its-bmc-as-servers-boot': {
+		harm: 'not-recovered/never-reported',
+		sentence: 'The same happens if it dies just as most Consul servers boot.',
+	},
+	'two-converged-hosts-lose-storage': {
+		harm: 'not-recovered/never-reported',
+		sentence:
+			'After two converged controllers have lost storage and one is back, that network can stay unreadable. Failed hosts then page, but are not reported.',
 	},
 };

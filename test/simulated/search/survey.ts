@@ -14,7 +14,7 @@ import {
 	writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { type Case, findSameCause, isIntolerable } from './causes.ts';
+import { type Case, findCauseOfUnshrunk, isIntolerable } from './causes.ts';
 import { readOpenCases } from './kept.ts';
 import { outputFolder, printCounts, printFound, storeStory, Totals } from './output.ts';
 import type { Story } from './story.ts';
@@ -40,7 +40,7 @@ export async function survey(name: string, outcomes: AsyncIterable<Outcome>): Pr
 		let hasFailed = false;
 		for (const { harm } of played.violations) {
 			const found = { harm, story };
-			const openCase = findSameCause(found, openCases);
+			const openCase = findCauseOfUnshrunk(found, openCases);
 			if (openCase) {
 				totals.openFaults.push(openCase.name);
 				continue;
