@@ -54,7 +54,9 @@ export function withStormPowerReading(
 	const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
 	// A series starts at the end of its first reading and lasts to the start of its latest, so
 	// that its length is never overestimated.
-	const firstAt = last?.answer === answer ? last.firstAt : to;
+	// A series of `on` proves nothing, and outlasts a gap: a new one would look like a boot.
+	const series = answer === 'on' ? state.power : last;
+	const firstAt = series?.answer === answer ? series.firstAt : to;
 	return { ...state, power: { answer, firstAt, lastAt: from } };
 }
 

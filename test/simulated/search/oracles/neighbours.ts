@@ -88,7 +88,10 @@ function isReleased(world: World, host: string, lagSeconds: number): boolean {
 	const canFence = answers
 		? world.has('recover-after') && !history('off', host).was(seconds)
 		: hasTimer && world.has('block') && silence.age > seconds;
-	const unreachable = hosts.filter((one) => history('without-disks', one).was(seconds));
+	const unreachable = hosts.filter(
+		(one) =>
+			history('without-disks', one).was(seconds) || history('agent-unreachable', one).was(seconds),
+	);
 	return (
 		canFence &&
 		// Nova would send VMs to those.
