@@ -75,4 +75,9 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'After two converged controllers have lost storage and one is back, that network can stay unreadable. Failed hosts then page, but are not reported.',
 	},
+	'core-switch-fails-during-a-clean-reboot': {
+		harm: 'silent-outage/host-runs',
+		sentence:
+			'If the core switch fails during a clean reboot, the page about the stopped VMs can come after 28 minutes instead of 25.',
+	},
 };
