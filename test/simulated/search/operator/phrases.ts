@@ -149,6 +149,20 @@ async function checkVms({ world, event, run }: Task) {
 	if (line && world.downVms.size === 0) await run(line);
 }
 
+async function disableUntilRepaired({ world, text, command, run }: Task, names = '') {
+	const { nova: compute, cloud } = world;
+	const enableLater = (host: string) =>
+		cloud.time.after(60, () => {
+			if (compute.canWrite(host)) compute.editService(host, { isEnabled: true });
+			else enableLater(host);
+		});
+	for (const host of names.split(', ')) {
+		compute.editService(host, { isEnabled: false });
+		enableLater(host);
+	}
+	if (command && text.includes('Nothing was changed')) await run(command);
+}
+
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
 	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
@@ -214,6 +228,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/run only the first command(?=.* --on_maintenance False)/,
 		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),
 	],
+	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/check (its VMs' disks for damage|that its VMs work)/, checkVms],
 	[
 		/still out of service: (.*?)\. For each .* run: hostmonitor (\w+) HOST/,
