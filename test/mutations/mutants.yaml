@@ -1784,7 +1784,7 @@
   breaks: "A rack is powered off on readings of off that are seconds old."
   find: "isUntouched && bmcAnswers(host, context).includes('off')"
   replace: "false"
-  test: "recover_after lets a rack boot"
+  test: "recover_after leaves a rack that is off"
 
 - name: rack-uses-hourly-limit
   breaks: "After a rack, the next crash is held."

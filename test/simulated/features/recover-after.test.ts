@@ -225,6 +225,16 @@ for (const seconds of [-60, 15]) {
 	});
 }
 
+test('recover_after leaves a rack that is off to the proof by its BMCs, since it may boot at any moment', async () => {
+	const { cloud } = await play({
+		lost: [],
+		change: (each) => rack.map((host) => each.machine(host).fail('off', failsAt)),
+		until: dueAt,
+	});
+	const { releases, holds } = cloud.controller('c1').lastPlan ?? assert.fail();
+	assert.deepEqual([holds.size, releases.byHost.size], [rack.length, 0]);
+});
+
 test('a second page says why the announced recovery has not come', async () => {
 	const { pages } = await play({
 		change: ({ ceph }) => Object.assign(ceph, { canWrite: false }),

@@ -71,7 +71,7 @@ test('the keyboard alone can select a failure and step through its events', asyn
 	const press = async (...keys: string[]) => {
 		for (const key of keys) await page.keyboard.press(key);
 	};
-	await press('Tab', 'Tab', 'ArrowDown');
+	await press('Tab', 'Tab', 'ArrowDown', 'ArrowDown');
 	assert.match(await visibleText(page, '#help'), /recover r1-n1 --is-off/);
 	await press('Tab', 'Tab', 'Tab', 'Tab', 'Home', 'ArrowRight');
 	assert.equal(await countHosts(page, 'failure detected'), 1);
