@@ -1,6 +1,7 @@
 /** Ends alarms that no longer say what is true, so that the same trigger causes a new one. */
 
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
+import { stormRecoveryMs } from '../../report/findings/host-findings.ts';
 import { hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
 import type { EventTrigger } from './trigger.ts';
 
@@ -33,9 +34,6 @@ export function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 	});
 }
 
-/** A rack is reported within this time of the end of its hold. */
-const announcedRecoveryMs = 120_000;
-
 /** Ends the alarms whose announced recovery has not come, for the hosts that still wait. */
 export function withOverdueAlarmsEnded(
 	queue: EventQueue,
@@ -44,7 +42,7 @@ export function withOverdueAlarmsEnded(
 ): EventQueue {
 	return queue.map((event) => {
 		const { recovers_at = Infinity, state, host } = event;
-		if (state !== 'sent' || now < recovers_at + announcedRecoveryMs) return event;
+		if (state !== 'sent' || now < recovers_at + stormRecoveryMs) return event;
 		const pages = triggers.filter(
 			({ kind, level }) => kind === 'host-waits' && level === 'critical',
 		);

@@ -114,9 +114,9 @@ async function runRow(row: Row, request: Request): Promise<void> {
 
 function printDefinitionsAndSources(): void {
 	const definitions = [
-		`Needless report: a living host was reported or powered off, although its link was back within ${shortOutageSeconds} s or its switch within ${deadSwitchSeconds / 60} min. In brackets: blips + link faults + switch faults.`,
+		`Needless report: a running host was reported or powered off, although its link was back within ${shortOutageSeconds} s or its switch within ${deadSwitchSeconds / 60} min. In brackets: blips + link faults + switch faults.`,
 		'Needless restart: such a host was powered off or blocked, or Nova moved its VMs.',
-		'Behind a dead switch: a living host was reported or powered off, and its switch stayed down for longer.',
+		'Behind a dead switch: a running host was reported or powered off, and its switch stayed down for longer.',
 		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min. Alone: no other host had an outage.`,
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',

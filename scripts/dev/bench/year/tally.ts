@@ -23,11 +23,11 @@ export interface Result {
 
 /** The figures of a year. Each sample counts with its weight. */
 export interface Tally {
-	/** Living hosts that were reported or powered off for nothing, by the cause of their outage. */
+	/** Running hosts that were reported or powered off for nothing, by the cause of their outage. */
 	readonly needless: Readonly<Record<'blip' | 'link' | 'switch', number>>;
 	/** Those of them whose VMs were restarted. The others were back before Masakari's wait ended. */
 	readonly needlessRestarts: number;
-	/** Living hosts that were evacuated behind a switch which stayed down for at least `deadSwitchSeconds`. */
+	/** Running hosts that were evacuated behind a switch which stayed down for at least `deadSwitchSeconds`. */
 	readonly behindDeadSwitch: number;
 	readonly dead: number;
 	/** Dead hosts that were not reported in time, and did not reboot by themselves. */
@@ -51,7 +51,7 @@ export interface Tally {
 	readonly leftWithoutPage: number;
 }
 
-/** A living host whose link is back within this time gains nothing from a restart of its VMs. */
+/** A running host whose link is back within this time gains nothing from a restart of its VMs. */
 export const shortOutageSeconds = 120;
 
 /** VMs that are without network and disks for this long are better off on another host. */
