@@ -14,7 +14,6 @@ import { Programs } from '#cli/simulator/programs.ts';
 import type { Notification } from '#core/decide/recovery/notification.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { defaultLimits } from '#core/model/time-limits.ts';
-import { parseStored } from '#core/schema/kv/stored.ts';
 import { codeBlock } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
 
@@ -27,8 +26,8 @@ const [failureAt, operatorAt] = [30, 180];
 /** No command in an example runs for longer. */
 const commandSeconds = 5;
 
-/** Returns a cloud in which these hosts have lost these networks, by default all of them. */
-async function cloudAfterFailure(failed: readonly string[], networks?: readonly string[]) {
+/** Returns a cloud in which these hosts have lost all networks. */
+async function cloudAfterFailure(failed: readonly string[]) {
 	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
 	const notifications: Notification[] = [];
 	cloud.observerOf = () => ({
@@ -37,7 +36,7 @@ async function cloudAfterFailure(failed: readonly string[], networks?: readonly 
 			return () => {};
 		},
 	});
-	for (const host of failed) cloud.networks.cut(host, failureAt, Infinity, networks);
+	for (const host of failed) cloud.networks.cut(host, failureAt, Infinity);
 	await cloud.time.runUntil(operatorAt);
 	return { cloud, notifications };
 }
@@ -78,11 +77,8 @@ async function transcript(cloud: Cloud, argv: readonly string[]): Promise<string
 	return [...lines, text].join('\n');
 }
 
-async function consoleBlock(cloud: Cloud, ...commands: readonly string[][]): Promise<string> {
-	const transcripts: string[] = [];
-	for (const argv of commands) transcripts.push(await transcript(cloud, argv));
-	return codeBlock('console', transcripts.join('\n\n'));
-}
+const consoleBlock = async (cloud: Cloud, argv: readonly string[]): Promise<string> =>
+	codeBlock('console', await transcript(cloud, argv));
 
 /**
  * Shows `vms` and `restart-vms` in a cloud where one host has lost its power and Masakari its
@@ -108,41 +104,29 @@ async function vmExamples(): Promise<Record<string, string>> {
 	return {
 		vms: await block('vms', vms),
 		'restart-vms': await block('restart-vms', restartVms, '--all'),
-		'restart-vms-is-off': await block('restart-vms', restartVms, 'compute-1', '--is-off'),
 	};
-}
-
-/** Shows the hosts that are up and down in the stored snapshot of the storage network. */
-function snapshotBlock({ kv }: Cloud): string {
-	const { entries, index } = kv.readAll();
-	const { up = {}, down = {} } = parseStored(entries, index).snapshots['storage']?.value ?? {};
-	const command =
-		"consul kv get hostmonitor/networks/storage | jq -c '{up, down} | map_values(keys)'";
-	const output = JSON.stringify({ up: Object.keys(up).sort(), down: Object.keys(down).sort() });
-	return codeBlock('console', `$ ${command}\n${output}`);
 }
 
 async function renderExamples(): Promise<Record<string, string>> {
 	const pair = hosts.slice(0, 2);
 	const { cloud: healthy } = await cloudAfterFailure([]);
-	const { cloud: withoutSwitch } = await cloudAfterFailure(pair, ['storage']);
 	const { cloud: withoutPower } = await cloudAfterFailure(pair);
 	const { notifications } = await cloudAfterFailure(['compute-1']);
 	return {
 		...(await vmExamples()),
 		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
-		'status-storage-switch': await consoleBlock(withoutSwitch, ['status']),
-		'snapshot-storage-switch': snapshotBlock(withoutSwitch),
 		'explain-held': await consoleBlock(withoutPower, ['explain', 'compute-1']),
 		history: await consoleBlock(await cloudAfterOutages(), ['history']),
-		recover: await consoleBlock(withoutPower, ['recover', ...pair, '--reason', 'BMCs report off']),
 		'status-healthy': await consoleBlock(healthy, ['status']),
-		maintenance: await consoleBlock(
-			healthy,
-			['maintenance', 'compute-3', '--for', '2h', '--reason', 'replace a DIMM'],
-			['maintenance', '--clear', 'compute-3'],
-		),
-		pause: await consoleBlock(healthy, ['pause', '--reason', 'switch upgrade'], ['resume']),
+		maintenance: await consoleBlock(healthy, [
+			'maintenance',
+			'compute-3',
+			'--for',
+			'2h',
+			'--reason',
+			'replace a DIMM',
+		]),
+		pause: await consoleBlock(healthy, ['pause', '--reason', 'switch upgrade']),
 	};
 }
 
