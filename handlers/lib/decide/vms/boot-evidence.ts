@@ -55,3 +55,17 @@ export function judgeNewStops(
 	const isLikeBoot = !hasOutlastedOutage && stopped.length > others.length;
 	return isLikeBoot || stopped.length >= minStopsOfBoot ? 'boot' : 'unclear';
 }
+
+/**
+ * Marks the list of a host that may never have stopped. Its heartbeats can show that later than a VM's
+ * stop, so the stops that were taken for a boot are now `unclear`, unless their number proves one.
+ */
+export function withDoubt(last: VmList): VmList {
+	const list = { ...last, is_doubtful: true };
+	const stops = last.vms?.filter(({ is_stopped_by_nova }) => is_stopped_by_nova) ?? [];
+	if (!last.vms || stops.length >= minStopsOfBoot) return list;
+	const vms = last.vms.map(({ is_stopped_by_nova, ...vm }) =>
+		is_stopped_by_nova ? { ...vm, is_doubtful: true } : vm,
+	);
+	return { ...list, vms };
+}

@@ -31,6 +31,7 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { addressIn } from '../network/snapshot.ts';
+import { withDoubt } from './boot-evidence.ts';
 import { lastHubGap } from './unobserved.ts';
 
 /** The VMs of a host that has just come back are read this often. */
@@ -107,7 +108,7 @@ function newList(facts: HostFacts, at: number, last: VmList | undefined, world: 
 function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList {
 	const { is_doubtful, ...list } = last;
 	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? list : last;
-	return keepsSendingHeartbeats(host, world) ? { ...list, is_doubtful: true } : last;
+	return keepsSendingHeartbeats(host, world) ? withDoubt(list) : last;
 }
 
 function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World) {
