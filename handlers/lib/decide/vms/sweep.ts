@@ -1,6 +1,6 @@
 /**
  * Finds the outages that no controller has seen, as when the whole site loses its power. After an
- * observation gap of most controllers, or a loss of KV, Nova is searched for VMs that have stopped
+ * observation gap of half the controllers, or a loss of KV, Nova is searched for VMs that have stopped
  * since. A host on which they all have has booted, and gets a list like any host that is back.
  */
 
@@ -31,12 +31,15 @@ export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefi
 export const isSweepOver = ({ at, until }: VmSweep, now: number): boolean =>
 	now >= (until ?? at + timersMs.followAfterReturn);
 
-/** Returns this controller's last gap on the hub, unless enough others have observed the hosts then. */
+/**
+ * Returns this controller's last gap on the hub, unless most controllers have none. Half of them are
+ * not enough: one whose boot has restored the quorum may have lost its old view, and so its gap.
+ */
 function sharedGap(world: World) {
 	const { hub } = world.settings;
 	const views = liveViews(world);
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
-	return 2 * withGap.length > views.length ? lastHubGap(world) : undefined;
+	return 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
 }
 
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
