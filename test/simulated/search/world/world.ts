@@ -90,6 +90,7 @@ export class World {
 	readonly events: SentEvent[] = [];
 	/** The VMs that serve nobody: since when, and on which host that began. */
 	readonly downVms = new Map<VirtualVm, { readonly since: number; readonly host: string }>();
+	readonly #lastOutageHosts = new Map<VirtualVm, string>();
 	/** The next process that acts on one of these hosts is killed. */
 	readonly doomedActions = new Set<string>();
 	processes = 0;
@@ -164,7 +165,7 @@ export class World {
 
 	/** Records the conditions of a machine, and of the VMs. */
 	#record(name: string): void {
-		const { history, nova, cloud, now } = this;
+		const { history, nova, cloud } = this;
 		const { state, announcesDump } = this.machine(name);
 		history('running', name).set(state === 'running');
 		history('stopped', name).set(state !== 'running');
@@ -179,8 +180,17 @@ export class World {
 		for (const vm of nova.vms) {
 			const isServing = vm.copies.get(vm.host)?.isBroken === false && nova.canWrite(vm.host);
 			if (isServing || vm.stopper || vm.status === 'DELETED') this.downVms.delete(vm);
-			else if (!this.downVms.has(vm)) this.downVms.set(vm, { since: now, host: vm.host });
+			else if (!this.downVms.has(vm)) this.#beginOutage(vm);
 		}
+	}
+
+	/** Masakari may stop a VM right after its move. That continues the VM's last outage, on another host. */
+	#beginOutage(vm: VirtualVm): void {
+		const { from } = this.nova.evacuations.findLast((move) => move.vm === vm) ?? {};
+		const isJustMoved = from && this.isEvacuating(from) && this.nova.canStartVms(vm.host);
+		const host = (isJustMoved && this.#lastOutageHosts.get(vm)) || vm.host;
+		this.#lastOutageHosts.set(vm, host);
+		this.downVms.set(vm, { since: this.now, host });
 	}
 
 	/** Makes the cloud's services follow the faults that the story's steps hold. */
