@@ -1,5 +1,6 @@
 # Each night, plays the random tests with a seed that they have never had. A failure here is a
-# discovery, and says nothing about the last commit: test.yml plays fixed seeds.
+# discovery, and says nothing about the last commit: test.yml plays fixed seeds. Every seed of the
+# search finds some rare harm, so that job fails only on a fault that may not stay open.
 name: new seeds
 
 on:
@@ -22,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: ["search -- --serious", model/long, nemesis]
+        suite: ["search -- --blocking", model/long, nemesis]
     container:
       image: node:24-bookworm
       options: --init

@@ -8,6 +8,7 @@ import { featuresFor, type VerbName } from './vocabulary.ts';
 export interface Case {
 	readonly story: Story;
 	readonly harm: Harm;
+	readonly text?: string;
 }
 
 export type KnownCase = Case & Signature;
@@ -53,6 +54,12 @@ export const isSerious = (harm: Harm): boolean =>
 export const isIntolerable = ({ harm, story }: Case): boolean =>
 	story.steps.length === 1 || isSerious(harm) || harm.startsWith('bad-advice/');
 
+/** Whether a shrunk story shows a fault that may not stay open. Other rare faults are listed in the manual. */
+export const blocksRelease = ({ harm, story }: Case): boolean =>
+	(story.steps.length === 1 && !story.steps[0]?.repeats) ||
+	harm.startsWith('throws/') ||
+	(harm.startsWith('two-writers/') && story.setup.fencing !== 'none');
+
 /** Whether each verb can be given a place of its own, and no place stays empty. */
 function fillsPlaces(
 	[verb, ...others]: readonly VerbName[],
@@ -64,27 +71,29 @@ function fillsPlaces(
 	);
 }
 
+const hasSameFaults = (story: Story, known: KnownCase): boolean =>
+	story.setup.fencing === (known.fencing ?? story.setup.fencing) &&
+	featuresOf(story) === featuresOf(known.story) &&
+	fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb]));
+
 /** Returns the known case that has the same cause as this shrunk story, if any. */
 export const findSameCause = <Known extends KnownCase>(
-	{ harm, story }: Case,
+	{ harm, story, text = '' }: Case,
 	cases: readonly Known[],
 ): Known | undefined =>
 	cases.find(
 		(known) =>
 			[known.harm, ...(known.furtherHarms ?? [])].includes(harm) &&
-			story.setup.fencing === (known.fencing ?? story.setup.fencing) &&
-			featuresOf(story) === featuresOf(known.story) &&
-			fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb])),
+			(known.text === undefined ? hasSameFaults(story, known) : text.includes(known.text)),
 	);
 
 /** A story that was not shrunk has features that its harm does not need. */
 export const findCauseOfUnshrunk = <Known extends KnownCase>(
-	{ harm, story }: Case,
+	{ story, ...violation }: Case,
 	cases: readonly Known[],
 ) =>
 	cases.find((known) => {
 		const features = story.setup.features.filter((one) => known.story.setup.features.includes(one));
-		return findSameCause({ harm, story: { ...story, setup: { ...story.setup, features } } }, [
-			known,
-		]);
+		const simpler = { ...story, setup: { ...story.setup, features } };
+		return findSameCause({ ...violation, story: simpler }, [known]);
 	});

@@ -1,6 +1,6 @@
 /** Plays the random stories of a seed: to find new faults, or to measure the rate of each harm. */
 
-import { findSameCause, kindOf } from './causes.ts';
+import { type Case, findSameCause, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
 import { cloudKindOf } from './generator.ts';
 import { readOpenCases } from './kept.ts';
@@ -16,21 +16,21 @@ export async function searchRandomly(
 	workers: Workers,
 	seed: number,
 	count: number,
-	isFailure: (harm: Harm) => boolean,
+	isFailure: (found: Case) => boolean,
 ): Promise<boolean[]> {
 	const [totals, openCases, kinds] = [new Totals(), readOpenCases(), new Set<string>()];
 	console.log(`Seed ${seed}, ${count} stories`);
 	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
 		let hasFailed = false;
-		for (const { harm } of outcome.played.violations) {
+		for (const { harm, text } of outcome.played.violations) {
 			const shrunk = await workers.run(outcome.story, { shrinkTo: harm });
-			const found = { harm, story: shrunk.story };
+			const found = { harm, text, story: shrunk.story };
 			const openCase = findSameCause(found, openCases);
 			if (openCase) {
 				totals.openFaults.push(openCase.name);
 				continue;
 			}
-			hasFailed ||= isFailure(harm);
+			hasFailed ||= isFailure(found);
 			if (kinds.has(kindOf(found))) continue;
 			kinds.add(kindOf(found));
 			const file = fileOf(seed, totals.results.length, harm);

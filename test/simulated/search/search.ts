@@ -10,6 +10,7 @@
  *     npm run search -- --failed [FOLDER…]         replays the failures of the last of those runs
  *     npm run search -- [--seed N] [--stories N]   plays random stories, and shrinks those that fail
  *         --serious                                counts all harms, but fails only on serious ones
+ *         --blocking                               the same, for the faults that may not stay open
  *         --rates                                  counts all harms, shrinks nothing, and never fails
  *     npm run search -- FILE…                      replays stories. With one file it prints the log
  *     npm run search -- --kept                     replays those of stories/ and open-faults/
@@ -21,7 +22,7 @@
 
 import { parseArgs } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
-import { isSerious } from './causes.ts';
+import { blocksRelease, type Case, isSerious } from './causes.ts';
 import { keptFiles, readStory } from './kept.ts';
 import { playPairs, type Selection } from './pairs/play-pairs.ts';
 import { clouds } from './pairs/singles.ts';
@@ -37,7 +38,7 @@ const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
 const options = {
 	...{ pairs: flag, singles: flag, sample: text, verb: text, first: text, cloud: text, part: text },
 	...{ variants: flag, failed: flag, kept: flag, exact: flag },
-	...{ seed: text, stories: text, serious: flag, rates: flag },
+	...{ seed: text, stories: text, serious: flag, blocking: flag, rates: flag },
 };
 const parseCommandLine = () => parseArgs({ options, allowPositionals: true });
 type Values = ReturnType<typeof parseCommandLine>['values'];
@@ -112,8 +113,9 @@ async function run(workers: Workers, values: Values, paths: string[]): Promise<b
 	if (file) return [await replayWithLog(file, isExact)];
 	const seed = parseCount('seed', values.seed ?? '1');
 	const count = parseCount('stories', values.stories ?? '1000');
-	if (!values.rates)
-		return searchRandomly(workers, seed, count, values.serious ? isSerious : () => true);
+	const isFailure = (found: Case) =>
+		values.blocking ? blocksRelease(found) : !values.serious || isSerious(found.harm);
+	if (!values.rates) return searchRandomly(workers, seed, count, isFailure);
 	await measureRates(workers, seed, count);
 	return null;
 }

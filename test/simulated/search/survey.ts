@@ -38,8 +38,8 @@ export async function survey(name: string, outcomes: AsyncIterable<Outcome>): Pr
 	for await (const outcome of outcomes) {
 		const { story, played } = outcome;
 		let hasFailed = false;
-		for (const { harm } of played.violations) {
-			const found = { harm, story };
+		for (const { harm, text } of played.violations) {
+			const found = { harm, text, story };
 			const openCase = findCauseOfUnshrunk(found, openCases);
 			if (openCase) {
 				totals.openFaults.push(openCase.name);

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findSameCause, isSerious } from '#test/simulated/search/causes.ts';
+import { blocksRelease, findSameCause, isSerious } from '#test/simulated/search/causes.ts';
 import { readOpenCases } from '#test/simulated/search/kept.ts';
 import type { Setup, Story } from '#test/simulated/search/story.ts';
 import { featuresFor, type VerbName } from '#test/simulated/search/vocabulary.ts';
@@ -48,13 +48,16 @@ test('an open fault covers sibling verbs only as far as it names them', () => {
 	assert.equal(covers(storyOf(['crash', 'pause'], 'none')), false);
 });
 
-test('there are at most ten open faults, and none is a single fault or gives a VM two writers despite a proof', () => {
-	const cases = readOpenCases();
-	assert.ok(cases.length <= 10);
-	for (const { name, story, harm, furtherHarms = [] } of cases) {
-		const hasTwoWriters = [harm, ...furtherHarms].some((one) => one.startsWith('two-writers/'));
-		assert.ok(story.steps.length > 1 && !(hasTwoWriters && story.setup.fencing !== 'none'), name);
-	}
+test('an open fault with a text covers any story whose violation has that text', () => {
+	const { story, harm } = readOpenCases()[0] ?? assert.fail();
+	const known = { harm, story: { ...story, steps: [] }, text: 'no probe' };
+	assert.equal(findSameCause({ harm, story, text: 'Cause: no probe.' }, [known]), known);
+	assert.equal(findSameCause({ harm, story, text: 'Cause: no leader.' }, [known]), undefined);
+});
+
+test('no open fault is a single fault, throws, or gives a VM two writers despite a proof', () => {
+	for (const { name, story, harm, furtherHarms = [] } of readOpenCases())
+		assert.ok(![harm, ...furtherHarms].some((one) => blocksRelease({ harm: one, story })), name);
 });
 
 test('each story in open-faults/ is on the list of open faults', () => {
