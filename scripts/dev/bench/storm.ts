@@ -27,21 +27,18 @@ interface Row extends Record<(typeof executables)[number], MeasuredRun> {
 	readonly bmcCycle?: MeasuredRun | undefined;
 }
 
-/** Repeats a run that has timed out, as it may on a busy machine. */
-async function untilComplete(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
-	for (let tries = 1; ; tries++) {
-		const result = await run();
-		const [failure] =
-			/\[(hub-silent|check-failed|check-late)\]|^hostmonitor.*:/.exec(result.text) ?? [];
-		if (failure === undefined) return result;
-		if (tries === 4) throw new Error(`this machine may be too busy: ${result.text}`);
-	}
+/** Throws if the run has timed out, because its cost would then be too low. */
+async function completeRun(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
+	const result = await run();
+	if (/\[(hub-silent|check-failed|check-late)\]|^hostmonitor.*:/.test(result.text))
+		throw new Error(`this machine may be too busy: ${result.text}`);
+	return result;
 }
 
 /** The first run may compile code or store what has changed, and any may be slowed by other processes. */
 async function cheapestOf(run: () => Promise<MeasuredRun>): Promise<MeasuredRun> {
 	const runs: MeasuredRun[] = [];
-	while (runs.length < 4) runs.push(await untilComplete(run));
+	while (runs.length < 4) runs.push(await completeRun(run));
 	const cheapest = runs.reduce((a, b) => (a.cpuSeconds < b.cpuSeconds ? a : b));
 	return { ...cheapest, peakMb: Math.max(...runs.map(({ peakMb }) => peakMb)) };
 }
@@ -53,7 +50,7 @@ async function measure(cloud: LargeInstallation, dead: number, isLoaded: boolean
 	if (isLoaded) await cloud.addHistory(names.slice(-200));
 	else await kv.remove('history/?recurse');
 	// Its cost is mostly that of starting programs, so of all limits only that of memory applies to it.
-	const bmcCycle = isLoaded && dead > 1 ? await untilComplete(cloud.runCycle) : undefined;
+	const bmcCycle = isLoaded && dead > 1 ? await completeRun(cloud.runCycle) : undefined;
 	const cycle = await cheapestOf(async () => {
 		if (isLoaded) await cloud.recordBmcsAsRead();
 		return cloud.runCycle();

@@ -11,7 +11,6 @@ import { execa } from 'execa';
 import { passingTexts } from '#checks/report/check-output.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { emptySnapshot } from '#core/decide/network/snapshot.ts';
-import { eventually } from '#test/support/eventually.ts';
 import { hostNames, networks } from '#test/support/memory/world.ts';
 import { childrenCpuSeconds } from '#test/support/processes.ts';
 import { slow } from '#test/support/suites/slow.ts';
@@ -57,13 +56,6 @@ function runCheck(settings: object, env: Record<string, string> = {}, hub = sock
 	return execa(process.execPath, [fromRoot('dist/checks/links.js'), '--config', file], options);
 }
 
-/** Repeats a run in which a request to the agent has timed out, as it may on a busy machine. */
-const runCheckWithAgent = (env: Record<string, string> = {}) =>
-	eventually(async () => {
-		const result = await runCheck({}, env);
-		return !result.stdout.includes('no complete response') && result;
-	});
-
 before(() => once(agent.listen(socket), 'listening'));
 after(() => {
 	agent.close();
@@ -77,13 +69,13 @@ describe('the check passes', { concurrency: true }, () => {
 	});
 
 	test('without fping', async () => {
-		const { exitCode, stdout } = await runCheckWithAgent({ PATH: dir });
+		const { exitCode, stdout } = await runCheck({}, { PATH: dir });
 		assert.equal(exitCode, 0);
 		assert.match(stdout, /fping is not installed/);
 	});
 
 	test('with 1,000 hosts at rest, and writes nothing', async () => {
-		const { exitCode, stdout } = await runCheckWithAgent();
+		const { exitCode, stdout } = await runCheck({});
 		assert.deepEqual([exitCode, stdout, writes], [0, '3000 links measured', []]);
 	});
 
