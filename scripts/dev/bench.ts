@@ -222,7 +222,7 @@ async function main(): Promise<number> {
 			['Node, started as often', baselineCpuPercent],
 			['hostmonitor', idleCpuPercent],
 		],
-		1,
+		6 * baselineCpuPercent,
 	);
 	const isScalingOk = await benchmarkScaling(node, printer);
 	const areReachChecksOk = await benchmarkReachChecks(printer);
