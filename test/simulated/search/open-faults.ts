@@ -111,6 +111,11 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		sentence:
 			'If all guests of a host shut themselves down while it is cut off from Consul and from Nova, that looks like a boot, and `start_vms: auto` starts them.',
 	},
+	'guest-shuts-down-as-consul-loses-its-host-again': {
+		harm: 'needless/revived',
+		sentence:
+			'It also starts a guest that shuts itself down just as Consul loses its running host a second time, for a few seconds.',
+	},
 	'guest-shuts-down-as-an-evacuation-fails': {
 		harm: 'false-vms/running-vms-called-down',
 		sentence:
