@@ -93,7 +93,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		setup: ['consul', 'build', 'previousRelease'],
 		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
 		covers: [...storedForms, ...installation],
-		cores: 0.5,
+		// It fails on any request that times out, as one does while OpenStack starts and takes all cores.
+		cores: 1,
+		exclusive: 'openstack',
 	},
 	openstack: {
 		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
