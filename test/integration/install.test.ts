@@ -24,6 +24,7 @@ describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
 	const node = 'controller-1.example.org';
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-install-'));
+	const mark = dir;
 	const agents: Agent[] = [];
 	/** Token secrets, by network and description. */
 	const tokens: Record<string, Record<string, string>> = {};
@@ -109,7 +110,6 @@ describe('an installation by hostmonitor render', () => {
 	before(async () => {
 		const { number, release } = await claimCloudNumber();
 		releaseNumber = release;
-		const mark = `${process.pid}-${number}`;
 		atExit(() => killMarked(mark));
 		const config = configure('first.yaml');
 		await render(config);
@@ -137,6 +137,8 @@ describe('an installation by hostmonitor render', () => {
 	});
 	after(async () => {
 		await Promise.all(agents.map((agent) => agent.kill()));
+		// Handlers outlive their agent, and would go on writing into the directory.
+		killMarked(mark);
 		releaseNumber();
 		rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
 	});
