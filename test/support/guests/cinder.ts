@@ -42,11 +42,14 @@ const cinderConfig = (site: Site): Ini => ({
 });
 
 /** Resolves when Cinder can create volumes. Its processes end with OpenStack's machine. */
-export async function startCinder({ site, rest }: OpenStack): Promise<void> {
+export async function startCinder({ site, rest, service }: OpenStack): Promise<void> {
 	const config = ['--config-file', site.write('conf/cinder.conf', iniText(cinderConfig(site)))];
 	const url = `${site.url('cinder')}/v3`;
 	await site.run(['cinder-manage', ...config, 'db', 'sync']);
 	await addToCatalog(site, rest, ['cinder', 'volumev3', `${url}/%(project_id)s`]);
+	// It has cached tokens whose catalog lacks Cinder.
+	await service('nova-api').kill();
+	await service('nova-api').start();
 	const isReady = () => isAnswering(site.url('cinder'));
 	const start = (part: string) => {
 		const command = ['python3', '-c', `from cinder.cmd.${part} import main; main()`, ...config];

@@ -209,11 +209,8 @@ function novaConfig(site: Site, options: Ini[string]): Ini {
 		quota: { instances: -1, cores: -1, ram: -1 },
 		placement: authOptions(site, 'placement'),
 		neutron: authOptions(site, 'neutron'),
-		// Only the lab of real guests starts a Cinder, when tokens without it may still be cached.
-		cinder: {
-			...authOptions(site, 'nova'),
-			endpoint_template: `${site.url('cinder')}/v3`,
-		},
+		// No fixed endpoint: Nova 31 fails a hard reboot if it has one for a Cinder that does not run.
+		cinder: authOptions(site, 'nova'),
 		glance: { api_servers: site.url('glance'), region_name: REGION },
 		vnc: { enabled: 'false' },
 		...authtokenSection(site, 'nova', 'compute'),
