@@ -44,7 +44,8 @@ jobs:
     name: ${{ matrix.command }}
     needs: plan
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    # On two slow cores, the real guests take more than 90 minutes.
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
