@@ -1,6 +1,5 @@
 /**
- * The built executables on real Consul servers, while more hosts are dead than a cycle can probe. CI has
- * 200 hosts, of which 140 fail. Otherwise a third of 1,000 do.
+ * The built executables on real Consul servers, while more hosts are dead than a cycle can probe.
  */
 
 import assert from 'node:assert/strict';
@@ -14,18 +13,14 @@ import {
 import { eventually } from '#test/support/eventually.ts';
 import { codesIn } from '#test/support/findings.ts';
 
-const isQuick = process.env['QUICK'] === '1';
-const [hostCount, deadCount] = isQuick ? [200, 140] : [1000, 333];
+const [hostCount, deadCount] = [1000, 333];
 let cloud: LargeInstallation;
 
-/** Repeats a run until its output matches. On a busy machine, a single one may time out. */
-async function runUntil(run: () => Promise<MeasuredRun>, expected: RegExp): Promise<MeasuredRun> {
-	const attempt = async () => {
-		const result = await run();
-		assert.match(result.text, expected);
-		return result;
-	};
-	return await eventually(attempt, { everyMs: 1000, what: `${expected}` });
+/** Runs an executable once, and asserts that its output matches. */
+async function expectRun(run: () => Promise<MeasuredRun>, expected: RegExp): Promise<MeasuredRun> {
+	const result = await run();
+	assert.match(result.text, expected);
+	return result;
 }
 
 const reported = () => cloud.openStack.masakari.notifications.map(({ host }) => host.name);
@@ -42,20 +37,20 @@ async function timeRecovery(host: string): Promise<number> {
 before(async () => {
 	cloud = await startLargeInstallation(hostCount);
 	cloud.configure({ confirm: '2s' });
-	await runUntil(cloud.runCycle, new RegExp(`^${hostCount} hosts on 3 networks`));
+	await expectRun(cloud.runCycle, new RegExp(`^${hostCount} hosts on 3 networks`));
 });
 after(() => cloud?.close());
 
 test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', async () => {
 	await cloud.runCycle();
-	const { requests, kvWrites } = await runUntil(cloud.runCycle, /^\d+ hosts/);
+	const { requests, kvWrites } = await expectRun(cloud.runCycle, /^\d+ hosts/);
 	assert.deepEqual({ requests, kvWrites }, { requests: 0, kvWrites: 0 });
 });
 
 let secondsInHealthyCloud = 0;
 
 test('a crash in that cloud is reported, and Masakari is asked only about that host', async () => {
-	await runUntil(() => cloud.run('checks/masakari'), new RegExp(`^${hostCount} hosts`));
+	await expectRun(() => cloud.run('checks/masakari'), new RegExp(`^${hostCount} hosts`));
 	const { calls } = cloud.openStack.masakari;
 	const callsBefore = calls.length;
 	secondsInHealthyCloud = await timeRecovery(cloud.names.at(-1) ?? '');
@@ -68,23 +63,24 @@ test('a crash in that cloud is reported, and Masakari is asked only about that h
 
 test('hosts that die together are one finding, another names the limit, and status counts all', async () => {
 	await cloud.crash(cloud.names.slice(0, deadCount));
-	const { text } = await runUntil(
-		cloud.runCycle,
-		new RegExp(`^critical: ${deadCount} hosts .*held-by-together`, 'm'),
-	);
+	const held = new RegExp(`^critical: ${deadCount} hosts .*held-by-together`, 'm');
+	const { text } = await eventually(() => expectRun(cloud.runCycle, held), {
+		everyMs: 1000,
+		what: 'the end of the grace period',
+	});
 	assert.deepEqual(codesIn(text).toSorted(), [
 		'held-by-together',
 		'host-reported',
 		'limit-reached',
 	]);
-	await runUntil(
+	await expectRun(
 		cloud.runStatus,
 		new RegExp(`^${hostCount - deadCount - 1} of ${hostCount} hosts are protected`),
 	);
 });
 
 test('a cycle in that storm sends a bounded number of probes and requests', async () => {
-	const { probes, requests, serviceLists } = await runUntil(cloud.runCycle, /held-by-together/);
+	const { probes, requests, serviceLists } = await expectRun(cloud.runCycle, /held-by-together/);
 	// The servers try to reconnect to a few failed members.
 	assert.ok(probes <= maxProbes + 20, `${probes} probes`);
 	// One list of services, which a busy machine may repeat twice, and the VMs of eight hosts.
@@ -98,6 +94,5 @@ test('a later crash is reported once and about as fast, and no other host is', a
 	assert.deepEqual(reported().toSorted(), cloud.names.slice(-2));
 	const times = `${seconds.toFixed(1)} s, and ${secondsInHealthyCloud.toFixed(1)} s in the healthy cloud`;
 	t.diagnostic(times);
-	// The load of CI's machine varies by more than that.
-	assert.ok(isQuick || seconds <= secondsInHealthyCloud + 15, times);
+	assert.ok(seconds <= secondsInHealthyCloud + 15, times);
 });
