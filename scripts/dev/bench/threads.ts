@@ -49,8 +49,7 @@ async function evacuate(openstack: OpenStack, from: string, to: string, threads:
 		host_failure_recovery_threads: threads,
 		wait_period_after_evacuation: 360,
 	});
-	await service('masakari-engine').kill();
-	await service('masakari-engine').start();
+	await service('masakari-engine').restart();
 	site.write(`state/${to}/rebuild-seconds`, String(rebuildSeconds));
 	await editService(openstack, 'enable', to);
 	await service(`nova-compute-${from}`).kill();

@@ -48,8 +48,7 @@ export async function startCinder({ site, rest, service }: OpenStack): Promise<v
 	await site.run(['cinder-manage', ...config, 'db', 'sync']);
 	await addToCatalog(site, rest, ['cinder', 'volumev3', `${url}/%(project_id)s`]);
 	// It has cached tokens whose catalog lacks Cinder.
-	await service('nova-api').kill();
-	await service('nova-api').start();
+	await service('nova-api').restart();
 	const isReady = () => isAnswering(site.url('cinder'));
 	const start = (part: string) => {
 		const command = ['python3', '-c', `from cinder.cmd.${part} import main; main()`, ...config];

@@ -183,8 +183,7 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 		configure: async (monitoring, masakariWaitSeconds) => {
 			if (masakariWaitSeconds !== configured.masakariWaitSeconds) {
 				writeMasakariConfig(site, masakariWaitSeconds);
-				await openstack.service('masakari-engine').kill();
-				await openstack.service('masakari-engine').start();
+				await openstack.service('masakari-engine').restart();
 			}
 			if (monitoring !== configured.monitoring)
 				await controllers.install(installationFor(monitoring, hosts, ceph));

@@ -70,8 +70,7 @@ export async function enablePortBinding({ site, service }: OpenStack): Promise<v
 		nova: authOptions(site, 'nova'),
 	});
 	appendFileSync(site.path('conf', 'neutron.conf'), options);
-	await service('neutron-server').kill();
-	await service('neutron-server').start();
+	await service('neutron-server').restart();
 }
 
 /** Creates the network, and gives this process an address in it. Returns a function that adds a port. */

@@ -167,6 +167,8 @@ export interface Service {
 	stop(): Promise<void>;
 	/** Sends SIGKILL to the service and its children. */
 	kill(): Promise<void>;
+	/** Kills the service and starts it again, as after a crash. */
+	restart(): Promise<void>;
 	/** Returns all that it has logged. */
 	readLog(): string;
 }
@@ -210,6 +212,7 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 		readLog: () => readFileSync(logFile, 'utf8'),
 		stop: () => end((ending) => void ending.kill(signals.stop)),
 		kill: () => end(killGroup),
+		restart: () => end(killGroup).then(start),
 	};
 }
 

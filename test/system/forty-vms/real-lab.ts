@@ -177,10 +177,7 @@ export async function openLab(host: string): Promise<Lab> {
 				for (const file of files) rmSync(file);
 			};
 		},
-		restartEngine: async () => {
-			await service('masakari-engine').kill();
-			await service('masakari-engine').start();
-		},
+		restartEngine: () => service('masakari-engine').restart(),
 		readList: async () => vmListOf(host, await observer.until('KV', (stored) => stored)),
 		readEvents: () =>
 			readFileSync(eventsFile, 'utf8')

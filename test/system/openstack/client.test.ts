@@ -221,8 +221,7 @@ describe('the client of the real Masakari', () => {
 			await killAndRecover(apiCrashHost);
 			const hasRow = async () => (await uuidsOf(apiCrashHost)).length > 0;
 			await eventually(hasRow, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
-			await openstack.service('masakari-api').kill();
-			await openstack.service('masakari-api').start();
+			await openstack.service('masakari-api').restart();
 			const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(apiCrashHost));
 			assert.deepEqual([await uuidsOf(apiCrashHost), attempt.number], [[uuid], 1]);
 		},
