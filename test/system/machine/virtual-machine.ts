@@ -84,7 +84,8 @@ export async function createVirtualMachine(workDir: string, bmc: Bmc): Promise<V
 	const kernelMark = `hostmonitor.machine=${randomUUID()}`;
 	const qemuCommand = [
 		join(imageDir, 'qemu'),
-		...'-accel tcg -cpu qemu64 -smp 1 -m 2048 -nodefaults -display none -monitor stdio'.split(' '),
+		// After an installation all checks start at once. One emulated processor is too slow for their timeouts.
+		...'-accel tcg -cpu qemu64 -smp 2 -m 2048 -nodefaults -display none -monitor stdio'.split(' '),
 		...['-kernel', join(imageDir, 'vmlinuz'), '-initrd', join(imageDir, 'initrd.img')],
 		...['-append', [...kernelOptions, kernelMark].join(' ')],
 		...['-drive', `file=${disk},format=raw,if=virtio,cache=unsafe`, '-device', 'virtio-rng-pci'],
