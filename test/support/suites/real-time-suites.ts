@@ -41,7 +41,8 @@ const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Row => {
 		],
 		command: `MASAKARI=${masakari} ${consul === 'new' ? onNewConsul(command) : command}`,
 		covers: openstack,
-		cores: 0.75,
+		// OpenStack takes all cores while it starts or evacuates, and requests of other suites time out.
+		cores: 2,
 		exclusive: 'openstack',
 	};
 };
@@ -190,7 +191,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...openstack,
 			...core('act/refence.ts', 'decide/refence.ts', 'decide/recovery/early-return.ts'),
 		],
-		cores: 1,
+		cores: 2,
 		exclusive: 'openstack',
 	},
 	'forty-vms': fortyVmsOn(14),
@@ -350,7 +351,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		setup: ['consul', 'build'],
 		command: allConsulTests,
 		covers: [...clusters, ...installation, ...core('io/consul/')],
-		cores: 0.5,
+		cores: 1,
 	},
 	'consul/1.14': {
 		proves: 'The same holds for Consul 1.14',
