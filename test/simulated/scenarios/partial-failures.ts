@@ -92,15 +92,17 @@ const partlyReachable: readonly Scenario[] = [
 const neighbours: readonly Scenario[] = [
 	...(
 		[
-			[12, 18],
-			[20, 30],
-			[40, 15],
+			[12, 18, 65],
+			[20, 30, 65],
+			// A flap that begins within 15 s of the crash holds the host until its end, which can be after
+			// the grace period. The controllers then need up to two cycles to see that, and to agree.
+			[40, 15, 15 + 40 + 20],
 		] as const
-	).flatMap(([down, up]) =>
+	).flatMap(([down, up, limit]) =>
 		(['has just begun', 'has long been going on'] as const).map(
 			(since): Scenario => ({
-				name: `a host crashes in any phase of a neighbour's storage flap (${down} s down, ${up} s up) that ${since}: reported within 65 s`,
-				until: 500 + 45 + 20,
+				name: `a host crashes in any phase of a neighbour's storage flap (${down} s down, ${up} s up) that ${since}: reported within ${limit} s`,
+				until: 500 + limit,
 				expected: [['n01', 500]],
 				script: (cloud) => {
 					enableWatches(cloud);
