@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { parse } from 'yaml';
@@ -75,8 +75,8 @@ describe('the client of the real Masakari', () => {
 	/** Gets a new token for each controller, and has Masakari cache it. */
 	async function renewTokens(cloudsFile?: string): Promise<readonly string[]> {
 		const { controllers } = testbed.cloud;
-		// The directory stays: it cannot be removed while a check writes to it.
-		for (const cacheDir of controllers.map(({ dir }) => join(dir, 'cache'))) {
+		// The first check makes the directory. It stays: it cannot be removed while a check writes to it.
+		for (const cacheDir of controllers.map(({ dir }) => join(dir, 'cache')).filter(existsSync)) {
 			const tokenFiles = readdirSync(cacheDir).filter((name) => name.startsWith('token-'));
 			for (const name of tokenFiles) rmSync(join(cacheDir, name), { force: true });
 		}
