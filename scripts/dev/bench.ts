@@ -3,7 +3,7 @@
 /**
  * `npm run bench` measures hostmonitor's own CPU time and latency, on real Consul agents and with
  * the Node of our packages. Machines differ, so each number is compared with a baseline from the
- * same run. It takes ten minutes on an idle machine, and exits with 1 if a limit is exceeded.
+ * same run. It takes 15 minutes on an idle machine, and exits with 1 if a limit is exceeded.
  *
  * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
  * reach checks, `room` for the capacity forecast.
