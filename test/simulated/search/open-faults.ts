@@ -1,6 +1,7 @@
 /**
- * The faults of the product that are known and not mended. `npm run docs` copies their sentences into
- * the manual. An open fault is no excuse: its harm is still found and counted, but fails no search.
+ * The faults of the product that are known and not mended. `npm run docs` copies their descriptions
+ * into `docs/known-issues.md`. An open fault is no excuse: its harm is still found and counted, but
+ * fails no search.
  */
 
 import { reasons } from '#core/messages/reasons.ts';
@@ -21,9 +22,20 @@ export interface Signature {
 	readonly fencing?: Setup['fencing'];
 }
 
+/** What a fault means for an operator, with its heading in the manual. The worst comes first. */
+export const effectHeadings = {
+	'late-alert': 'VMs are down or cut off, and the alert is late, missing or wrong',
+	'not-evacuated': 'A failed host raises an alert, but is not evacuated',
+	'needless-start': 'A VM is started although its guest has shut it down',
+	'false-alert': 'An alert or a finding is false',
+} as const;
+
 export interface OpenFault extends Signature {
-	/** What an operator would see, and what it takes. */
-	readonly sentence: string;
+	readonly effect: keyof typeof effectHeadings;
+	/** What it takes, and what an operator would see. It must be clear without the other faults. */
+	readonly description: string;
+	/** What the operator should do, as it continues "What to do:". */
+	readonly remedy: string;
 }
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
@@ -32,119 +44,172 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		harm: 'silent-outage/host-is-down',
 		furtherHarms: ['silent-outage/host-runs'],
 		verbs: [['shut-down', 'clean-reboot'], ['kv-lost']],
-		sentence:
-			'If KV is lost while a host is shut down with running VMs, and the host stays off, it causes only the warning `segment-host-unknown`, and no page. If it boots, the 25 minutes until the page begin again.',
+		effect: 'late-alert',
+		description:
+			'A host is shut down with running VMs, and KV is lost while it is off. If the host stays off, you get only the warning `segment-host-unknown`, and no critical alert. If it boots, the 25 minutes until the alert about its stopped VMs begin again.',
+		remedy:
+			'after a loss of KV, look for hosts that are down in `openstack compute service list`, and check their VMs.',
 	},
 	'guest-shuts-down-just-after-its-move': {
 		harm: 'needless/revived',
-		sentence:
-			'If a guest shuts itself down within seconds of its evacuation, it counts as down, and `restart-vms` starts it.',
+		effect: 'needless-start',
+		description:
+			'A guest shuts itself down within seconds of its evacuation. hostmonitor counts the VM as down, so `restart-vms` starts it.',
+		remedy: 'leave that VM out with `--except`, or stop it again.',
 	},
 	'controllers-reboot-during-a-long-crash-dump': {
 		harm: 'silent-outage/host-is-down',
-		sentence:
-			'If most controllers reboot while a converged host writes a long crash dump, the five minutes after which that host pages begin again.',
+		effect: 'late-alert',
+		description:
+			"Most controllers reboot while a converged host writes a long crash dump. The five minutes after which that host's `only-kernel-runs` becomes critical then begin again.",
+		remedy:
+			'run `hostmonitor status` after controllers have rebooted, and look at the console of any host that has this warning.',
 	},
 	'most-hosts-of-a-small-cloud-fail': {
 		harm: 'false-finding/network-unreadable',
 		text: reasons.noProbeAnswered,
-		sentence:
-			'If most hosts of a small cloud fail at once, a controller can show `network-unreadable` although its Consul works.',
+		effect: 'false-alert',
+		description:
+			'Most hosts of a small cloud fail at once. A controller can then show `network-unreadable`, although its Consul works, because no host answers its probes.',
+		remedy: "check the hosts' power before you look for a fault in Consul.",
 	},
 	'host-fails-as-another-returns-without-an-agent': {
 		harm: 'false-finding/held-by-together',
-		sentence:
-			'If a host fails just after an evacuated one has returned with a hanging storage agent, it is held as if both had failed together.',
+		effect: 'false-alert',
+		description:
+			'An evacuated host comes back with a hanging Consul agent on the storage network, and another host fails just afterwards. The second host is `held-by-together`, as if both had failed at the same time.',
+		remedy: 'restart the hanging agent. If the held host is off, run `hostmonitor recover` for it.',
 	},
 	'host-dies-with-its-bmc-without-a-quorum': {
 		harm: 'not-recovered/never-reported',
-		sentence:
-			'A host that dies with its BMC while Consul has no quorum can drop out of the catalog. It pages as `host-lost`, but is not blocked or reported.',
+		effect: 'not-evacuated',
+		description:
+			'A host dies together with its BMC while Consul has no quorum. Consul may then no longer list the host. You get the alert `host-lost`, but hostmonitor neither blocks the host in Ceph nor notifies Masakari.',
+		remedy:
+			'make sure that the host is off, and run `hostmonitor recover HOST --is-off --reason "TEXT"`.',
 	},
 	'host-dies-with-its-bmc-as-servers-boot': {
 		harm: 'not-recovered/never-reported',
-		sentence: 'The same happens if it dies just as most Consul servers boot.',
+		effect: 'not-evacuated',
+		description:
+			'A host dies together with its BMC just as most Consul servers boot. Here too you get `host-lost`, and the host is neither blocked in Ceph nor evacuated.',
+		remedy:
+			'make sure that the host is off, and run `hostmonitor recover HOST --is-off --reason "TEXT"`.',
 	},
 	'two-converged-hosts-lose-storage': {
 		harm: 'not-recovered/never-reported',
-		sentence:
-			'After two converged controllers have lost storage and one is back, that network can stay unreadable. Failed hosts then page, but are not reported.',
+		effect: 'not-evacuated',
+		description:
+			'Two converged hosts lose the storage network, and only one of them comes back. The Consul cluster of that network can then stay unreadable. Hosts that fail meanwhile raise an alert, but are not evacuated.',
+		remedy: 'repair the storage link of the second converged host.',
 	},
 	'core-switch-fails-during-a-clean-reboot': {
 		harm: 'silent-outage/host-runs',
-		sentence:
-			'If the core switch fails during a clean reboot, the page about the stopped VMs can come after 28 minutes instead of 25.',
+		effect: 'late-alert',
+		description:
+			'The core switch fails while a host with running VMs reboots cleanly. The alert about its stopped VMs can then come after 28 minutes instead of 25.',
+		remedy: 'run `hostmonitor vms` once the switch is back.',
 	},
 	'host-boots-while-rabbitmq-is-away': {
 		harm: 'silent-outage/host-runs',
 		verbs: [['crash', 'power-loss'], ['rabbitmq-away']],
-		sentence:
-			'If a host crashes and boots while RabbitMQ is down, the page about its VMs can come after 12 minutes instead of 10.',
+		effect: 'late-alert',
+		description:
+			'A host crashes and boots again while RabbitMQ is down. The alert about its VMs can then come after 12 minutes instead of 10.',
+		remedy: 'run `hostmonitor vms` once RabbitMQ is back.',
 	},
 	'reported-host-boots-behind-a-firewall': {
 		harm: 'silent-outage/host-runs',
-		sentence:
-			"If Masakari's engine restarts during an evacuation, and the host boots unseen by Consul, its stopped VMs cause no page until the recovery counts as stalled.",
+		effect: 'late-alert',
+		description:
+			"Masakari's engine restarts during an evacuation, and the failed host boots while a firewall hides it from Consul. Its stopped VMs raise no alert until the evacuation counts as stalled.",
+		remedy: 'run `hostmonitor vms` after an engine has restarted during an evacuation.',
 	},
 	'hidden-host-dies-before-rabbitmq': {
 		harm: 'silent-outage/host-is-down',
-		sentence:
-			"A page that says that a host's VMs probably run is not corrected if the host has died, and Nova cannot show that because RabbitMQ or its cell is down.",
+		effect: 'late-alert',
+		description:
+			"An alert says that a host is down in Consul, but that its VMs probably run. The host then really dies, and Nova cannot show that, because RabbitMQ or the host's cell is down. The alert is not corrected.",
+		remedy: 'while Nova is impaired, check such a host at its console.',
 	},
 	'boot-loop-begins-behind-a-firewall': {
 		harm: 'silent-outage/host-is-down',
 		furtherHarms: ['silent-outage/host-runs'],
-		sentence: 'Nor is that page corrected while the host crashes after each boot.',
+		effect: 'late-alert',
+		description:
+			'An alert says that a host is down in Consul, but that its VMs probably run. The host then crashes again after each boot. The alert is not corrected, although the VMs are down.',
+		remedy: "check the host's console and its uptime.",
 	},
 	'vm-is-deleted-as-its-host-fails-again': {
 		harm: 'silent-outage/host-is-down',
-		sentence:
-			'A VM whose deletion is stuck on a dead host counts as deleted. If Masakari moves it and leaves it stopped, nothing says so.',
+		effect: 'late-alert',
+		description:
+			'An owner deletes a VM on a dead host, so that the deletion is stuck. hostmonitor counts the VM as deleted. If Masakari then moves the VM and leaves it stopped, no alert says so.',
+		remedy: 'ask the owner to delete the VM again.',
 	},
 	'core-switch-fails-just-after-a-boot': {
 		harm: 'false-vms/all-clear',
-		sentence:
-			"If the core switch fails within a minute of a host's boot, the host can get an all-clear before Nova shows its VMs as stopped. They page then.",
+		effect: 'late-alert',
+		description:
+			"The core switch fails within a minute of a crashed host's boot. The host's alert can then be resolved before Nova shows that its VMs have stopped. A new alert follows once Nova does.",
+		remedy: 'follow the new alert.',
 	},
 	'guest-shuts-down-behind-a-dead-port': {
 		harm: 'needless/revived',
-		sentence:
-			'If all guests of a host shut themselves down while it is cut off from Consul and from Nova, that looks like a boot, and `start_vms: auto` starts them.',
+		effect: 'needless-start',
+		description:
+			'All guests of a host shut themselves down while the host is cut off from Consul and from Nova. That looks like a reboot of the host, so `start_vms: auto` starts them.',
+		remedy: 'stop the VMs again with `openstack server stop ID`.',
 	},
 	'guest-shuts-down-as-consul-loses-its-host-again': {
 		harm: 'needless/revived',
-		sentence:
-			'It also starts a guest that shuts itself down just as Consul loses its running host a second time, for a few seconds.',
+		effect: 'needless-start',
+		description:
+			'A guest shuts itself down just as Consul loses its running host for a second time, for a few seconds. `start_vms: auto` then starts that VM.',
+		remedy: 'stop the VM again with `openstack server stop ID`.',
 	},
 	'guest-shuts-down-as-an-evacuation-fails': {
 		harm: 'false-vms/running-vms-called-down',
-		sentence:
-			'A guest that shuts itself down just after its host is back can cause a page, which says that it may have done so.',
+		effect: 'false-alert',
+		description:
+			'A guest shuts itself down just after its host is back from an outage. That can raise an alert about a stopped VM, which says that the guest may have stopped it.',
+		remedy: 'if the VM is to stay stopped, run `hostmonitor acknowledge HOST`.',
 	},
 	'reported-host-returns-and-is-retired': {
 		harm: 'false-vms/running-vms-called-down',
-		sentence:
-			'If you empty a reported host that is back before Masakari has given up, `recovery-failed` pages although no VM is down.',
+		effect: 'false-alert',
+		description:
+			'A host comes back after Masakari was notified, and you move its VMs away before Masakari has given up. You then get `recovery-failed`, although no VM is down.',
+		remedy: 'run `hostmonitor acknowledge HOST`.',
 	},
 	'agents-hang-just-after-a-repair': {
 		harm: 'false-vms/heard-host-called-down',
 		text: 'failed a second time',
-		sentence:
-			'If Consul loses an evacuated host again just after its boot, the host can page as `died-again` although it sends heartbeats.',
+		effect: 'false-alert',
+		description:
+			'An evacuated host boots, and its Consul agents hang just afterwards. You can then get the alert `died-again`, although the host runs and sends heartbeats to Nova.',
+		remedy: "restart the host's Consul agents.",
 	},
 	'host-with-a-wrong-bmc-boots-behind-a-firewall': {
 		harm: 'false-vms/heard-host-called-down',
-		sentence:
-			"A host with another host's BMC in `fencing.yaml` is still called powered off if it boots unseen by Consul.",
+		effect: 'false-alert',
+		description:
+			'`fencing.yaml` gives a failed host the BMC of another host, and the failed host boots while a firewall hides it from Consul. The messages go on calling it powered off.',
+		remedy: 'find wrong entries beforehand, with `hostmonitor validate --bmcs`.',
 	},
 	'tenant-cluster-stalls-again-and-again': {
 		harm: 'silent-outage/no-tenant-network',
-		sentence:
-			'While the Consul cluster of the tenant network stalls every few minutes, a host that has lost that network is not named.',
+		effect: 'late-alert',
+		description:
+			'The Consul cluster of the tenant network stalls every few minutes. A host that has lost that network meanwhile is named in no event.',
+		remedy: 'repair that Consul cluster, and then run `hostmonitor status`.',
 	},
 	'storage-cluster-stalls-before-a-block': {
 		harm: 'not-recovered/never-reported',
-		sentence:
-			'If the storage cluster stalls while a host that has died with its BMC is being fenced, that host can stay held despite `block_after`. It pages.',
+		effect: 'not-evacuated',
+		description:
+			'A host has died together with its BMC, and the Consul cluster of the storage network stalls while hostmonitor tries to fence that host. The host can then stay held despite `fencing.block_after`.',
+		remedy:
+			'make sure that the host is off, and run `hostmonitor recover HOST --is-off --reason "TEXT"`.',
 	},
 };
