@@ -18,5 +18,6 @@ void runHandler('fence-host', limits.deadlineSeconds, async (run) => {
 	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, {});
 	await runFencingJob(job, await openContext(run, limits, values, known));
-	return `${job.host}: round ${job.round} of fencing has ended`;
+	const work = job.kind === 'force-down' ? 'the force-down' : `round ${job.round} of fencing`;
+	return `${job.host}: ${work} has ended`;
 });

@@ -281,7 +281,7 @@
 
 - name: proof-not-needed
   breaks: "The command to power off counts as the proof."
-  find: "provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);"
+  find: "provesPowerOff( 'round', offReadingsInRounds(fencing, now), fencingSettings.readings, );"
   replace: "fencing && fencing.offs > 0;"
   test: "a failed host is read after its power-off"
 
@@ -1348,8 +1348,8 @@
 
 - name: storm-proof-of-running-host
   breaks: "A host that is up on a network is evacuated, because another machine's BMC reports off."
-  find: "countVotes(false) && isUpNowhere(evaluateHost(host, context).vector);"
-  replace: "countVotes(false);"
+  find: "votesAgainst && isUpNowhere(evaluateHost(host, context).vector);"
+  replace: "votesAgainst;"
   test: "a BMC that reports off in a storm proves nothing while its host is up on a network"
 
 - name: routine-reading-jumps-queue
@@ -1360,7 +1360,7 @@
 
 - name: proof-survives-reading-of-on
   breaks: "A host that was found on again is reported when its BMC misses the next reading."
-  find: "await recordInRound(context, round, false, withProofWithdrawn);"
+  find: "await recordInRound(context, round, { continues: false }, withProofWithdrawn);"
   replace: ""
   test: "a reading of on withdraws the proof, even if the BMC misses the next reading"
 

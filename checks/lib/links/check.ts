@@ -35,7 +35,7 @@ import {
 import { storeLinkReport } from './store-link-report.ts';
 
 /** What the check needs of its machine. */
-export interface LinkMachine {
+export interface LinkDependencies {
 	readonly tools: LinkTools;
 	readonly cache: LinkCacheFile;
 }
@@ -81,7 +81,7 @@ async function sweepWithTcp(swept: readonly Link[], { context, tools }: Round): 
 
 function sweep(round: Round): Promise<[Map<Link, Pings>, Set<Link>]> {
 	const { links, number, quirks, tools } = round;
-	const { swept, count } = sweepOf(links, number, tools.readMaxNeighbours(links[0]));
+	const { swept, count } = sweepOf(links, number, tools.readMaxArpEntries(links[0]));
 	const bytes = (link: Link) =>
 		quirks.get(link.key)?.is_silent ? smallPingBytes : mtuOf(link, round);
 	return Promise.all([tools.ping(swept, { bytes, count }), sweepWithTcp(swept, round)]);
@@ -178,11 +178,14 @@ async function readCloudAt(uptime: number, last: Cloud | null, context: Context)
 	return { stored, links: linksOf({ settings, stored, self }) };
 }
 
-export async function checkLinks(context: Context, machine: LinkMachine): Promise<CheckResult> {
+export async function checkLinks(
+	context: Context,
+	dependencies: LinkDependencies,
+): Promise<CheckResult> {
 	const { clock, settings } = context;
-	const { tools } = machine;
+	const { tools } = dependencies;
 	// Without the file, a fixed start would sweep the same links of a large cloud in every run.
-	let cache = machine.cache.read() ?? { round: Math.floor(clock.random() * 1e6), quirks: {} };
+	let cache = dependencies.cache.read() ?? { round: Math.floor(clock.random() * 1e6), quirks: {} };
 	const localMtus = new Map<string, number>();
 	const startedAt = clock.uptime();
 	const startOf = (round: number) => startedAt + (round * linkLimits.roundMs) / 1000;
@@ -205,7 +208,7 @@ export async function checkLinks(context: Context, machine: LinkMachine): Promis
 			if (error instanceof PingError) cache = { ...cache, error: error.message };
 		}
 	}
-	machine.cache.write(cache);
+	dependencies.cache.write(cache);
 	if (failure !== undefined) return unmeasuredResult(failure, settings.networks);
 	return { exit: 0, text: linksCheckText(summaries), metrics: () => sweepMetrics(summaries) };
 }

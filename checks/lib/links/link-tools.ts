@@ -29,7 +29,7 @@ export interface LinkTools {
 	/** Throws a `PingError` if fping cannot run. A link without a valid address is left out. */
 	ping(links: readonly Link[], request: PingRequest): Promise<Map<Link, Pings>>;
 	/** Returns how many entries the kernel's neighbour table for such an address can have. */
-	readMaxNeighbours(link: Link | undefined): number;
+	readMaxArpEntries(link: Link | undefined): number;
 	/** Returns the MTU of this controller's interface towards a link, or null if that is unknown. */
 	readLocalMtu(link: Link): Promise<number | null>;
 	/**
@@ -56,7 +56,7 @@ const programTimeoutMs = 20_000;
 const ipHeaderBytes = ({ address }: Link): number => (isIP(address) === 6 ? 40 : 20);
 const icmpHeaderBytes = 8;
 /** Linux's default. */
-const defaultMaxNeighbours = 1024;
+const defaultMaxArpEntries = 1024;
 
 interface Environment {
 	readonly env: NodeJS.ProcessEnv;
@@ -137,11 +137,11 @@ export function openLinkTools(environment: Environment): LinkTools {
 			}
 			return results;
 		},
-		readMaxNeighbours: (link) => {
+		readMaxArpEntries: (link) => {
 			const family = isIP(link?.address ?? '') === 6 ? 'ipv6' : 'ipv4';
 			// Only the first network namespace has this file.
 			const file = `/proc/sys/net/${family}/neigh/default/gc_thresh3`;
-			return Number(orNullOnError(() => readFileSync(file, 'latin1'))) || defaultMaxNeighbours;
+			return Number(orNullOnError(() => readFileSync(file, 'latin1'))) || defaultMaxArpEntries;
 		},
 		readLocalMtu: async ({ address }) => {
 			if (!isIP(address)) return null;

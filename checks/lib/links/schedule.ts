@@ -4,7 +4,7 @@
  * have limits, so the rate of packets does not grow with the cloud.
  */
 
-import { parseAddress } from '#core/decide/network/reading.ts';
+import { parseAddress } from '#core/model/address.ts';
 import { type LinkCache, type LinkQuirk, linkLimits } from '#core/model/links.ts';
 import type { World } from '#core/model/world.ts';
 import { type NetworkReport, needsMeasuring } from '../report/links/reports.ts';
@@ -41,17 +41,17 @@ export function linksOf({ settings, stored, self }: Pick<World, 'settings' | 'st
 }
 
 /** An address stays in the kernel's neighbour table for up to this many rounds after its last ping. */
-const roundsInNeighbourTable = 3;
+const roundsInArpTable = 3;
 
 /**
  * Returns the links of this round's sweep, and the pings for each. In a large cloud they take turns.
- * Sweeps fill at most half of the neighbour table, which has `maxNeighbours` entries. If it were full,
+ * Sweeps fill at most half of the neighbour table, which has `maxArpEntries` entries. If it were full,
  * this controller could not probe a host, or talk to one.
  */
-export function sweepOf(links: readonly Link[], round: number, maxNeighbours: number) {
+export function sweepOf(links: readonly Link[], round: number, maxArpEntries: number) {
 	const { sweepPings, sweepPingsPerLink } = linkLimits;
-	const space = maxNeighbours / 2;
-	const fitting = links.length <= space ? space : space / roundsInNeighbourTable;
+	const space = maxArpEntries / 2;
+	const fitting = links.length <= space ? space : space / roundsInArpTable;
 	const turns = Math.ceil(links.length / Math.max(1, Math.min(sweepPings, fitting)));
 	const swept = links.filter((_, i) => i % turns === round % turns);
 	const count = Math.min(sweepPingsPerLink, Math.floor(sweepPings / Math.max(1, swept.length)));

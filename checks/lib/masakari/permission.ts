@@ -5,12 +5,12 @@
  */
 
 import type { Context } from '#core/context.ts';
-import { isPermissionCheckDue } from '#core/decide/recovery/notification.ts';
 import type { MasakariIdentity } from '#core/io/openstack/keystone-client.ts';
 import { updateKey } from '#core/kv/store.ts';
 import type { KnownPermission } from '#core/model/openstack.ts';
 import type { Stored } from '#core/model/world.ts';
 import { parseNotifyPermissions } from '#core/schema/kv/stored.ts';
+import { isPermissionCheckDue } from '../model/permission.ts';
 
 const permissionKey = 'right-to-notify';
 

@@ -1,7 +1,7 @@
 /** Compares the hosts' names in their segments with Nova's services, for the check and for commands. */
 
 import { listedHashes, mayHaveBeenListed } from '#core/decide/host/listed-by-nova.ts';
-import { hostsOfConsul } from '#core/decide/network/host-match.ts';
+import { hostsOfConsul } from '#core/decide/network/masakari-names.ts';
 import {
 	candidateServices,
 	judgeServiceName,

@@ -60,7 +60,7 @@ async function waitForChange(
 	let hasFailed = false;
 	const fail = () => {
 		hasFailed = true;
-		return sleep(end - performance.now(), true, { signal });
+		return sleep(end - performance.now(), hasFailed, { signal });
 	};
 	const isChanged = await Promise.race(changes.map((change) => change.catch(fail)));
 	aborter.abort();

@@ -6,10 +6,10 @@
 
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
+import type { FenceJob } from '../model/fencing-job.ts';
 import { timers } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe/observe.ts';
-import type { FencingJob } from '../schema/fencing-job.ts';
 import { isStillFailed, jobsOfRound, runFencingRound } from './fencing-round.ts';
 import { readCephObjection } from './storm-survey.ts';
 
@@ -23,10 +23,10 @@ async function readConditions(context: Context) {
 	return isFresh(world) ? { cephObjection, current: plan(world) } : null;
 }
 
-export async function runStormRound(round: FencingJob, context: Context): Promise<void> {
+export async function runStormRound(round: FenceJob, context: Context): Promise<void> {
 	const { clock } = context;
 	let [conditions, expiresAt]: [ReturnType<typeof readConditions> | null, number] = [null, 0];
-	const mayPowerOff = async (job: FencingJob) => {
+	const mayPowerOff = async (job: FenceJob) => {
 		if (clock.uptime() > expiresAt) {
 			expiresAt = Infinity;
 			conditions = readConditions(context)

@@ -1,11 +1,11 @@
 /**
  * Stores for all controllers what the end of a storm's hold depends on: when the BMCs of held hosts
  * last answered, and what Ceph and the capacity forecast say about the hosts whose time is ending.
- * The rules are in `decide/gates/storm-release.ts`.
+ * The rules are in `decide/gates/storm-hold-end.ts`.
  */
 
 import type { Context } from '../context.ts';
-import { hasAnsweringBmc, surveyKeyOf, surveyOf } from '../decide/gates/storm-release.ts';
+import { hasAnsweringBmc, surveyKeyOf, surveyOf } from '../decide/gates/storm-hold-end.ts';
 import { isHeldByStormGates } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { addressObjection, hostIpIn } from '../decide/recovery/block-address.ts';
@@ -55,11 +55,12 @@ async function readObjections(due: readonly HostFacts[], world: World, context: 
 }
 
 export async function surveyStorm(current: Plan, context: Context): Promise<void> {
-	const { hosts, world, releases } = current;
+	const { hosts, world, stormHoldEnds } = current;
 	const { settings, stored, uptime, now } = world;
 	const holdMs = longestStormHoldMs(settings);
 	if (holdMs === 0) return;
-	const secondsLeft = ({ host }: HostFacts) => (releases.byHost.get(host)?.at ?? Infinity) - uptime;
+	const secondsLeft = ({ host }: HostFacts) =>
+		(stormHoldEnds.byHost.get(host)?.at ?? Infinity) - uptime;
 	const waiting = [...hosts.values()].filter((facts) => secondsLeft(facts) < Infinity);
 	if (waiting.length > 0)
 		context.requestForecast?.(waiting.map((facts) => nameInNova(facts, world)));

@@ -5,6 +5,7 @@
  */
 
 import { maxNameLength, maxTextLength } from './limits.ts';
+import type { EpochMs, Seconds, UptimeSeconds } from './time.ts';
 
 declare const valueType: unique symbol;
 const isOptional = Symbol('optional');
@@ -30,11 +31,12 @@ export const name = { ...nonEmpty, maxLength: maxNameLength, description: 'a nam
 export const text = { ...string, maxLength: maxTextLength };
 export const count = { ...integer, minimum: 0 };
 
-/**
- * A time or a duration. The maximum excludes Infinity (`1e999`) and anything that a Date cannot
- * hold.
- */
+/** The maximum excludes Infinity (`1e999`) and anything that a Date cannot hold. */
 export const time = { ...number, minimum: 0, maximum: 8.64e15 };
+export const epochMs: Shape<EpochMs> = time;
+export const uptimeSeconds: Shape<UptimeSeconds> = time;
+export const seconds: Shape<Seconds> = time;
+export const durationMs: Shape<number> = time;
 
 /** Non-empty text in an operator's file. Error messages show `description` as what is expected. */
 export const describedText = (description: string) => ({ ...text, minLength: 1, description });

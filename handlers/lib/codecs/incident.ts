@@ -16,6 +16,7 @@ import {
 	withheldRecoveryShape,
 } from '../model/incident.ts';
 import { type Codec, keepingUnknown, restoringUnknown, withKeyRenamed } from './codec.ts';
+import { decodeFencingMode, encodeFencingMode } from './fencing-mode.ts';
 import { storedNameOf } from './holds.ts';
 
 /** A time in Masakari's format: UTC, in whole seconds. */
@@ -137,10 +138,14 @@ function encodeResult(result: FencingResult): number {
 	return resultMarks[result.kind === 'proof' ? result.source : result.kind];
 }
 
-const decodeFencing = (stored: StoredFencing): Fencing =>
-	withKeyRenamed(stored, 'read_at', 'last_result', decodeResult);
-const encodeFencing = (fencing: Fencing): StoredFencing =>
-	withKeyRenamed(fencing, 'last_result', 'read_at', encodeResult);
+const decodeFencing = (stored: StoredFencing): Fencing => ({
+	...withKeyRenamed(stored, 'read_at', 'last_result', decodeResult),
+	mode: decodeFencingMode(stored.mode),
+});
+const encodeFencing = (fencing: Fencing): StoredFencing => ({
+	...withKeyRenamed(fencing, 'last_result', 'read_at', encodeResult),
+	mode: encodeFencingMode(fencing.mode),
+});
 
 function decodeIncident(stored: StoredIncident): Incident {
 	const dated = withKeyRenamed(stored, 'fell_at', 'failed_at', Number);

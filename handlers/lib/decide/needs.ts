@@ -3,6 +3,7 @@
 import { isUpNowhere } from '../model/health.ts';
 import { isEvacuationOver } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
+import type { LoginNeed } from '../model/openstack.ts';
 import type { Settings } from '../model/settings.ts';
 import type { Stored, World } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
@@ -22,16 +23,6 @@ const hostsWaitingForMasakari = (stored: Stored, self: string): string[] =>
 		const isReported = stored.incidents[host]?.value.state === 'notified';
 		return isLastKnownFailed(state) && !isHeldAnyway && !isReported ? host : [];
 	});
-
-/** How urgent it is to try a password again that Keystone has refused. */
-export interface LoginNeed {
-	readonly waitingHosts: readonly string[];
-	/**
-	 * The failures of all controllers add up, so only the first one finds out whether the refusal has
-	 * passed. The others follow once any of them works.
-	 */
-	readonly retriesEarly: boolean;
-}
 
 export function decideLoginNeed(stored: Stored, self: string): LoginNeed {
 	const peers = liveViews({ stored }).flatMap(([name]) => (name === self ? [] : name));

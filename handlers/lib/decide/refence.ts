@@ -15,7 +15,6 @@ import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { GateName } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
-import { powerOffMode } from '../model/settings.ts';
 import { timersMs } from '../model/timers.ts';
 import {
 	type HostFacts,
@@ -45,7 +44,7 @@ export function reasonNotToRefence(
 	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
 	// Compat 0.3.0: that release closes the incident of a host that is up.
 	if (facts.incident === undefined) return reasons.incidentClosed;
-	if (world.settings.fencing.mode !== powerOffMode) return reasons.modeSwitchesNothing;
+	if (world.settings.fencing.mode !== 'power-off') return reasons.modeSwitchesNothing;
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
 	if (earlyReturn.doubt) return reasons.bmcForeign();
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
@@ -121,7 +120,7 @@ export function earlyReturnStep(
 	if (!mayThisControllerRefence(host, world)) return null;
 	if (now < zeroIfFarAhead(earlyReturn.next_try, now) + handoverMs(earlyReturn, world))
 		return 'wait';
-	if (isBlockNext) return { kind: 'refence', host, incident, earlyReturn, next: 'block' };
+	if (isBlockNext) return { kind: 'refence', host, incident, earlyReturn, action: 'block' };
 	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
-	return { kind: 'refence', host, incident, earlyReturn, next: isOn ? 'off' : 'read' };
+	return { kind: 'refence', host, incident, earlyReturn, action: isOn ? 'power-off' : 'read' };
 }

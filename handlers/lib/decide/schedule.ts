@@ -5,8 +5,7 @@
 
 import { isOnlyObserved } from '../model/hold.ts';
 import { isFencedInStorm } from '../model/incident.ts';
-import { powerOffMode } from '../model/settings.ts';
-import { releasedFor } from '../model/storm-release.ts';
+import { actionAfterStormHold } from '../model/storm-hold-end.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, type PlanContext, type World, zeroIfFarAhead } from '../model/world.ts';
@@ -39,7 +38,7 @@ const maxHostsInRound = 16;
 
 /** Whether the host's recovery rests on the timed end of a storm's hold, and not on an operator. */
 export const isRecoveredByTime = ({ host, incident }: HostFacts, context: PlanContext): boolean =>
-	(releasedFor(host, context) !== null || isFencedInStorm(incident)) &&
+	(actionAfterStormHold(host, context) !== null || isFencedInStorm(incident)) &&
 	!hasRecoverOverride(context, host);
 
 /** Returns the one step that fences all such hosts that are at the same stage. */
@@ -47,14 +46,14 @@ export function rackStep(ready: readonly ScheduledRecovery[], context: PlanConte
 	const [first, ...others] = ready.flatMap(({ step }) =>
 		step.kind === 'fence' && isRecoveredByTime(step.host, context) ? [step] : [],
 	);
-	const alongWith = others.flatMap(({ host, next }) => (next === first?.next ? [host] : []));
+	const alongWith = others.flatMap(({ host, action }) => (action === first?.action ? [host] : []));
 	return first ? { ...first, alongWith: alongWith.slice(0, maxHostsInRound - 1) } : null;
 }
 
 /** Whether a notification waits until the other hosts of the storm are down in Nova. */
 const isWaitingForRack = ({ kind, host }: RecoveryStep, context: PlanContext): boolean =>
 	kind === 'notify' &&
-	Object.values(context.releases.failedDestinations).some(({ length }) => length > 0) &&
+	Object.values(context.stormHoldEnds.failedDestinations).some(({ length }) => length > 0) &&
 	isRecoveredByTime(host, context);
 
 export const gracePeriodEnd = (facts: HostFacts, state: HostState, world: World): number =>
@@ -99,7 +98,7 @@ export function scheduleRecovery(
 	return { step, readyAt, outageStart, isPolling: needsPoll && readyAt <= pollAt };
 }
 
-const withheldActions = { none: 'report', verify: 'verify', [powerOffMode]: 'power-off' } as const;
+const withheldActions = { none: 'report', verify: 'verify', 'power-off': 'power-off' } as const;
 
 /** Notes for operators the first cycle in which only `mode: observe` keeps a recovery from beginning. */
 export function withWithheldRecovery(
@@ -125,7 +124,7 @@ function isWaitingForSilence(step: RecoveryStep, context: PlanContext): boolean 
 	// The first attempt to force a host down records its proof, so it does not wait.
 	if (step.kind === 'force-down')
 		return !!incident?.nova && forceDownObjection(host, incident, context)?.kind === 'not-silent';
-	const isDecided = step.kind === 'fence' ? step.next !== 'off' : step.proof !== null;
+	const isDecided = step.kind === 'fence' ? step.action !== 'power-off' : step.proof !== null;
 	return (
 		!isDecided && !hasRecoverOverride(context, host) && awaitsMissedHeartbeats(step.host, context)
 	);
@@ -150,15 +149,15 @@ function nextRecoveryStep(evaluated: HostFacts, context: PlanContext): RecoveryS
 		const kind = needsForceDown(incident, fencing, now) || isDoubted ? 'force-down' : 'notify';
 		return { kind, host: facts, proof };
 	}
-	const block = { kind: 'fence', host: facts, next: 'block' } as const;
+	const block = { kind: 'fence', host: facts, action: 'block' } as const;
 	// The gates are then open only for a block, and never for a power-off.
-	if (releasedFor(facts.host, context) === 'block')
+	if (actionAfterStormHold(facts.host, context) === 'block')
 		return addressToBlock(facts, context) ? block : null;
 	if (isBlockNext(facts, context)) return block;
-	const next = nextFencingStep(facts, incident, fencing, now, (n) =>
+	const action = nextFencingStep(facts, incident, fencing, now, (n) =>
 		isInOrJustAfterGap(n, context),
 	);
-	return next === null || next === 'proven' ? null : { kind: 'fence', host: facts, next };
+	return action === null || action === 'proven' ? null : { kind: 'fence', host: facts, action };
 }
 
 /**

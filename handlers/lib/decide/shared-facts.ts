@@ -1,16 +1,16 @@
 /** Derives from a world what the decisions about all its hosts share (`model/shared-facts.ts`). */
 
 import { racksByName } from '../model/racks.ts';
+import { hostsIn } from '../model/snapshot.ts';
 import type { SharedWorld, World } from '../model/world.ts';
 import { stoppedNotificationsByHost } from './gates/masakari.ts';
 import { hostsCountedInRateLimit } from './gates/storm.ts';
-import { tooManyHostsDown } from './gates/storm-release.ts';
+import { tooManyHostsDown } from './gates/storm-hold-end.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
 import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
 import { foreignBmcOwners } from './host/vote.ts';
-import { unpairedNames } from './network/host-match.ts';
-import { hostsIn } from './network/snapshot.ts';
+import { unpairedNames } from './network/masakari-names.ts';
 import { recordedReturns } from './recovery/closing.ts';
 
 function once<T>(compute: () => T): () => T {

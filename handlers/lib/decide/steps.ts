@@ -4,6 +4,7 @@
  */
 
 import type { EarlyReturn } from '../model/annotations.ts';
+import type { FenceAction } from '../model/fencing-job.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import type { NotificationRow } from '../model/openstack.ts';
 import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
@@ -32,7 +33,7 @@ export type Step =
 	| {
 			readonly kind: 'fence';
 			readonly host: HostFacts;
-			readonly next: 'off' | 'read' | 'block';
+			readonly action: FenceAction;
 			readonly alongWith?: readonly HostFacts[];
 	  }
 	/** The same for a fenced host that runs again during its evacuation. */
@@ -41,7 +42,7 @@ export type Step =
 			readonly host: string;
 			readonly incident: Incident;
 			readonly earlyReturn: EarlyReturn;
-			readonly next: 'off' | 'read' | 'block';
+			readonly action: FenceAction;
 	  }
 	| { readonly kind: 'close'; readonly host: string; readonly reason: ClosedIncident['reason'] }
 	/** Record in the history that gates held a host until it came back. */

@@ -7,17 +7,15 @@ import { setMaxListeners } from 'node:events';
 import { closeSync, constants, futimesSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import { orNullOnError } from './failures.ts';
 
 /** The clocks that decisions may depend on. Tests and the model checker substitute their own. */
 export interface Clock {
-	/** Seconds since this machine booted. It keeps advancing while the process is stopped. */
-	uptime(): number;
-	/**
-	 * Wall time in ms since the epoch. Use it only with timestamps of operators, Masakari or other
-	 * controllers.
-	 */
-	now(): number;
+	/** It keeps advancing while the process is stopped. */
+	uptime(): UptimeSeconds;
+	/** Use it only with timestamps of operators, Masakari or other controllers, because it can jump. */
+	now(): EpochMs;
 	/** A random number from 0 to 1, for jitter. */
 	random(): number;
 	/** Calls `action` every `ms` until the returned function is called. */

@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:dgram';
 import { systemClock } from './clock.ts';
+import { startDetached } from './executable-path.ts';
 import { codeOf } from './http/connection.ts';
-import { startDetached } from './own-program.ts';
 
 export const kdumpPort = 7410;
 /** The two 32-bit numbers of a message, from `message.h` of fence-agents. */

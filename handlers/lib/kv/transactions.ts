@@ -3,11 +3,11 @@
  * written only by this file, `store.ts` and the two locks.
  */
 
-import { generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { Kv, KvOperation, TransactionResult } from '../io/consul/kv.ts';
 import type { AnnotationId, EarlyReturn } from '../model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import { escapeForKey } from '../model/names.ts';
+import { generatedTimeAt } from '../model/openstack.ts';
 import type { Stored, World } from '../model/world.ts';
 import { parseClosedIncident, parseHeldOutage, parseIncident } from '../schema/kv/stored.ts';
 import { annotationKey, hostKey } from '../schema/kv/stored-keys.ts';
@@ -133,11 +133,11 @@ interface Outdated {
 
 /** Deletes as many of these as fit into one transaction, or none if one of them has changed. */
 export async function deleteIfUnchanged(kv: Kv, stored: Stored, outdated: Outdated): Promise<void> {
-	const { history, held, maintenance } = stored;
+	const { history, heldOutages, maintenance } = stored;
 	const deletion = (key: string, index = 0): KvOperation => ({ verb: 'delete-cas', key, index });
 	const operations = [
 		...outdated.records.map((name) =>
-			deletion(`history/${name}`, (history[name] ?? held[name])?.index),
+			deletion(`history/${name}`, (history[name] ?? heldOutages[name])?.index),
 		),
 		...outdated.annotations.map(({ kind, host, index }) =>
 			deletion(annotationKey(kind, host), index),

@@ -10,7 +10,7 @@ import { putAnnotation } from '../kv/store.ts';
 import { journalTexts } from '../messages/journal.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import { observe, readMasakari } from '../observe/observe.ts';
-import { runCyclesUntilIdle } from './cycle.ts';
+import { runCyclesUntilIdle } from './aggregate-hosts.ts';
 
 /** Listens until no failed host waits for its notification, or for `maxSeconds`. */
 export async function listenForCrashKernels(

@@ -8,7 +8,7 @@ import * as shape from '../base/shape.ts';
 import type { Vector } from './health.ts';
 
 import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';
-import type { powerOffMode } from './settings.ts';
+import type { FencingMode } from './settings.ts';
 import { timersMs } from './timers.ts';
 
 export interface Incident {
@@ -87,7 +87,7 @@ export type Outcome =
 /** The progress towards a proof that the host's VMs cannot write to their disks any more. */
 export interface Fencing {
 	/** The setting `fencing.mode`. `verify` only reads the BMC: the host must be off already. */
-	readonly mode: 'verify' | typeof powerOffMode;
+	readonly mode: FencingMode;
 	/** Counts the rounds. Each round is committed to KV before its first fence agent runs. */
 	readonly round: number;
 	/** The controller that runs this round. */

@@ -2,7 +2,7 @@
 
 import type { LoginMethod } from '../base/errors.ts';
 import * as shape from '../base/shape.ts';
-import type { NotificationStatus } from './incident.ts';
+import type { Incident, NotificationStatus } from './incident.ts';
 
 /** A host's nova-compute service, as Nova lists it. */
 export interface ComputeService {
@@ -195,3 +195,34 @@ export type NotifyPermissions = shape.TypeOf<typeof notifyPermissionsShape>;
 export const notifyPermissionsShape = shape.kvValue({
 	answers: shape.recordOf(knownPermissionShape),
 });
+
+/** How urgent it is to try a password again that Keystone has refused. */
+export interface LoginNeed {
+	readonly waitingHosts: readonly string[];
+	/**
+	 * The failures of all controllers add up, so only the first one finds out whether the refusal has
+	 * passed. The others follow once any of them works.
+	 */
+	readonly retriesEarly: boolean;
+}
+
+/** Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds. */
+export function generatedTimeAt(ms: number): string {
+	return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000Z', 'Z');
+}
+
+/**
+ * Whether a row of Masakari's notification list is this incident's STOPPED. The host is not
+ * compared, so pass only the rows of one host: hosts that fail together may share a
+ * `generated_time`.
+ */
+export function isOwnNotification(
+	row: NotificationRow,
+	{ generated_times }: Pick<Incident, 'generated_times'>,
+): boolean {
+	return (
+		row.event === 'STOPPED' &&
+		row.host_status === 'NORMAL' &&
+		generated_times.includes(row.generated_time)
+	);
+}

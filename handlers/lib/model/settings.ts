@@ -7,20 +7,19 @@ import type { decisionSettings } from '../settings/decisions.ts';
 import type { ValueOf } from '../settings/setting.ts';
 import type { Matrix } from './matrix.ts';
 
-/**
- * The fencing mode `power-off`. Compat 0.3.0: the digest and incidents have its earlier name, which
- * does not mean that fencing is disabled.
- */
-export const powerOffMode = 'off';
+/** `power-off` powers a failed host off, and verifies that. With `verify` it must be off already. */
+export type FencingMode = 'verify' | 'power-off';
 
 type Declared = ValueOf<typeof decisionSettings>;
 
 /** Whether and how a host must be proven off before Masakari is notified. */
-export type FencingSettings = ({ readonly mode: 'none' } | EnabledFencing) & OtherProofs;
+export type FencingSettings = ({ readonly mode: 'none' } | PowerFencing) & OtherProofs;
 
-interface EnabledFencing extends Omit<Declared['fencing'], 'file' | keyof OtherProofs> {
-	/** `power-off` powers the host off, and verifies that. With `verify` it must be off already. */
-	readonly mode: 'verify' | typeof powerOffMode;
+/** The fencing settings when fencing is enabled. */
+export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
+
+interface PowerFencing extends Omit<Declared['fencing'], 'mode' | 'file' | keyof OtherProofs> {
+	readonly mode: FencingMode;
 }
 
 /** The proofs that need no BMC. */

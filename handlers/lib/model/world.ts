@@ -27,7 +27,7 @@ import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import type { SharedFacts } from './shared-facts.ts';
-import { noStormReleases, type StormReleases } from './storm-release.ts';
+import { noStormHoldEnds, type StormHoldEnds } from './storm-hold-end.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
 
@@ -55,7 +55,7 @@ export interface Stored {
 	/** The same records, so that a question about one host does not search all of them. */
 	readonly historyByHost: HistoryIndex;
 	/** The other kind of history record: outages in which gates held the host until it came back. */
-	readonly held: Readonly<Record<string, Entry<HeldOutage>>>;
+	readonly heldOutages: Readonly<Record<string, Entry<HeldOutage>>>;
 	readonly maintenance: Readonly<Record<string, Entry<HostOverride>>>;
 	readonly recover: Readonly<Record<string, Entry<HostOverride>>>;
 	readonly annotations: Annotations;
@@ -167,7 +167,7 @@ export interface PlanContext extends SharedWorld {
 	readonly ledgerIndex: LedgerIndex;
 	/** Some entries of the ledger do not fit into KV, so their dates are lost after this cycle. */
 	readonly isLedgerFull: boolean;
-	readonly releases: StormReleases;
+	readonly stormHoldEnds: StormHoldEnds;
 }
 
 /** Returns a context for a question about one host, in which no other host has failed. */
@@ -177,7 +177,7 @@ export const withoutFailures = (world: SharedWorld): PlanContext => ({
 	ledger: new Map(),
 	ledgerIndex: new Map(),
 	isLedgerFull: false,
-	releases: noStormReleases,
+	stormHoldEnds: noStormHoldEnds,
 });
 
 /** One host across all networks, as this controller evaluates it now. */

@@ -17,12 +17,13 @@ import {
 } from '../decide/host/reach-checks.ts';
 import { isLastKnownFailed } from '../decide/host/state.ts';
 import { needsMasakari } from '../decide/needs.ts';
-import { hostsOfConsul, rekeyByHost, rekeyMasakariHosts } from '../decide/network/host-match.ts';
+import { hostsOfConsul, rekeyMasakariHosts } from '../decide/network/masakari-names.ts';
 import { servicesByName } from '../decide/network/service-names.ts';
 import { currentSnapshots, movedHosts } from '../decide/network/snapshot.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import { putHeartbeats, putListedHosts, readStored } from '../kv/store.ts';
 import { reasons } from '../messages/reasons.ts';
+import { rekeyByHost } from '../model/host-match.ts';
 import {
 	type ComputeService,
 	type ComputeServices,

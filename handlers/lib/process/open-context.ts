@@ -3,7 +3,7 @@
 import type { Context } from '../context.ts';
 import { foreignBmcOwners } from '../decide/host/vote.ts';
 import { decideLoginNeed } from '../decide/needs.ts';
-import { hostsOfConsul } from '../decide/network/host-match.ts';
+import { hostsOfConsul } from '../decide/network/masakari-names.ts';
 import { openCeph } from '../io/ceph/ceph.ts';
 import {
 	allowManyListeners,
@@ -18,6 +18,7 @@ import { readNetworks, readReachChecks } from '../io/consul/consul-networks.ts';
 import { openHubOutageRecord } from '../io/consul/hub-outage.ts';
 import { openKv } from '../io/consul/kv.ts';
 import { probe } from '../io/consul/probe.ts';
+import { startDetached } from '../io/executable-path.ts';
 import { openFence } from '../io/fence/fence-agents.ts';
 import { startFencingProcess } from '../io/fence/fencing-process.ts';
 import { readForecastOfDownHosts, requestForecast } from '../io/forecast-file.ts';
@@ -28,7 +29,6 @@ import { openMasakari } from '../io/openstack/masakari-client.ts';
 import { openNova } from '../io/openstack/nova-client.ts';
 import { openNovaRecord } from '../io/openstack/nova-record.ts';
 import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
-import { startDetached } from '../io/own-program.ts';
 import { openDeviceLocks } from '../kv/device-lock.ts';
 import { readStored } from '../kv/store.ts';
 import { hostIdOf, hostNameOfNode } from '../model/names.ts';

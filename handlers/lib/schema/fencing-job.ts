@@ -1,65 +1,69 @@
-/** What a run passes to the process that it starts for a fencing round. */
+/**
+ * The stdin of `fence-host`. During an upgrade or a rollback, a run of one release can start the
+ * `fence-host` of the other, so this format must stay as it is. It has the same fields for each kind of
+ * job, and fills those that a job does not need with empty values.
+ */
 
 import * as shape from '../base/shape.ts';
+import type { FencingJob } from '../model/fencing-job.ts';
 import { healthShape } from '../model/health.ts';
 import { parserOf } from './parse.ts';
 
-/** A round of fencing that is committed to KV. */
-export type FencingJob = Omit<shape.TypeOf<typeof jobShape>, 'deadline'> & {
-	/** A power-off that begins later needs a new observation. In seconds since boot. */
-	readonly commitExpiresAt: number;
-};
+const roundKeys = { host: shape.name, openedAt: shape.epochMs, round: shape.count };
+const vectorShape = shape.recordOf(healthShape);
 
+type EncodedJob = shape.TypeOf<typeof jobShape>;
 const jobShape = shape.object({
-	/**
-	 * `refence`: the host has booted during its evacuation. That round is stored in the annotation
-	 * `early-return`. `force-down`: Nova was too slow for the run's own attempt.
-	 */
 	kind: shape.oneOf('fence', 'refence', 'block', 'force-down'),
-	host: shape.name,
-	/** Only a `refence` has `block`. */
+	...roundKeys,
+	/** The job's `action`. A first block in Ceph has the kind `block` instead. */
 	next: shape.oneOf('off', 'read', 'block'),
-	/** The host's health when the round was committed. Empty for `refence` and `force-down`. */
-	vector: shape.recordOf(healthShape),
-	/** The incident's `opened_at` and the round's number, which identify the commit. */
-	openedAt: shape.time,
-	round: shape.count,
-	/** Set at the end of a storm's hold: the rounds of further hosts that are fenced in this one. */
+	vector: vectorShape,
 	alongWith: shape.optional(
-		shape.listOf(
-			shape.object({
-				host: shape.name,
-				openedAt: shape.time,
-				round: shape.count,
-				vector: shape.optional(shape.recordOf(healthShape)),
-			}),
-		),
+		shape.listOf(shape.object({ ...roundKeys, vector: shape.optional(vectorShape) })),
 	),
-	/** Compat 0.6.0 (peer): `commitExpiresAt`. During an upgrade, one release starts the other's process. */
-	deadline: shape.time,
+	/** The job's `commitExpiresAt`. */
+	deadline: shape.uptimeSeconds,
 });
 
-/** `knownHosts` are matched with the names in the fencing file. `bmcOwners` are those of foreign BMCs. */
 const inputShape = shape.object({
 	job: jobShape,
+	/** The hosts that are matched with the names in the fencing file. */
 	knownHosts: shape.listOf(shape.string),
+	/** By host whose entry in the fencing file names the BMC of another host, that other host. */
 	bmcOwners: shape.optional(shape.recordOf(shape.string)),
 });
 
-/** The stdin of `fence-host`. */
 export type FencingInput = Omit<shape.TypeOf<typeof inputShape>, 'job'> & {
 	readonly job: FencingJob;
 };
+
+function decodeJob(encoded: EncodedJob): FencingJob {
+	const { kind, host, openedAt, round, next, vector, alongWith } = encoded;
+	const committed = { host, openedAt, commitExpiresAt: encoded.deadline };
+	if (kind === 'force-down') return { kind, ...committed };
+	const action = kind === 'block' ? 'block' : next === 'off' ? 'power-off' : next;
+	if (kind === 'refence') return { kind, ...committed, round, action };
+	const others = alongWith && { alongWith: alongWith.map((other) => ({ vector, ...other })) };
+	return { kind: 'fence', ...committed, round, action, vector, ...others };
+}
+
+function encodeJob(committed: FencingJob): EncodedJob {
+	const { commitExpiresAt: deadline, ...job } = committed;
+	const unused = { round: 0, vector: {}, next: 'read' } as const;
+	if (job.kind === 'force-down') return { ...unused, ...job, deadline };
+	const { action, ...rest } = job;
+	if (job.kind === 'fence' && action === 'block')
+		return { ...unused, ...rest, kind: 'block', deadline };
+	return { ...unused, ...rest, next: action === 'power-off' ? 'off' : action, deadline };
+}
 
 const parseInput = parserOf('fencing-input', inputShape);
 
 export function parseFencingInput(json: unknown, source: string): FencingInput {
 	const input = parseInput(json, source);
-	const { deadline, ...job } = input.job;
-	return { ...input, job: { ...job, commitExpiresAt: deadline } };
+	return { ...input, job: decodeJob(input.job) };
 }
 
-export function fencingInputText(input: FencingInput): string {
-	const { commitExpiresAt, ...job } = input.job;
-	return JSON.stringify({ ...input, job: { ...job, deadline: commitExpiresAt } });
-}
+export const fencingInputText = (input: FencingInput): string =>
+	JSON.stringify({ ...input, job: encodeJob(input.job) });

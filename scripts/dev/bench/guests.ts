@@ -48,7 +48,12 @@ async function untilFinished({ openstack }: Lab, { name }: ComputeHost): Promise
 }
 
 /** Fails a host with one guest. Nothing is polled before the guest answers again, to spare the CPU. */
-async function measure(lab: Lab, host: ComputeHost, row: Row, hasFencing: boolean): Promise<void> {
+async function measure(
+	lab: Lab,
+	host: ComputeHost,
+	row: Row,
+	{ hasFencing }: { readonly hasFencing: boolean },
+): Promise<void> {
 	const { name } = host;
 	const guest = await lab.bootLinuxGuest(host);
 	const failedAt = Date.now();
@@ -118,7 +123,7 @@ async function main(): Promise<number> {
 		for (const row of ours) {
 			const host = nextHost();
 			await lab.untilProtected(host);
-			await measure(lab, host, row, true);
+			await measure(lab, host, row, { hasFencing: true });
 			await lab.returnToService(host);
 			await lab.deleteGuests();
 		}
@@ -135,7 +140,7 @@ async function main(): Promise<number> {
 	for (let run = 0; run < runs; run++) {
 		const host = nextHost();
 		await controllers.untilAllAlive();
-		await measure(lab, host, upstream, false);
+		await measure(lab, host, upstream, { hasFencing: false });
 		await nova.untilService(host.name, 'disabled', 'up');
 		await nova.enableService(host.name);
 		await openstack.clearMaintenance(host.name);

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { renderReachChecks } from '#cli/install/reach-checks-file.ts';
-import { reachService } from '#core/decide/host/reach-checks.ts';
+import { reachService } from '#core/model/reach-checks.ts';
 import { consulGet, type NodeCheck } from '#test/support/consul/api.ts';
 import { startCloud } from '#test/support/consul/cloud.ts';
 import { eventually } from '#test/support/eventually.ts';

@@ -14,14 +14,14 @@ const connectTimeoutMs = 500;
 /** Whether the kernel accepts a connection. It stays in the backlog after it is closed here. */
 export function isAccepted(host: string, port: number): Promise<boolean> {
 	return new Promise((resolve, reject) => {
-		const finish = (result: boolean) => {
+		const finish = (result: 'accepted' | 'dropped') => {
 			clearTimeout(timer);
 			socket.destroy();
-			resolve(result);
+			resolve(result === 'accepted');
 		};
-		const socket = connect({ host, port }, () => finish(true)).on('error', reject);
+		const socket = connect({ host, port }, () => finish('accepted')).on('error', reject);
 		// On a busy machine the timer can fire before a completed connection has been polled.
-		const timer = setTimeout(() => setImmediate(finish, false), connectTimeoutMs);
+		const timer = setTimeout(() => setImmediate(finish, 'dropped'), connectTimeoutMs);
 	});
 }
 

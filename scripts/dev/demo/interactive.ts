@@ -116,7 +116,7 @@ async function runLine(demo: Demo, { env }: ShellCommands, line: string): Promis
 	const action = Object.hasOwn(hostActions, command) ? hostActions[command] : undefined;
 	if (action && name) await action(demo, name, network);
 	else if (command === 'switch' && ['on', 'off'].includes(name))
-		demo.testbed.setSwitchForwarding(name === 'on');
+		demo.testbed.setSwitch(name === 'on' ? 'on' : 'off');
 	else return `Enter one of these:\n${tableText(Object.entries(commandHelp))}`;
 	return `done: ${line.trim()}`;
 }

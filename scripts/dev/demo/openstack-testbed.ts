@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { type GracePeriods, gracePeriodsOf } from '#cli/rehearse/grace-periods.ts';
-import { parseAddress } from '#core/decide/network/reading.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
+import { parseAddress } from '#core/model/address.ts';
 import { type Bmc, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import {
 	computeHosts,

@@ -124,7 +124,7 @@ async function tellSwitchFailure(demo: Demo): Promise<Outcome> {
 		'cut',
 		`${hosts.join(', ')} lose storage at once.`,
 	);
-	testbed.setSwitchForwarding(false);
+	testbed.setSwitch('off');
 	await Promise.all(hosts.map((host) => consul.untilSerfStatus('storage', host, 'critical')));
 	const why =
 		'Each alone would be evacuated. Together they point to a switch, whose repair brings all VMs back without a restart. So a person is to decide.';
@@ -140,7 +140,7 @@ async function tellSwitchFailure(demo: Demo): Promise<Outcome> {
 	const fields = { controller: page.controller, line: page.text };
 	log('held', `The operator is paged once:${lines.join('')}`, fields);
 	await runHostmonitor(cloud, 'status', '--html', statusPageFile);
-	testbed.setSwitchForwarding(true);
+	testbed.setSwitch('on');
 	await Promise.all(hosts.map((host) => consul.untilSerfStatus('storage', host, 'passing')));
 	log('repaired', 'The operator has restarted the switch. The VMs have their disks again.');
 	assert.deepEqual(new Set(pagesOf(demo).map(({ id }) => id)), new Set([page.id]));

@@ -11,9 +11,9 @@ import { Cloud } from '#cli/simulator/cloud.ts';
 import { openContext } from '#cli/simulator/context.ts';
 import { Process } from '#cli/simulator/process.ts';
 import { Programs } from '#cli/simulator/programs.ts';
-import type { Notification } from '#core/decide/recovery/notification.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { defaultLimits } from '#core/model/time-limits.ts';
+import type { Notification } from '#core/protocol/masakari.ts';
 import { codeBlock } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
 

@@ -47,7 +47,7 @@ export const nights: Readonly<Record<string, Night>> = {
 	'storage-switch': {
 		alert: 'HostNotRecovered',
 		breakCloud: async (testbed) => {
-			testbed.setSwitchForwarding(false);
+			testbed.setSwitch('off');
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},

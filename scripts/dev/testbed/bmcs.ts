@@ -8,7 +8,7 @@ export interface Bmcs {
 	/** The `fencing.yaml` that names them. */
 	readonly file: string;
 	isOn(host: string): boolean;
-	set(host: string, isOn: boolean): void;
+	set(host: string, power: 'on' | 'off'): void;
 	close(): void;
 }
 
@@ -21,13 +21,14 @@ export function openBmcs(
 	const [powerDir, file] = [join(dir, 'power'), join(dir, 'fencing.yaml')];
 	const pathOf = (host: string) => join(powerDir, host);
 	const known = new Map<string, boolean>();
-	const set = (host: string, isOn: boolean) => {
+	const set: Bmcs['set'] = (host, power) => {
+		const isOn = power === 'on';
 		known.set(host, isOn);
 		if (isOn) writeFileSync(pathOf(host), '');
 		else rmSync(pathOf(host), { force: true });
 	};
 	mkdirSync(powerDir);
-	for (const host of hosts) set(host, true);
+	for (const host of hosts) set(host, 'on');
 	const agent = fromRoot('test/fixtures/fence/by-file');
 	const entries = hosts.map((host) => [host, { agent, options: { file: pathOf(host) } }]);
 	writeFileSync(file, JSON.stringify({ hosts: Object.fromEntries(entries) }), { mode: 0o600 });

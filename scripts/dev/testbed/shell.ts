@@ -203,12 +203,9 @@ async function runRemote(
 }
 
 /** Runs a command on the switch. Its management port works even when it forwards no traffic. */
-function runOnSwitch(
-	{ rackHosts, isSwitchForwarding, setSwitchForwarding }: Testbed,
-	line: string,
-): string {
+function runOnSwitch({ rackHosts, isSwitchForwarding, setSwitch }: Testbed, line: string): string {
 	if (/^re(load|boot)/.test(line)) {
-		setSwitchForwarding(true);
+		setSwitch('on');
 		return 'Reloading. All ports are up.';
 	}
 	const state = isSwitchForwarding() ? 'up' : 'down (forwarding engine failed)';

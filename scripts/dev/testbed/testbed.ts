@@ -55,7 +55,7 @@ export interface Testbed {
 	readonly rackHosts: readonly Host[];
 	/** Whether the rack's storage switch forwards traffic. */
 	readonly isSwitchForwarding: () => boolean;
-	setSwitchForwarding(isForwarding: boolean): void;
+	setSwitch(state: 'on' | 'off'): void;
 	readonly bmcs: Bmcs;
 	/** Returns the events that were sent, oldest first. */
 	alerts(): Alert[];
@@ -158,7 +158,8 @@ export async function openTestbed({
 		openstack,
 		rackHosts,
 		isSwitchForwarding: () => isSwitchForwarding,
-		setSwitchForwarding: (next) => {
+		setSwitch: (state) => {
+			const next = state === 'on';
 			isSwitchForwarding = next;
 			rackHosts.forEach(applySwitchState);
 		},
@@ -169,11 +170,11 @@ export async function openTestbed({
 				.slice(0, -1)
 				.map((line) => JSON.parse(line)),
 		powerOff: (host) => {
-			bmcs.set(host.name, false);
+			bmcs.set(host.name, 'off');
 			return host.kill();
 		},
 		powerOn: async (host) => {
-			bmcs.set(host.name, true);
+			bmcs.set(host.name, 'on');
 			await host.start();
 			applySwitchState(host);
 			if (resumesGuests) openstack.nova.removeEvacuatedVms(host.name);

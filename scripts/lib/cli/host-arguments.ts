@@ -2,18 +2,18 @@
 
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { maxExpandedNames } from '#core/base/limits.ts';
+import { hostsOfConsul } from '#core/decide/network/masakari-names.ts';
+import { nameListText } from '#core/messages/text.ts';
 import {
 	expandRanges,
 	hostMatcher,
-	hostsOfConsul,
 	isPattern,
 	matchesOf,
 	shortName,
 	withoutTrailingDot,
-} from '#core/decide/network/host-match.ts';
-import { snapshotLists } from '#core/decide/network/snapshot.ts';
-import { nameListText } from '#core/messages/text.ts';
+} from '#core/model/host-match.ts';
 import { hostIdOf, isValidNotificationName } from '#core/model/names.ts';
+import { snapshotLists } from '#core/model/snapshot.ts';
 import type { Stored, World } from '#core/model/world.ts';
 import { quote } from '#core/schema/validate.ts';
 

@@ -21,13 +21,13 @@ import { parseServices } from '#core/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { valueAt } from '#core/schema/validate.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
-import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
 import {
 	isSameNova,
-	loadOwnCloudPreferringFiles,
+	loadOperatorCloudPreferringFiles,
 	openNovaOf,
 	otherCloudError,
-} from '../cli/own-credentials.ts';
+} from '../cli/operator-credentials.ts';
+import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
 import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
 import { accessRules, type CredentialKind, type ServiceUrls } from './access-rules.ts';
 import { findMissingHosts } from './segment-names.ts';
@@ -54,7 +54,7 @@ async function openAdmin(
 	isDryRun: boolean,
 	configFile?: string,
 ): Promise<AdminClient> {
-	const cloud = loadOwnCloudPreferringFiles(env, configFile);
+	const cloud = loadOperatorCloudPreferringFiles(env, configFile);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
 	const { token, urls } = await openKeystoneSession(cloud, requestOptions);

@@ -1,8 +1,8 @@
 /** Finds the names under which `hostmonitor protect` adds hosts to a failover segment. */
 
 import { InputError } from '#core/base/errors.ts';
-import { hostMatcher, matchesOf, shortName } from '#core/decide/network/host-match.ts';
 import { nameListText } from '#core/messages/text.ts';
+import { hostMatcher, matchesOf, shortName } from '#core/model/host-match.ts';
 import { hostIdOf, mayBeOneHost } from '#core/model/names.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';

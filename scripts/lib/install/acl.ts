@@ -3,8 +3,8 @@
  * and tokens.
  */
 
-import { networksToReach, reachService } from '#core/decide/host/reach-checks.ts';
 import { escapeForKey } from '#core/model/names.ts';
+import { networksToReach, reachService } from '#core/model/reach-checks.ts';
 import type { Config } from '#core/schema/files/config.ts';
 
 /**

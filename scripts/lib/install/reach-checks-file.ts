@@ -4,7 +4,7 @@
  */
 
 import { isIPv6 } from 'node:net';
-import { networksToReach, reachCheckId, reachService } from '#core/decide/host/reach-checks.ts';
+import { networksToReach, reachCheckId, reachService } from '#core/model/reach-checks.ts';
 import type { Settings } from '#core/model/settings.ts';
 import type { AgentsConfig } from '#core/schema/files/config.ts';
 import { jsonFile, type RenderedFile, rpcPort } from './agent-config.ts';

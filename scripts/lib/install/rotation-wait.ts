@@ -5,15 +5,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, InputError } from '#core/base/errors.ts';
-import { includedHosts } from '#core/decide/network/host-match.ts';
-import { leaving, left, type Member } from '#core/decide/network/reading.ts';
-import { snapshotLists } from '#core/decide/network/snapshot.ts';
 import { type Consul, readJson } from '#core/io/consul/consul-client.ts';
 import { openKv } from '#core/io/consul/kv.ts';
 import { nameListText } from '#core/messages/text.ts';
+import { includedHosts } from '#core/model/host-match.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import { hostIdOf, hostNameOfNode } from '#core/model/names.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { snapshotLists } from '#core/model/snapshot.ts';
+import type { Member } from '#core/protocol/consul.ts';
+import { leaving, left } from '#core/protocol/consul.ts';
 import { parseMembers, parseNodes } from '#core/schema/answers/consul-answers.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { parseEntry } from '#core/schema/kv/entry.ts';

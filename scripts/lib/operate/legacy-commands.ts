@@ -5,10 +5,10 @@
 
 import { UsageError } from '#core/base/errors.ts';
 import { isHeldBy, isHeldByStormGates, liveViews } from '#core/decide/host/state.ts';
-import { isPattern } from '#core/decide/network/host-match.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { configPath, loadConfig } from '#core/io/config/load-config.ts';
 import { healthText } from '#core/messages/text.ts';
+import { isPattern } from '#core/model/host-match.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';

@@ -22,13 +22,14 @@ import { incidentCodec, type StoredIncident } from '#core/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/codecs/view.ts';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
-import { emptySnapshot, snapshotLists, vectorsOf } from '#core/decide/network/snapshot.ts';
+import { vectorsOf } from '#core/decide/network/snapshot.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { countText, nameListText, timeText, vmRecoveryText } from '#core/messages/text.ts';
 import type { Vector } from '#core/model/health.ts';
 import type { Override } from '#core/model/kv.ts';
 import { decideVerdict, type Verdict } from '#core/model/matrix.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
+import { emptySnapshot, snapshotLists } from '#core/model/snapshot.ts';
 import type { Stored } from '#core/model/world.ts';
 import { type ControllerCheck, pendingCheckLines } from '../cli/controller-checks.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
@@ -128,19 +129,19 @@ export function composeJsonStatus(
 }
 
 /** Names the others that have the same problem. Empty if there are none. */
-export function othersText({ first, others }: FindingGroup, showAll = false): string {
+export function othersText({ first, others }: FindingGroup, { showAll = false } = {}): string {
 	const lead =
 		first.code === 'masakari-unreadable' ? 'These cannot notify it either:' : 'The same applies to';
 	return others.length > 0 ? `${lead} ${showAll ? others.join(', ') : nameListText(others)}.` : '';
 }
 
 /** Shows a problem. `showAll` adds its details, and cuts no list of names. */
-export function problemBlock({ first, others }: FindingGroup, showAll = false): Output {
+export function problemBlock({ first, others }: FindingGroup, { showAll = false } = {}): Output {
 	const names = first.group?.names.join(', ');
 	const isCut = first.group !== undefined && groupNamesText(first.group.names) !== names;
 	return findingBlock(showAll ? first : { ...first, details: '' }, [
 		showAll && isCut ? `All of these hosts: ${names}.` : '',
-		othersText({ first, others }, showAll),
+		othersText({ first, others }, { showAll }),
 	]);
 }
 
@@ -158,7 +159,7 @@ export function problemsOf(findings: readonly Finding[], currentPlan: Plan): Fin
 }
 
 function problemBlocks(problems: readonly FindingGroup[], showAll: boolean): Output {
-	if (showAll) return problems.map((problem) => problemBlock(problem, true));
+	if (showAll) return problems.map((problem) => problemBlock(problem, { showAll }));
 	const namesPeers = problems.some(({ first }) => first.code === 'masakari-unreadable');
 	const distinct = problems.filter(
 		({ first }) => !namesPeers || first.code !== 'controller-cannot-notify',
@@ -197,8 +198,10 @@ function hasLessAccessThanChecks({ self, stored, reads, masakari }: Plan['world'
 }
 
 /** Describes the most recent outage that has ended. */
-function lastOutageLines({ history, held }: Stored): string[] {
-	const ended = [...Object.values(history), ...Object.values(held)].map(({ value }) => value);
+function lastOutageLines({ history, heldOutages }: Stored): string[] {
+	const ended = [...Object.values(history), ...Object.values(heldOutages)].map(
+		({ value }) => value,
+	);
 	const [last] = ended.sort((a, b) => b.closed_at - a.closed_at);
 	if (!last) return [];
 	const vms = 'vms' in last && last.vms ? `, ${vmRecoveryText(last.vms)}` : '';

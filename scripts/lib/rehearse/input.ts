@@ -3,13 +3,14 @@
  * controllers, and what is wrong with them today.
  */
 
-import { includedHosts } from '#core/decide/network/host-match.ts';
-import { emptySnapshot, vectorsOf } from '#core/decide/network/snapshot.ts';
+import { vectorsOf } from '#core/decide/network/snapshot.ts';
 import { timeText } from '#core/messages/text.ts';
+import { includedHosts } from '#core/model/host-match.ts';
 import type { ClosedIncident } from '#core/model/incident.ts';
 import type { Entry } from '#core/model/kv.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { isInForce, type Stored } from '#core/model/world.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { compareNaturally, type Rack, racksOf } from '../cli/racks.ts';

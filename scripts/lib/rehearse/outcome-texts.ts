@@ -2,7 +2,7 @@
 
 import { countText } from '#core/messages/text.ts';
 import { isFencedInStorm, type NonPowerProof, nonPowerProofOf } from '#core/model/incident.ts';
-import { powerOffMode, type Settings } from '#core/model/settings.ts';
+import type { Settings } from '#core/model/settings.ts';
 import { timers } from '#core/model/timers.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
@@ -85,11 +85,14 @@ const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
 const fencingExplanations: Readonly<Record<Settings['fencing']['mode'], string>> = {
 	none: 'Fencing is disabled, so the host is not powered off first.',
 	verify: 'Its BMC must confirm that the power is off before Masakari is notified.',
-	[powerOffMode]: 'It is powered off through its BMC before Masakari is notified.',
+	'power-off': 'It is powered off through its BMC before Masakari is notified.',
 };
 
 /** Explains how a host that no gate holds comes to be reported. */
-function reportExplanations(settings: Settings, isPartlyReachable: boolean): string[] {
+function reportExplanations(
+	settings: Settings,
+	{ isPartlyReachable }: { readonly isPartlyReachable: boolean },
+): string[] {
 	const { unreachableSeconds, partlyReachableSeconds } = gracePeriodsOf(settings);
 	const gracePeriod = isPartlyReachable
 		? `A host that is still up on another network has a grace period of ${partlyReachableSeconds} s, because its link may come back.`
@@ -120,7 +123,8 @@ function explainOutcomes({ outcomes, recorder, testbed }: FinishedRun): string[]
 	const { settings } = input;
 	const byCause = causeExplanations(settings);
 	const sentences = outcomes.flatMap(({ host, kind, cause, needs_power_off }) => {
-		if (needs_power_off) return [...reportExplanations(settings, true), stillInUseExplanation];
+		if (needs_power_off)
+			return [...reportExplanations(settings, { isPartlyReachable: true }), stillInUseExplanation];
 		if (isFencedInStorm(incidents[host]?.value)) return timedEndExplanation;
 		if (kind === 'needless')
 			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
@@ -129,7 +133,9 @@ function explainOutcomes({ outcomes, recorder, testbed }: FinishedRun): string[]
 		const proof = nonPowerProofOf(incidents[host]?.value ?? {});
 		if (proof) return proofExplanations[proof];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
-		return reportExplanations(settings, lost.length < settings.networks.length);
+		return reportExplanations(settings, {
+			isPartlyReachable: lost.length < settings.networks.length,
+		});
 	});
 	return [...new Set(sentences)];
 }

@@ -106,10 +106,11 @@ function canThrottle({ testbed, recorder: { lostNetworks, states, checks } }: Ac
 	const now = testbed.elapsedSeconds;
 	const isRecent = (at: number) => at <= now && now - at < throttleAfterSeconds;
 	if (latestEvents.some((event) => event && isRecent(event.at))) return false;
-	const { holds, view, releases, world } = testbed.firstWorkingController?.lastPlan ?? {};
+	const { holds, view, stormHoldEnds, world } = testbed.firstWorkingController?.lastPlan ?? {};
 	const isAboutToBeReported = (host: string) =>
 		['suspect', 'fencing'].includes(states.currentOf(host)) ||
-		Math.abs((releases?.byHost.get(host)?.at ?? Infinity) - (world?.uptime ?? 0)) < settleSeconds ||
+		Math.abs((stormHoldEnds?.byHost.get(host)?.at ?? Infinity) - (world?.uptime ?? 0)) <
+			settleSeconds ||
 		view?.hosts.get(host)?.power?.answer === 'off';
 	return (
 		now > 0 &&
@@ -136,7 +137,8 @@ async function simulateUntil(run: ActiveRun, isOver: () => boolean): Promise<voi
 function mayChangeByWaiting({ testbed, recorder: { states } }: ActiveRun): boolean {
 	const plan = testbed.firstWorkingController?.lastPlan;
 	if (!plan) return false;
-	if ([...plan.releases.byHost.values()].some(({ objection }) => objection === null)) return true;
+	if ([...plan.stormHoldEnds.byHost.values()].some(({ objection }) => objection === null))
+		return true;
 	const future = planAfter(plan, lateArrivalSeconds - earlyArrivalSeconds);
 	return [...plan.holds].some(([host, [hold]]) =>
 		hold ? hold.gate !== future.holds.get(host)?.[0]?.gate : states.currentOf(host) !== 'unproven',

@@ -115,7 +115,7 @@ export class MasakariEngine {
 	*#process(row: VirtualRow): Work<'finished' | 'failed'> {
 		if (row.event !== 'STOPPED') return 'finished';
 		row.status = 'running';
-		this.#cloud.masakari.setMaintenance(row.host, true);
+		this.#cloud.masakari.setMaintenance(row.host, { isOn: true });
 		if (yield* this.#evacuate(row)) return 'finished';
 		row.status = 'error';
 		yield this.#cloud.randomOf(`engine ${row.host}`).between(1, retrySeconds);

@@ -3,10 +3,10 @@
  * `cluster.ts` has what Consul makes of those faults.
  */
 
-import { reachCheckId } from '#core/decide/host/reach-checks.ts';
-import { alive, failed, left } from '#core/decide/network/reading.ts';
 import type { ReachChecks } from '#core/model/health.ts';
+import { reachCheckId } from '#core/model/reach-checks.ts';
 import type { ProbeResult } from '#core/model/world.ts';
+import { alive, failed, left } from '#core/protocol/consul.ts';
 import { type Agent, addressOn } from './agent.ts';
 import { Cluster } from './cluster.ts';
 import type { FaultKind, Links } from './links.ts';

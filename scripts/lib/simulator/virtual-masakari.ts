@@ -3,10 +3,10 @@
  * maintenance flag that follows a STOPPED, and error answers.
  */
 
-import type { Notification, PostResult } from '#core/decide/recovery/notification.ts';
 import type { UpdateResult } from '#core/io/openstack/masakari-client.ts';
 import { finalStatuses } from '#core/model/incident.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '#core/model/openstack.ts';
+import type { Notification, PostResult } from '#core/protocol/masakari.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface VirtualRow extends NotificationRow {
@@ -166,14 +166,14 @@ export class VirtualMasakari {
 	/** Masakari refuses to change a host while any notification of its segment is unfinished. */
 	endMaintenance(host: string): UpdateResult {
 		if (this.rows.some(isUnfinished)) return { ok: false, error: 'Conflict', status: 409 };
-		this.setMaintenance(host, false);
+		this.setMaintenance(host, { isOn: false });
 		return { ok: true };
 	}
 
 	/**
 	 * Sets a host's `on_maintenance`. An operator has to clear it before the host returns to service.
 	 */
-	setMaintenance(host: string, isOn: boolean): void {
+	setMaintenance(host: string, { isOn }: { readonly isOn: boolean }): void {
 		this.changeCount++;
 		if (isOn) this.#onMaintenance.add(host);
 		else this.#onMaintenance.delete(host);

@@ -9,8 +9,8 @@ import { decidePipelineFindings } from '#checks/report/findings/pipeline-finding
 import { decideMetrics } from '#checks/report/metrics/metrics.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { composeJsonStatus, statusOutput } from '#cli/operate/status-output.ts';
-import { reachCheckId } from '#core/decide/host/reach-checks.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
+import { reachCheckId } from '#core/model/reach-checks.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import {
 	type HealthByHost,

@@ -169,7 +169,10 @@ const held: readonly (readonly [string, Story, objection: string])[] = [
 for (const [title, story, objection] of held) {
 	test(`recover_after leaves a rack alone if ${title}`, async () => {
 		const { cloud, rounds } = await play({ ...story, until: dueAt + 70 });
-		assert.equal(cloud.controller('c1').lastPlan?.releases.byHost.get('n01')?.objection, objection);
+		assert.equal(
+			cloud.controller('c1').lastPlan?.stormHoldEnds.byHost.get('n01')?.objection,
+			objection,
+		);
 		assert.equal(rounds, 0);
 	});
 }
@@ -231,8 +234,8 @@ test('recover_after leaves a rack that is off to the proof by its BMCs, since it
 		change: (each) => rack.map((host) => each.machine(host).fail('off', failsAt)),
 		until: dueAt,
 	});
-	const { releases, holds } = cloud.controller('c1').lastPlan ?? assert.fail();
-	assert.deepEqual([holds.size, releases.byHost.size], [rack.length, 0]);
+	const { stormHoldEnds, holds } = cloud.controller('c1').lastPlan ?? assert.fail();
+	assert.deepEqual([holds.size, stormHoldEnds.byHost.size], [rack.length, 0]);
 });
 
 test('a second page says why the announced recovery has not come', async () => {

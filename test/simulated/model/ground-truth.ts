@@ -6,9 +6,9 @@
 
 import { type Agent, addressOn } from '#cli/simulator/agent.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
-import { alive, failed, left } from '#core/decide/network/reading.ts';
 import type { ReachChecks } from '#core/model/health.ts';
 import type { ProbeResult } from '#core/model/world.ts';
+import { alive, failed, left } from '#core/protocol/consul.ts';
 import { networks } from '#test/support/memory/world.ts';
 
 /** For each condition of a host on one network, what gossip, the catalog and a probe show. */

@@ -6,9 +6,9 @@
  */
 
 import type { Cloud } from '#cli/simulator/cloud.ts';
-import type { Notification } from '#core/decide/recovery/notification.ts';
 import type { KvOperation } from '#core/io/consul/kv.ts';
 import type { ClosedIncident, Incident } from '#core/model/incident.ts';
+import type { Notification } from '#core/protocol/masakari.ts';
 import type { KvEntry } from '#core/schema/kv/entry.ts';
 import { networks } from '#test/support/memory/world.ts';
 import {

@@ -2,7 +2,7 @@
 
 import type { ControllerState, Observer } from '#cli/simulator/context.ts';
 import type { Timeline } from '#cli/simulator/timeline.ts';
-import { classifyPostResult } from '#core/decide/recovery/notification.ts';
+import { classifyPostResult } from '#core/protocol/masakari.ts';
 import type { Actor, InvariantChecker } from './invariant-checker.ts';
 import type { CountCoverage } from './schedule.ts';
 

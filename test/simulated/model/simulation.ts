@@ -174,8 +174,8 @@ function scheduleOverride(
 			const network = networks[index] ?? 'tenant';
 			truth.startConsulMaint(host, network, time.seconds, time.seconds + seconds);
 		} else if (key === 'masakari') {
-			cloud.masakari.setMaintenance(host, true);
-			time.after(seconds, () => cloud.masakari.setMaintenance(host, false));
+			cloud.masakari.setMaintenance(host, { isOn: true });
+			time.after(seconds, () => cloud.masakari.setMaintenance(host, { isOn: false }));
 		} else {
 			if (key === 'recover') cloud.recoverAt(time.seconds, [host]);
 			else if (key === 'junk') cloud.put(path, junk);

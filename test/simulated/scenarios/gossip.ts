@@ -1,6 +1,6 @@
 /** Scenarios in which agents leave or change their address, or gossip is forged. */
 
-import { alive, failed } from '#core/decide/network/reading.ts';
+import { alive, failed } from '#core/protocol/consul.ts';
 import {
 	crash,
 	hostNames,

@@ -66,4 +66,4 @@ export const rack = hostNames(4);
  * Clears a host's maintenance in Masakari, which accepts no second notification for it until then.
  */
 export const returnToService = ({ time, masakari }: Cloud, host: string, at: number): void =>
-	time.at(at, () => masakari.setMaintenance(host, false));
+	time.at(at, () => masakari.setMaintenance(host, { isOn: false }));

@@ -4,9 +4,9 @@
  */
 
 import assert from 'node:assert/strict';
-import type { Notification } from '#core/decide/recovery/notification.ts';
 import type { Incident } from '#core/model/incident.ts';
 import type { Stored } from '#core/model/world.ts';
+import type { Notification } from '#core/protocol/masakari.ts';
 import type { MasakariApi } from '../stand-in/masakari/api.ts';
 import type { Call } from '../stand-in/masakari/faults.ts';
 

@@ -1,7 +1,8 @@
 /** Helpers with which tests and demos read Consul's HTTP API. */
 
-import { alive, type Member } from '#core/decide/network/reading.ts';
 import type { Stored } from '#core/model/world.ts';
+import type { Member } from '#core/protocol/consul.ts';
+import { alive } from '#core/protocol/consul.ts';
 import { parseKv } from '#core/schema/answers/consul-answers.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { defaultTimeoutMs, eventually, type WaitOptions } from '../eventually.ts';

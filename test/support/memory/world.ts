@@ -7,9 +7,8 @@ import { mapValues } from '#core/codecs/codec.ts';
 import { viewCodec } from '#core/codecs/view.ts';
 import { changedLedger } from '#core/decide/host/ledger-sources.ts';
 import { emptyState, failedSinceBoot } from '#core/decide/host/state.ts';
-import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { currentSnapshots } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
-import type { PowerReading } from '#core/decide/recovery/fencing.ts';
 import { withStormPowerReading } from '#core/decide/recovery/power-loss.ts';
 import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
 import type { Heartbeats } from '#core/model/annotations.ts';
@@ -37,7 +36,9 @@ import type {
 import type { LinkReport } from '#core/model/links.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '#core/model/openstack.ts';
+import type { PowerReading } from '#core/model/power.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import type { BmcAnswer, HostState, View } from '#core/model/view.ts';
 import type { ProbeResult, Stored, World } from '#core/model/world.ts';
 import { defaultsOf } from '#core/schema/files/config-values.ts';
@@ -66,7 +67,7 @@ export const settings: Settings = {
 export const { hosts: defaultHosts, storm: defaultStorm } = defaults;
 
 /** Fencing settings with which a host is powered off before Masakari is notified. */
-export const powerOffFencing = { ...fencingDefaults, mode: 'off' } as const;
+export const powerOffFencing = { ...fencingDefaults, mode: 'power-off' } as const;
 
 /** The hub's Consul servers. */
 export const servers = ['c1', 'c2', 'c3', 'c4', 'c5', 'c9'];
@@ -210,7 +211,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 		incidents: kvEntries(contents.incidents),
 		history: kvEntries(contents.history),
 		historyByHost: indexHistory(kvEntries(contents.history)),
-		held: kvEntries(contents.held),
+		heldOutages: kvEntries(contents.held),
 		maintenance: kvEntries(contents.maintenance),
 		recover: kvEntries(contents.recover),
 		annotations: {

@@ -5,7 +5,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { view } from '#test/fixtures/samples/values.ts';
 
 export interface InventedCloud {

@@ -12,8 +12,9 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { isHeldBy, phaseOf } from '#core/decide/host/state.ts';
-import { failed, type Member } from '#core/decide/network/reading.ts';
 import type { HostState } from '#core/model/view.ts';
+import type { Member } from '#core/protocol/consul.ts';
+import { failed } from '#core/protocol/consul.ts';
 import { runBundle } from '#test/support/bundle.ts';
 import { waitTimeoutMs } from '#test/support/clusters/installed-cloud.ts';
 import {

@@ -241,7 +241,7 @@ async function resetCloud(): Promise<void> {
 	const { cloud, openstack } = testbed;
 	for (const host of cloud.computes) if (!isRunning(host)) await testbed.powerOn(host);
 	for (const { name } of cloud.controllers) testbed.setClockOffset(name, 0);
-	testbed.setSwitchForwarding(true);
+	testbed.setSwitch('on');
 	// A host that is still down when its records are removed would be reported anew.
 	await untilOnAllNetworks(cloud, cloud.computes, 'passing');
 	for (const service of openstack.nova.services) service.disabledReason = null;

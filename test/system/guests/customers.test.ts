@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loadOwnCloud } from '#cli/cli/own-credentials.ts';
+import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { Customer } from '#test/support/guests/customer.ts';
@@ -67,7 +67,7 @@ story(
 		await runPrintedCommands(cloud, all);
 		await customer.untilAnswersAgain();
 		const cloudsFile = { OS_CLIENT_CONFIG_FILE: cloud.openstack.cloudsFile, OS_CLOUD: 'admin' };
-		const readBindings = openBindingsReader(loadOwnCloud(cloudsFile), t.signal);
+		const readBindings = openBindingsReader(loadOperatorCloud(cloudsFile), t.signal);
 		const bindings = await readBindings(/reboot --hard (\S+)/.exec(all)?.[1] ?? '');
 		assert.deepEqual(bindings.ok && bindings.value.map(({ hosts }) => hosts), [
 			[host.name],

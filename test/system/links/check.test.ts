@@ -10,7 +10,7 @@ import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { passingTexts } from '#checks/report/check-output.ts';
 import { fromRoot } from '#cli/repository.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { hostNames, networks } from '#test/support/memory/world.ts';
 import { childrenCpuSeconds } from '#test/support/processes.ts';
 import { slow } from '#test/support/suites/slow.ts';

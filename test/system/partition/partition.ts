@@ -6,9 +6,10 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { alive, type Member } from '#core/decide/network/reading.ts';
 import type { Incident } from '#core/model/incident.ts';
 import type { Snapshot } from '#core/model/kv.ts';
+import type { Member } from '#core/protocol/consul.ts';
+import { alive } from '#core/protocol/consul.ts';
 import { heldWithFailureOlderThan } from '#test/support/clusters/holds.ts';
 import {
 	type InstalledCloud,

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { notifyHostStarted } from '#core/act/close.ts';
 import { closedIncident, historyLimits } from '#core/decide/recovery/closing.ts';
-import { generatedTimeAt } from '#core/decide/recovery/notification.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
 import type { HeldOutage } from '#core/model/incident.ts';
+import { generatedTimeAt } from '#core/model/openstack.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -171,7 +171,7 @@ async function withHeldOutage(): Promise<Sandbox> {
 	return sandbox;
 }
 const heldOutagesIn = (sandbox: Sandbox) =>
-	Object.values(storedIn(sandbox).held).map(({ value }) => value);
+	Object.values(storedIn(sandbox).heldOutages).map(({ value }) => value);
 
 test('a host that a gate held until it came back is recorded once, by all controllers together', async () => {
 	const sandbox = await withHeldOutage();
@@ -217,7 +217,7 @@ test('the records of an old storm are deleted, and displace no incidents', async
 	for (let n = 0; n < 600; n++) putInKv(sandbox, `${key(n)}-held`, held);
 	for (let n = 0; n < 210; n++) putInKv(sandbox, `${key(n)}-n1`, closed);
 	for (let cycles = 0; cycles < 8; cycles++) await runOneCycle(sandbox);
-	const { history, held: remainingHeld } = storedIn(sandbox);
+	const { history, heldOutages: remainingHeld } = storedIn(sandbox);
 	assert.deepEqual([Object.keys(history).length, Object.keys(remainingHeld).length], [200, 200]);
 	assert.equal(
 		Object.keys(remainingHeld)[0],

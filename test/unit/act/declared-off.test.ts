@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import type { FencingMode } from '#core/model/settings.ts';
 import { summarizeFinding } from '#test/support/findings.ts';
 import {
 	createFencingSandbox,
@@ -16,7 +17,7 @@ import { incidentIn, runOneCycle } from '#test/support/memory/sandbox.ts';
 import { powerOffFencing } from '#test/support/memory/world.ts';
 
 /** `n1` and its BMC have been unreachable for two minutes. */
-async function sandboxWithDeadBmc(healths = 'down/down/down', mode: 'off' | 'verify' = 'off') {
+async function sandboxWithDeadBmc(healths = 'down/down/down', mode: FencingMode = 'power-off') {
 	const sandbox = createFencingSandbox(healths, {
 		fencing: { ...powerOffFencing, mode, forceDown: true },
 	});
@@ -31,7 +32,7 @@ const requests = (sandbox: FencingSandbox) =>
 const findings = async (sandbox: FencingSandbox) =>
 	decidePipelineFindings((await runOneCycle(sandbox)).plan).map(summarizeFinding);
 
-for (const mode of ['off', 'verify'] as const) {
+for (const mode of ['power-off', 'verify'] as const) {
 	test(`a host that failed with its BMC is critical, and the suggested command recovers it: ${mode}`, async () => {
 		const sandbox = await sandboxWithDeadBmc('down/down/down', mode);
 		assert.ok(

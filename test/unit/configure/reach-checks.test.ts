@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findMissingReachChecks } from '#cli/configure/reach-checks.ts';
-import { reachCheckId } from '#core/decide/host/reach-checks.ts';
 import type { Health } from '#core/model/health.ts';
+import { reachCheckId } from '#core/model/reach-checks.ts';
 import { readingOf, settings } from '#test/support/memory/world.ts';
 
 const readingWith = (health: Health) => ({

@@ -42,21 +42,21 @@ test('the same world always gives the same plan, and is not modified', () => {
 });
 test('the plan has the time of a recovery, and no step before the grace period is over', () => {
 	const first = plan(worldOf(dead));
-	assert.deepEqual([first.steps, first.next], [[], uptime + 15]);
+	assert.deepEqual([first.steps, first.nextCycleAt], [[], uptime + 15]);
 	const second = planFromView(dead, 15, first.view);
-	assert.deepEqual([plannedNotifications(second), second.next], [['n1'], uptime + 15]);
+	assert.deepEqual([plannedNotifications(second), second.nextCycleAt], [['n1'], uptime + 15]);
 });
 test('no host is recovered before Masakari has been read, which the next cycle does', () => {
 	const result = planFromView({ ...dead, masakari: null }, 0, view);
-	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 1]);
+	assert.deepEqual([plannedNotifications(result), result.nextCycleAt], [[], uptime + 1]);
 });
 test('votes are polled until 30 s after the grace period, and then only a change starts a cycle', () => {
 	const opposingViews = {
 		c2: viewOf({ hosts: healthyHosts }),
 		c3: viewOf({ hosts: healthyHosts }),
 	};
-	assert.equal(planAfter(40, dead, opposingViews).next, uptime + 1);
-	assert.equal(planAfter(50, dead, opposingViews).next, null);
+	assert.equal(planAfter(40, dead, opposingViews).nextCycleAt, uptime + 1);
+	assert.equal(planAfter(50, dead, opposingViews).nextCycleAt, null);
 });
 
 const refused = (seconds: number, next: number): WorldSpec => {
@@ -66,19 +66,19 @@ const refused = (seconds: number, next: number): WorldSpec => {
 };
 test('after a refusal the next attempt waits for its back-off', () => {
 	const result = planAfter(60, refused(-40, 25));
-	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 25]);
+	assert.deepEqual([plannedNotifications(result), result.nextCycleAt], [[], uptime + 25]);
 	assert.deepEqual(plannedNotifications(planAfter(60, refused(-40, 0))), ['n1']);
 });
 test('an attempt with an unknown result is looked up before anything else', () => {
 	const kv = { incidents: { n1: incidentOf('n1', -40) } };
-	const { steps, next } = planAfter(60, { ...dead, kv });
-	assert.deepEqual([steps.map(({ kind }) => kind), next], [['look-up'], null]);
+	const { steps, nextCycleAt } = planAfter(60, { ...dead, kv });
+	assert.deepEqual([steps.map(({ kind }) => kind), nextCycleAt], [['look-up'], null]);
 });
 test('with fencing, a host is powered off before Masakari is notified', () => {
 	const { steps } = planAfter(30, { ...dead, settings: { fencing: powerOffFencing } });
 	assert.deepEqual(
-		steps.map((step) => (step.kind === 'fence' ? step.next : step.kind)),
-		['off'],
+		steps.map((step) => (step.kind === 'fence' ? step.action : step.kind)),
+		['power-off'],
 	);
 });
 
@@ -204,5 +204,5 @@ for (const { name, stored, shouldRun } of [
 }
 test('no cycle is scheduled for a host that is not in Masakari', () => {
 	const spec = { ...dead, masakari: masakariOf([]) };
-	assert.equal(planAfter(30, spec).next, null);
+	assert.equal(planAfter(30, spec).nextCycleAt, null);
 });

@@ -99,6 +99,6 @@ test('a controller that yields leaves a failed host to the others until the yiel
 	const dead = { hosts: { ...healthyHosts, n1: 'down/down/down' } };
 	const yielding = { ...view, yielding: { until: uptime + 40, reason } };
 	const result = planFromView(dead, 10, yielding);
-	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 40]);
+	assert.deepEqual([plannedNotifications(result), result.nextCycleAt], [[], uptime + 40]);
 	assert.deepEqual(plannedNotifications(planFromView(dead, 40, yielding)), ['n1']);
 });

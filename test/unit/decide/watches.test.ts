@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { plan } from '#core/decide/plan.ts';
 import {
 	aggregateWatch,
@@ -11,6 +10,7 @@ import {
 	snapshotWatch,
 } from '#core/decide/watches.ts';
 import type { HandlerRuns } from '#core/model/kv.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import type { View } from '#core/model/view.ts';
 import {
 	healthyExcept,

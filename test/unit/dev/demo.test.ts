@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { messageOf } from '#core/base/errors.ts';
-import { buildNotification, generatedTimeAt } from '#core/decide/recovery/notification.ts';
 import { finalStatuses } from '#core/model/incident.ts';
+import { generatedTimeAt } from '#core/model/openstack.ts';
+import { buildNotification } from '#core/protocol/masakari.ts';
 import { trackNotifications } from '#dev/demo/expected-notifications.ts';
 import { send } from '#test/support/servers/raw-request.ts';
 import { startMasakariApi } from '#test/support/stand-in/masakari/api.ts';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { absentHosts } from '#cli/install/rotation-wait.ts';
-import { left } from '#core/decide/network/reading.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
+import { left } from '#core/protocol/consul.ts';
 import { defaultHosts } from '#test/support/memory/world.ts';
 
 test('a rotation also waits for hosts that have vanished, and for unmonitored ones that left', () => {

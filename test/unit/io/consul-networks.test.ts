@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConsulError } from '#core/base/errors.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import type { ConsulCall } from '#core/io/consul/consul-client.ts';
 import {
 	readNetwork,
 	readNetworks,
 	waitForCriticalChange,
 } from '#core/io/consul/consul-networks.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { networks, readsOf, settings, storedOf } from '#test/support/memory/world.ts';
 import { type StubResponse, stubConsul } from '#test/support/servers/consul.ts';
 

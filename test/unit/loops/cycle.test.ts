@@ -7,7 +7,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Context } from '#core/context.ts';
 import { currentSnapshots } from '#core/decide/network/snapshot.ts';
-import { runCycle, runCyclesUntilIdle } from '#core/loops/cycle.ts';
+import { runCyclesUntilIdle } from '#core/loops/aggregate-hosts.ts';
+import { runCheckCycle, runCycle } from '#core/loops/cycle.ts';
 import { cycleText } from '#core/messages/journal.ts';
 import type { Settings } from '#core/model/settings.ts';
 import {
@@ -34,13 +35,12 @@ import {
 } from '#test/support/memory/world.ts';
 import { slow } from '#test/support/suites/slow.ts';
 
-const runCheckCycle = (sandbox: Sandbox, self = 'c1') =>
-	runCycle(sandbox.open(self), { isCheck: true });
+const runCheck = (sandbox: Sandbox, self = 'c1') => runCheckCycle(sandbox.open(self));
 
 /** Runs the check on two controllers every 10 s. */
 async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
 	for (let at = 0; at < seconds; at += 10) {
-		for (const self of ['c1', 'c2']) await runCheckCycle(sandbox, self);
+		for (const self of ['c1', 'c2']) await runCheck(sandbox, self);
 		sandbox.advanceSeconds(10);
 	}
 }
@@ -51,7 +51,7 @@ async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
  */
 async function dieAfter(sandbox: Sandbox, effects: number): Promise<boolean> {
 	sandbox.crashAfterEffects = sandbox.effects.length + effects;
-	await runCheckCycle(sandbox).catch(() => {});
+	await runCheck(sandbox).catch(() => {});
 	const isDead = sandbox.effects.length === sandbox.crashAfterEffects;
 	sandbox.crashAfterEffects = Infinity;
 	const holder = lockHolderOf(sandbox);

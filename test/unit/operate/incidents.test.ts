@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import type { Snapshot } from '#core/model/kv.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {

@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { nameListText } from '#core/messages/text.ts';
 import type { Override } from '#core/model/kv.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {

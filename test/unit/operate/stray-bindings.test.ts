@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { layOut } from '#cli/cli/layout.ts';
-import { loadOwnCloud } from '#cli/cli/own-credentials.ts';
+import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
 import { readStrayBindings, strayBindingsText } from '#cli/operate/restart-vms/stray-bindings.ts';
 import { type BoundHosts, setBindings } from '#test/support/stand-in/bindings.ts';
@@ -38,7 +38,7 @@ for (const [what, hosts, expected] of rows) {
 		const standIn = await startStandIn();
 		t.after(() => standIn.close());
 		setBindings(standIn, vm.id, hosts);
-		const read = openBindingsReader(loadOwnCloud(standIn.env), t.signal);
+		const read = openBindingsReader(loadOperatorCloud(standIn.env), t.signal);
 		const stray = await readStrayBindings(vm, [failedOn('n2')], read);
 		assert.match(stray ? strayBindingsText(vm, stray) : 'none', expected ?? /^none$/);
 	});

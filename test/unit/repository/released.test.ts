@@ -158,11 +158,11 @@ for (const release of readdirSync(releasedDir)) {
 	});
 
 	testWith('etc/means.json', 'its configuration means the same', async () => {
-		assertContains(
-			await loadConfig(path('etc/hostmonitor.yaml')),
-			json('etc/means.json'),
-			'config',
-		);
+		const meaning = json('etc/means.json');
+		// Compat 0.7.0: until that release, the settings had the older name of the mode `power-off`.
+		const { fencing } = meaning.settings;
+		if (fencing?.mode === 'off') fencing.mode = 'power-off';
+		assertContains(await loadConfig(path('etc/hostmonitor.yaml')), meaning, 'config');
 	});
 
 	testWith('etc/digests.json', 'an unchanged configuration keeps its digest', async () => {

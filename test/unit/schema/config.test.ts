@@ -135,7 +135,7 @@ test('the fencing modes power-off and off give the same settings and the same di
 test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
 	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };
-	assertIncludes(off.settings.fencing, { mode: 'off', ...readings, forceDown: true });
+	assertIncludes(off.settings.fencing, { mode: 'power-off', ...readings, forceDown: true });
 	assert.equal(off.fencingFile, inDirectory('fencing.yaml'));
 	const text =
 		'fencing: { mode: verify, file: bmc/f.yaml, readings: 1, timeout: 5s, force_down: false }';

@@ -305,7 +305,7 @@ test('each of our keys is sorted into its field, host names are decoded, and oth
 	});
 	assert.deepEqual(stored.paused, { value: pauses, index: 7 });
 	assert.deepEqual(
-		[stored.incidents, stored.history, stored.held, stored.maintenance, stored.recover].map(
+		[stored.incidents, stored.history, stored.heldOutages, stored.maintenance, stored.recover].map(
 			(folder) => Object.keys(folder),
 		),
 		[['rack:n3'], ['20240131T093000Z-n3'], ['20240131T094000Z-n3'], ['n_3'], ['n3']],

@@ -120,7 +120,10 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
-		return { event: withEnded(event, (host) => !current.has(host), true), allClear: null };
+		return {
+			event: withEnded(event, (host) => !current.has(host), { mayClose: true }),
+			allClear: null,
+		};
 	}
 	const progressOf = observation.progressFor?.(seen_by, event.code);
 	if (!progressOf) return null;
@@ -133,7 +136,7 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 		2 * back.length >= progress.size && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
 	const isOver = hostsThatAre('failed', 'returning', 'unsettled').length === 0;
-	const next = withEnded(event, (host) => !down.has(host), isOver);
+	const next = withEnded(event, (host) => !down.has(host), { mayClose: isOver });
 	const [evacuated, excluded] = [hostsThatAre('evacuated'), hostsThatAre('excluded')];
 	if (!isOver) return { event: next, allClear: null };
 	const allClear: EventTrigger = {
@@ -156,7 +159,7 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 export function withEnded(
 	event: GroupEvent,
 	hasEnded: (host: string) => boolean,
-	mayClose: boolean,
+	{ mayClose }: { readonly mayClose: boolean },
 ) {
 	const hosts = event.group.hosts.filter((host) => !hasEnded(host));
 	const ended = [...event.group.ended, ...event.group.hosts.filter(hasEnded)];

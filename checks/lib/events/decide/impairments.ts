@@ -5,9 +5,9 @@
 
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
-import { addressIn } from '#core/decide/network/snapshot.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { dependsOn } from '#core/model/matrix.ts';
+import { addressIn } from '#core/model/snapshot.ts';
 import type { View } from '#core/model/view.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/impairments.ts';

@@ -20,7 +20,7 @@ export function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 		const isSuperseded = (name: string) =>
 			milder.some((one) => (lastAt.get(`${one} ${name}`) ?? 0) > at);
 		if ((level !== 'critical' && kind !== 'host-waits') || state !== 'sent') return [event];
-		if (isOpenGroupEvent(event)) return [withEnded(event, isSuperseded, false)];
+		if (isOpenGroupEvent(event)) return [withEnded(event, isSuperseded, { mayClose: false })];
 		// A page about the host's next outage has replaced the step that starts its VMs.
 		const isNextOutage = (other: QueuedEvent) =>
 			other.kind === 'host-waits' &&
@@ -47,7 +47,8 @@ export function withOverdueAlarmsEnded(
 			({ kind, level }) => kind === 'host-waits' && level === 'critical',
 		);
 		const waiting = new Set(pages.flatMap(hostsOfTrigger));
-		if (isOpenGroupEvent(event)) return withEnded(event, (name) => waiting.has(name), false);
+		if (isOpenGroupEvent(event))
+			return withEnded(event, (name) => waiting.has(name), { mayClose: false });
 		return waiting.has(host ?? '') ? { ...event, ongoing: null } : event;
 	});
 }

@@ -2,7 +2,8 @@
 
 import { hostIdOf } from '#core/model/names.ts';
 import { messageFor } from '../../messages/findings.ts';
-import type { Code, Finding, FindingFacts, Level, Situation } from '../../model/finding.ts';
+import type { Code, Finding, Level, Situation } from '../../model/finding.ts';
+import type { FindingFacts } from '../../model/finding-facts.ts';
 
 /** Creates a finding. Its message and its suggested command are derived from the facts. */
 export function finding<C extends Code>(

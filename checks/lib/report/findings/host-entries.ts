@@ -4,9 +4,9 @@
  * cloud they are a finding.
  */
 
-import { expandRanges } from '#core/decide/network/host-match.ts';
+import { expandRanges } from '#core/model/host-match.ts';
 import type { Settings } from '#core/model/settings.ts';
-import type { EntryFault } from '../../model/finding.ts';
+import type { EntryFault } from '../../model/finding-facts.ts';
 
 /** Anything but a wildcard, or a character of a host name that Masakari accepts. */
 const foreignCharacter = /[^A-Za-z0-9._*?-]/u;

@@ -10,7 +10,7 @@
 import { type Cause, codeOfGate, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { isPowerOffCommitted, wasPowerOffSent } from '../../model/incident.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { releasedFor } from '../../model/storm-release.ts';
+import { actionAfterStormHold } from '../../model/storm-hold-end.ts';
 import {
 	type HostFacts,
 	isClockInSync,
@@ -267,7 +267,7 @@ export function evaluateGates(
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const isReleased = releasedFor(facts.host, context) !== null;
+	const isReleased = actionAfterStormHold(facts.host, context) !== null;
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];

@@ -5,12 +5,12 @@ import type { Cause } from '../../model/hold.ts';
 import { closedIncidentsOf } from '../../model/incident.ts';
 import { isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
+import { isOwnNotification } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { ambiguousNames } from '../network/host-match.ts';
-import { isOwnNotification } from '../recovery/notification.ts';
+import { ambiguousNames } from '../network/masakari-names.ts';
 import { awaitsReturnToService, lastClosedIncident } from '../recovery/return-to-service.ts';
 
 export function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {

@@ -109,7 +109,7 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 /** The gate `nova` also holds a fenced host of a storm while the fencing of another one fails (I20). */
 export function destinationsHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const { incident } = facts;
-	const { staying: names } = context.releases.failedDestinations;
+	const { staying: names } = context.stormHoldEnds.failedDestinations;
 	const isFenced = isFencedInStorm(incident) && incident?.fencing?.proven_at !== undefined;
 	return isFenced && names.length > 0 && !isFailedDestination(facts, context)
 		? { kind: 'nova-has-failed-hosts', names }

@@ -3,7 +3,6 @@
 import type { Reading } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
-import { powerOffMode } from '../../model/settings.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
 
 /**
@@ -15,7 +14,7 @@ export function quorumHold(
 	{ settings, reads, snapshots, stored }: PlanContext,
 ): Cause | null {
 	const { hub, fencing } = settings;
-	if (fencing.mode !== powerOffMode) return null;
+	if (fencing.mode !== 'power-off') return null;
 	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
 		return { kind: 'quorum-unknown', network: hub };
 	if (vector[hub] !== 'up') return null;

@@ -5,7 +5,7 @@
  * - `together`, the storm gate, if at least `storm.at_once` other hosts failed at about the same
  *   time (`witnesses.ts`). That is a storm. The hold ends once the others have been back for
  *   `stormCooldown`, the host is proven off (`isProvenOffInStorm`), or its time is over
- *   (`gates/storm-release.ts`).
+ *   (`gates/storm-hold-end.ts`).
  * - `gap`, if it failed while this controller could not observe whether others did, too. The hold
  *   ends `stormCooldown` after the gap.
  * - `hourly-limit`, if `storm.per_hour` other hosts were recovered within the last hour.
@@ -25,7 +25,6 @@ import {
 	lastReadingAt,
 	nonPowerProofOf,
 } from '../../model/incident.ts';
-import { powerOffMode } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import { includesBoot } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
@@ -135,7 +134,7 @@ function isExemptPowerLoss(incident: Incident, records: readonly Incident[]): bo
 		other !== incident &&
 		Math.abs(failureTimeMs(other) - failureTimeMs(incident)) <= timersMs.stormWindow;
 	return (
-		fencing.mode !== powerOffMode ||
+		fencing.mode !== 'power-off' ||
 		(readAfterMs >= timersMs.stormWindow && records.some(isCompanion))
 	);
 }

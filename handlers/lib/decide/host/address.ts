@@ -4,8 +4,8 @@
  */
 
 import type { AddressChange } from '../../model/health.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { addressIn } from '../network/snapshot.ts';
 
 /** Returns a change for each network on which the host could not be validly probed if it failed. */
 export function addressChanges(

@@ -4,11 +4,11 @@
  * message, so it counts only while nothing else shows that the old kernel runs.
  */
 
+import { parseAddress } from '../../model/address.ts';
 import type { CrashKernelMessage } from '../../model/annotations.ts';
+import { addressIn, snapshotLists } from '../../model/snapshot.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { parseAddress } from '../network/reading.ts';
-import { addressIn, snapshotLists } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
 import { hasMissedHeartbeats, hasRecentHeartbeat } from './heartbeats.ts';
 

@@ -9,8 +9,8 @@
 import { type Health, isUpNowhere } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import { type HostFacts, isInForce, isUnprobed, type World } from '../../model/world.ts';
-import { addressIn } from '../network/snapshot.ts';
 import { addressChanges, isAddressTaken } from './address.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { hasLongBeenOff, unexpiredPowerSeries } from './power.ts';

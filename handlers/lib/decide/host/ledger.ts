@@ -20,9 +20,9 @@ import {
 	type Outage,
 } from '../../model/ledger.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { addressIn } from '../network/snapshot.ts';
 import { evaluateHost } from './evaluate.ts';
 import { hasRecentHeartbeat, shouldBeSilent } from './heartbeats.ts';
 import { dateFromIncident, datesFromPeers, lastLedger } from './ledger-sources.ts';

@@ -7,9 +7,9 @@
  */
 
 import type { AnnotationValues } from '../../model/annotations.ts';
+import { hostsIn } from '../../model/snapshot.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
-import { hostsIn } from '../network/snapshot.ts';
 import { heartbeatsKey } from './heartbeats.ts';
 
 /** The annotation's name in place of a host's. */

@@ -9,7 +9,7 @@
 
 import { isUpNowhere, type Vector } from '../../model/health.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
-import { powerOffMode, type Settings } from '../../model/settings.ts';
+import type { Settings } from '../../model/settings.ts';
 import type { HostState, NetworkOutage } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
@@ -51,7 +51,7 @@ export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
  * assumes Consul's default timing.
  */
 export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolean =>
-	fencing.mode === powerOffMode && unreachableGraceMs !== undefined;
+	fencing.mode === 'power-off' && unreachableGraceMs !== undefined;
 
 // The identity of an outage
 

@@ -11,6 +11,7 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import { isUpNowhere, type NetworkReadings, type Reading } from '../../model/health.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import { timers } from '../../model/timers.ts';
 import {
 	type HostFacts,
@@ -19,7 +20,7 @@ import {
 	type ProbeResult,
 	type World,
 } from '../../model/world.ts';
-import { addressIn, hasVanished } from '../network/snapshot.ts';
+import { hasVanished } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
 import { awaitsNotification } from './state.ts';
 

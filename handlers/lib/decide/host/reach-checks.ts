@@ -6,43 +6,12 @@
  * A host is "masked" while only its passing reach checks keep it from being failed.
  */
 
-import type { ReachChecks, Vector } from '../../model/health.ts';
-import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
-import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
+import type { Vector } from '../../model/health.ts';
+import { verdictIfUp } from '../../model/matrix.ts';
+import { isReachCheckOf, networksToReach } from '../../model/reach-checks.ts';
 import type { HostState } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import type { CatalogCheck } from '../network/reading.ts';
 import { isLastKnownFailed, liveViews } from './state.ts';
-
-// Defining the checks
-
-/**
- * The Consul service that owns the checks. They are not checks of the node, because a critical node
- * check takes all services of that node out of discovery.
- */
-export const reachService = 'hostmonitor-reaches';
-
-/** Returns the id of the check that connects to one controller. Controllers are numbered from 1. */
-export const reachCheckId = (network: string, controllerNumber: number): string =>
-	`${reachService}-${network}-${controllerNumber}`;
-
-/** Whether this is the id of a check that connects to a controller on `network`. */
-export const isReachCheckOf = (network: string, id: string): boolean =>
-	id.replace(/\d+$/, '1') === reachCheckId(network, 1);
-
-/**
- * Returns the networks that the agent on `agentNetwork` must check: those whose loss can cause the
- * recovery of a host that is still up on `agentNetwork`.
- */
-export function networksToReach({ sequence, actions }: Matrix, agentNetwork: string): string[] {
-	const recoveryRows = Object.keys(actions)
-		.filter((row) => actions[row] === 'recovery')
-		.map((row) => row.split('/'))
-		.filter((row) => row[sequence.indexOf(agentNetwork)] === 'up');
-	const decidesRecovery = (column: number) =>
-		recoveryRows.some((row) => actions[row.with(column, 'up').join('/')] === 'none');
-	return sequence.filter((_, column) => decidesRecovery(column));
-}
 
 // Reading their results
 
@@ -69,20 +38,6 @@ export function networksKnownOnlyByReachChecks(world: World): string[] {
 		!reads[network]?.ok && views.every(([, { networkErrors }]) => networkErrors[network]);
 	const unreadable = reads[settings.hub]?.ok ? settings.networks.filter(isUnreadable) : [];
 	return unreadable.filter((n) => networksToReach(settings.matrix, settings.hub).includes(n));
-}
-
-/** Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`. */
-export function passingReachChecks(
-	checks: readonly CatalogCheck[],
-	nameRule?: string,
-): ReachChecks {
-	const passingByHost = new Map<string, string[]>();
-	for (const { Node, CheckID, Status } of checks) {
-		const host = hostIdOf(hostNameOfNode(Node, nameRule));
-		const passing = passingByHost.get(host) ?? [];
-		passingByHost.set(host, Status === 'passing' ? [...passing, CheckID] : passing);
-	}
-	return passingByHost;
 }
 
 // Using their results

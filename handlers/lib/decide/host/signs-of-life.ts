@@ -9,7 +9,6 @@
  */
 
 import { type Health, isUpNowhere, type Vector } from '../../model/health.ts';
-import { powerOffMode } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasMissedHeartbeats, hasRecentHeartbeat } from './heartbeats.ts';
@@ -51,7 +50,7 @@ export function withSignsOfLife(
 	const onlyKernelOn = networksWithOnlyKernel(host, consulVector, world);
 	const hasFailed =
 		crashKernelNetwork(host, world) !== null ||
-		(fencing.mode === powerOffMode && isStuckInKernel({ onlyKernelOn, last }, world));
+		(fencing.mode === 'power-off' && isStuckInKernel({ onlyKernelOn, last }, world));
 	const healthOn = (network: string): Health => {
 		const health = consulVector[network] ?? 'unknown';
 		if (health === 'up') return health;

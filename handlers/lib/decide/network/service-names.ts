@@ -5,10 +5,10 @@
  */
 
 import type { ServiceName } from '../../model/annotations.ts';
+import { hostMatcher } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import type { Stored } from '../../model/world.ts';
-import { hostMatcher } from './host-match.ts';
 
 /** The annotation's name in place of a host's. */
 export const serviceNamesKey = 'nova';

@@ -6,23 +6,10 @@
 import type { NetworkReadings, Reading, SuccessfulReading, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
+import type { SnapshotList } from '../../model/snapshot.ts';
+import { addressIn, emptySnapshot, snapshotLists } from '../../model/snapshot.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isUnanswered, type ProbeResult, type Stored, type World } from '../../model/world.ts';
-
-type ListName = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
-export const snapshotLists: readonly ListName[] = ['up', 'down', 'left', 'vanished', 'unknown'];
-
-export const emptySnapshot: Snapshot = {
-	version: 1,
-	up: {},
-	down: {},
-	left: {},
-	vanished: {},
-	unknown: {},
-	moving: {},
-	maintenance: [],
-	servers: [],
-};
 
 /**
  * The results of probing the old addresses of moved hosts, by network and host, and the wall time.
@@ -31,20 +18,6 @@ interface OldAddressProbes {
 	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
 	readonly now: number;
 }
-
-/**
- * Returns the address at which the host's agent was last up. Undefined if the snapshot does not
- * list the host, and empty if it has no address for it. After a move it is the old address, until
- * `decideAddresses` adopts the new one.
- */
-export function addressIn(snapshot: Snapshot | undefined, host: string): string | undefined {
-	const state = snapshotLists.find((list) => snapshot?.[list][host] !== undefined);
-	return state && snapshot?.[state][host];
-}
-
-/** Returns all hosts that a snapshot lists. */
-export const hostsIn = (snapshot: Snapshot | undefined): string[] =>
-	snapshotLists.flatMap((list) => Object.keys(snapshot?.[list] ?? {}));
 
 /** Whether some network has forgotten the host, as restarted servers do with dead members. */
 export const hasVanished = (host: string, { snapshots }: Pick<World, 'snapshots'>): boolean =>
@@ -108,11 +81,11 @@ export function decideSnapshot(
 	probes?: ReadonlyMap<string, ProbeResult>,
 	now = 0,
 ): Snapshot {
-	const before = new Map<string, ListName>();
+	const before = new Map<string, SnapshotList>();
 	for (const state of snapshotLists) {
 		for (const host of Object.keys(previous[state])) before.set(host, state);
 	}
-	const after = new Map<string, ListName>();
+	const after = new Map<string, SnapshotList>();
 	for (const [host, { health }] of reading.nodes) {
 		if (health === 'unknown') after.set(host, before.get(host) ?? 'unknown');
 		else if (health !== 'left' || before.has(host)) after.set(host, health);
@@ -122,7 +95,7 @@ export function decideSnapshot(
 		if (hasDisappeared) after.set(host, state === 'left' ? 'left' : 'vanished');
 	}
 	const { addresses, moving } = decideAddresses(previous, reading, probes, now);
-	const hosts: Record<ListName, Record<string, string>> = {
+	const hosts: Record<SnapshotList, Record<string, string>> = {
 		up: {},
 		down: {},
 		left: {},

@@ -6,9 +6,10 @@
 
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
+import { isOwnNotification } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type AttemptStart, type HostFacts, zeroIfFarAhead } from '../../model/world.ts';
-import { isOwnNotification, type PostAnswer } from './notification.ts';
+import type { PostAnswer } from '../../protocol/masakari.ts';
 
 /** What one POST or look-up proves about an attempt. `waitMs` delays the next attempt. */
 export type AttemptOutcome =

@@ -7,14 +7,15 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
+import { parseAddress } from '../../model/address.ts';
 import type { CephClients } from '../../model/annotations.ts';
+import type { CephSession } from '../../model/ceph-caps.ts';
+import { sessionsWithRight } from '../../model/ceph-caps.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
+import { addressIn, snapshotLists } from '../../model/snapshot.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { liveViews } from '../host/state.ts';
-import { parseAddress } from '../network/reading.ts';
-import { addressIn, snapshotLists } from '../network/snapshot.ts';
-import { type CephSession, sessionsWithRight } from './ceph-caps.ts';
 
 export const noCephClients: CephClients = { version: 1, seen: {}, doubted: {}, errors: {} };
 

@@ -19,14 +19,14 @@ import {
 import type { Snapshot } from '../../model/kv.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
+import { snapshotLists } from '../../model/snapshot.ts';
 import { vmsRunningBefore } from '../../model/stored-vm-lists.ts';
-import { releasedFor } from '../../model/storm-release.ts';
+import { actionAfterStormHold } from '../../model/storm-hold-end.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, SharedWorld, Stored, World } from '../../model/world.ts';
 import { addressChanges } from '../host/address.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasMissedHeartbeats } from '../host/heartbeats.ts';
-import { snapshotLists } from '../network/snapshot.ts';
 import { hostIpIn, isDownForBlock } from './block-address.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
 
@@ -64,7 +64,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
 
 /** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
 function isBlockCandidate(facts: HostFacts, world: PlanContext): boolean {
-	if (releasedFor(facts.host, world) === 'block') return true;
+	if (actionAfterStormHold(facts.host, world) === 'block') return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
 		return false;

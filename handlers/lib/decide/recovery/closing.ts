@@ -11,6 +11,7 @@ import {
 	type Incident,
 	isPowerOffCommitted,
 } from '../../model/incident.ts';
+import { generatedTimeAt } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import {
@@ -20,13 +21,13 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
+import type { PostAnswer } from '../../protocol/masakari.ts';
 import { isInServiceInNova, shouldBeSilent } from '../host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt, withheldRecoveryOf } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { stillSendsHeartbeats } from './compute-service.ts';
 import { keepsIncidentOpen } from './early-return.ts';
-import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
 /**
  * The limits of the history. They apply to closed incidents and to held outages separately. Every
@@ -38,7 +39,7 @@ export const historyLimits = {
 	/** Further records are kept over a weekend, as far as they fit into `maxCount`. */
 	retentionMs: 3 * 86_400_000,
 	/** One network failure can hold every host of a cloud. Such a record is also much smaller. */
-	maxCount: { incidents: 300, held: 1000 },
+	maxCount: { incidents: 300, heldOutages: 1000 },
 };
 /**
  * An incident is kept for this long after it is closed. The `masakari` gate needs it to recognise
@@ -106,7 +107,7 @@ export function heldOutageToRecord(
 /** Returns the names of the hosts whose return from a held outage has just been recorded. */
 export const recordedReturns = ({ stored, now }: World): ReadonlySet<string> =>
 	new Set(
-		Object.values(stored.held).flatMap(({ value }) =>
+		Object.values(stored.heldOutages).flatMap(({ value }) =>
 			Math.abs(now - value.closed_at) < sameReturnWindowMs ? value.name : [],
 		),
 	);
@@ -186,7 +187,7 @@ export function withStartedAnswer(closed: ClosedIncident, answer: PostAnswer): C
  * lose their oldest, so that a flapping rack does not displace the outages of other hosts.
  */
 function keysBeyondLimits(
-	records: Stored['history'] | Stored['held'],
+	records: Stored['history'] | Stored['heldOutages'],
 	maxCount: number,
 	now: number,
 ): string[] {
@@ -213,9 +214,9 @@ function keysBeyondLimits(
 
 /** Returns the keys of the history records that can be deleted, oldest first. */
 export const outdatedHistoryKeys = (
-	{ history, held }: Pick<Stored, 'history' | 'held'>,
+	{ history, heldOutages }: Pick<Stored, 'history' | 'heldOutages'>,
 	now: number,
 ): string[] => [
 	...keysBeyondLimits(history, historyLimits.maxCount.incidents, now),
-	...keysBeyondLimits(held, historyLimits.maxCount.held, now),
+	...keysBeyondLimits(heldOutages, historyLimits.maxCount.heldOutages, now),
 ];

@@ -11,6 +11,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
+import type { FenceAction } from '../../model/fencing-job.ts';
 import {
 	finalStatuses,
 	type Incident,
@@ -19,11 +20,11 @@ import {
 	nonPowerProofOf,
 } from '../../model/incident.ts';
 import type { ComputeService } from '../../model/openstack.ts';
+import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
-import type { PowerOffResult, PowerReading } from './fencing.ts';
 import { unreturnedIncident } from './return-to-service.ts';
 
 /** Whether the host was proven off, and Masakari may still move its VMs. That has no time limit. */
@@ -133,7 +134,7 @@ export const needsServiceForPowerOff = (incident: Incident): boolean =>
 /** Returns the early return to commit before a fence agent runs. It blocks others for `leaseMs`. */
 export function withRefenceBegun(
 	earlyReturn: EarlyReturn,
-	next: 'off' | 'read' | 'block',
+	action: FenceAction,
 	now: number,
 	leaseMs: number,
 ): EarlyReturn {
@@ -143,9 +144,9 @@ export function withRefenceBegun(
 	const round = rest.round + 1;
 	const begun = {
 		read: rest,
-		off: { ...allowed, off_at: now },
+		'power-off': { ...allowed, off_at: now },
 		block: { ...allowed, block_round: round },
-	}[next];
+	}[action];
 	return { ...begun, round, next_try: now + leaseMs };
 }
 

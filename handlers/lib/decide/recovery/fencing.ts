@@ -1,7 +1,7 @@
 /**
  * Decides how a failed host is fenced through its BMC, so that none of its VMs can run twice (I10).
  * In mode `power-off` the host is powered off first; in mode `verify` its BMC is only read. This
- * proof is `settings.readings` consecutive readings of `off`. `proof.ts` lists the other proofs.
+ * proof is `fencing.readings` consecutive readings of `off`. `proof.ts` lists the other proofs.
  *
  * Fencing proceeds in rounds. A round is committed to KV, and then one controller runs the fence
  * agent. Hosts that the storm gate holds are not powered off: see `power-loss.ts`. All times are
@@ -9,13 +9,15 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
+import type { FenceAction } from '../../model/fencing-job.ts';
 import {
 	type Fencing,
 	type Incident,
 	lastReadingAt,
 	wasPowerOffSent,
 } from '../../model/incident.ts';
-import { type FencingSettings, powerOffMode } from '../../model/settings.ts';
+import type { PowerOffResult, PowerReading } from '../../model/power.ts';
+import type { EnabledFencing, FencingSettings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	type AttemptStart,
@@ -27,25 +29,6 @@ import {
 import { offReadingsInRounds, provesPowerOff } from '../host/power.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';
-
-/** The power state that a BMC reported for its host. */
-export type PowerReading =
-	| { readonly kind: 'on' }
-	| { readonly kind: 'off' }
-	/** `isDeviceBusy`: the BMC or PDU was in use until the timeout, so it was not queried. */
-	| {
-			readonly kind: 'error';
-			readonly error: string;
-			readonly isDeviceBusy?: true;
-			/** The BMC has answered, and its entry in the fencing file has to change. */
-			readonly isInEntry?: true;
-	  };
-
-/** The result of a power-off command. Success is no proof that the host is off: only readings are. */
-export type PowerOffResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
-
-/** The fencing settings when fencing is enabled. */
-export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
 
 const maxErrorLength = 300;
 
@@ -92,20 +75,24 @@ export function isFencingInProgress({ incidents }: Pick<Stored, 'incidents'>): b
 export function nextFencingStep(
 	host: Pick<HostFacts, 'vector'>,
 	incident: Incident | undefined,
-	settings: EnabledFencing,
+	fencingSettings: EnabledFencing,
 	now: number,
 	mayBeOutdated: (network: string) => boolean = () => false,
-): 'off' | 'read' | 'proven' | null {
+): 'power-off' | 'read' | 'proven' | null {
 	const { fencing } = incident ?? {};
 	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
-	if (settings.mode === powerOffMode && needsPowerOff) return 'off';
+	if (fencingSettings.mode === 'power-off' && needsPowerOff) return 'power-off';
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
 		// Before that, a reading of `off` would put the BMC in doubt for good (I15).
 		return isDetectionOver && !networksUp(host).every(mayBeOutdated) ? 'read' : null;
 	}
-	const isProven = provesPowerOff('round', offReadingsInRounds(fencing, now), settings.readings);
+	const isProven = provesPowerOff(
+		'round',
+		offReadingsInRounds(fencing, now),
+		fencingSettings.readings,
+	);
 	return isProven ? 'proven' : 'read';
 }
 
@@ -139,10 +126,10 @@ export function newFencingIncident(
 export function withNewRound(
 	previous: Incident | undefined,
 	host: HostFacts,
-	next: 'off' | 'read' | 'block',
-	settings: EnabledFencing,
+	action: FenceAction,
+	fencingSettings: EnabledFencing,
 	start: AttemptStart,
-	isInStorm = false,
+	{ isInStorm = false } = {},
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
@@ -150,17 +137,17 @@ export function withNewRound(
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, last_result: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const carriedOver = {
-		off: { ...withoutReading, offs: lastFencing.offs + 1 },
+		'power-off': { ...withoutReading, offs: lastFencing.offs + 1 },
 		read: lastFencing,
 		block: lastFencing,
 	};
 	const fencing: Fencing = {
-		...carriedOver[next],
+		...carriedOver[action],
 		...(isInStorm && { in_storm: true }),
-		mode: settings.mode,
+		mode: fencingSettings.mode,
 		round: lastFencing.round + 1,
 		controller,
-		readings: next === 'read' && hasRecentReading(lastFencing, now) ? lastFencing.readings : 0,
+		readings: action === 'read' && hasRecentReading(lastFencing, now) ? lastFencing.readings : 0,
 		next_try: now + timersMs.fencingLease,
 	};
 	return { ...(previous ?? newFencingIncident(host, start)), state: 'fencing', fencing };
@@ -248,17 +235,16 @@ export const isCurrentRound = (
 	incident.fencing?.round === round &&
 	incident.state !== 'notified';
 
+/** Returns the incident with a renewed lease, which keeps other controllers from beginning a round. */
+export const withRenewedLease = (incident: Incident, progress: RoundProgress): Incident =>
+	updateRound(incident, progress, (fencing) => fencing);
+
 /**
- * Returns the incident while the round's agent is still running. One that switches also moves
- * `off_at`: heartbeats and gossip contradict it only once the power may really have been cut.
+ * Renews the lease of a round whose agent is switching the power off, and moves `off_at` to now. The
+ * power may be cut at any moment of that call, so only later heartbeats contradict the power-off.
  */
-export const withRenewedLease = (
-	incident: Incident,
-	isSwitching: boolean,
-	progress: RoundProgress,
-): Incident =>
+export const withPowerOffUnderWay = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, (fencing) => {
-		if (!isSwitching) return fencing;
 		// The failures before a storm's first power-off are mostly rounds that Ceph has withdrawn.
 		const { error: _, ...unfailed } = { ...fencing, failures: 0 };
 		const isFirstInStorm = fencing.in_storm && fencing.off_at === undefined;
@@ -360,7 +346,7 @@ export function withBmcReading(
 	reading: PowerReading,
 	host: Pick<HostFacts, 'vector'>,
 	progress: RoundProgress,
-	settings: EnabledFencing,
+	fencingSettings: EnabledFencing,
 ): Incident {
 	const updated = updateRound(incident, progress, (fencing) => {
 		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
@@ -375,9 +361,9 @@ export function withBmcReading(
 				: next;
 		}
 		const readings = hasRecentReading(fencing, now) ? fencing.readings + 1 : 1;
-		if (readings < settings.readings) return { ...afterReading, readings };
+		if (readings < fencingSettings.readings) return { ...afterReading, readings };
 		return { ...afterReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
 	const isUnanswered = reading.kind === 'error' && !reading.isDeviceBusy;
-	return isUnanswered ? withUnansweredBmc(updated, progress, settings) : updated;
+	return isUnanswered ? withUnansweredBmc(updated, progress, fencingSettings) : updated;
 }

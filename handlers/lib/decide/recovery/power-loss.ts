@@ -10,6 +10,7 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
+import type { PowerReading } from '../../model/power.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
@@ -18,7 +19,6 @@ import { acceptsConnections } from '../host/outage.ts';
 import { hasLongBeenOff, offReadingsInView, provesPowerOff } from '../host/power.ts';
 import { graceStartOf, liveViews, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
-import type { PowerReading } from './fencing.ts';
 
 // Case 1: hosts that failed in a storm
 
@@ -81,8 +81,9 @@ export function isProvenOffInStorm(host: string, context: PlanContext): boolean 
 	if (context.states.get(host)?.power?.answer === 'on') return false;
 	const others = otherViews(context).map(([, { hosts }]) => hosts.get(host));
 	const votes = [context.states.get(host), ...others].map(votesOff);
-	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
-	return countVotes(true) > countVotes(false) && isUpNowhere(evaluateHost(host, context).vector);
+	const votesFor = votes.filter((vote) => vote === true).length;
+	const votesAgainst = votes.filter((vote) => vote === false).length;
+	return votesFor > votesAgainst && isUpNowhere(evaluateHost(host, context).vector);
 }
 
 // Case 2: a single failed host

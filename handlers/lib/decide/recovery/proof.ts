@@ -5,7 +5,7 @@
  */
 
 import { type Incident, type NonPowerProof, nonPowerProofOf } from '../../model/incident.ts';
-import { powerOffMode } from '../../model/settings.ts';
+import type { FencingMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
@@ -56,7 +56,7 @@ export function withNonPowerProof<T extends Incident>(
 	incident: T,
 	proof: NonPowerProof,
 	{ controller, now }: Pick<AttemptStart, 'controller' | 'now'>,
-	mode: 'verify' | typeof powerOffMode,
+	mode: FencingMode,
 ): T {
 	const { error: _, proven_at = now, ...last } = incident.fencing ?? initialFencing;
 	const fencing = {
@@ -86,7 +86,7 @@ export function withProof(
 			incident,
 			proof,
 			start,
-			fencing.mode === powerOffMode ? powerOffMode : 'verify',
+			fencing.mode === 'power-off' ? 'power-off' : 'verify',
 		);
 	// A force-down that is repeated keeps the time of the first proof.
 	const isRepeated = incident.state === 'fencing' && incident.fencing !== undefined;

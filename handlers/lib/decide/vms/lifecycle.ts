@@ -5,6 +5,7 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import { failureTimeMs, isEvacuationOver, lacksVmCount } from '../../model/incident.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import {
 	downVmsOn,
 	isAcknowledged,
@@ -30,7 +31,6 @@ import { hasMissedHeartbeats, keepsSendingHeartbeats } from '../host/heartbeats.
 import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
-import { addressIn } from '../network/snapshot.ts';
 import { withDoubt } from './boot-evidence.ts';
 import { lastHubGap } from './unobserved.ts';
 

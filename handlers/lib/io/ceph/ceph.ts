@@ -1,11 +1,11 @@
 /** The client of Ceph's blocklist. Each request runs the executable `fence-ceph`. */
 
 import { messageOf } from '../../base/errors.ts';
-import type { CephSession } from '../../decide/recovery/ceph-caps.ts';
+import type { CephSession } from '../../model/ceph-caps.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type CephRequest, parseCephResult } from '../../schema/ceph.ts';
 import { loadCephAccess } from '../config/load-config.ts';
-import { ownProgram } from '../own-program.ts';
+import { executablePath } from '../executable-path.ts';
 
 /** A list of IP addresses. Only the action `clients` has `sessions`. */
 export interface CephAnswer {
@@ -26,7 +26,7 @@ export type Ceph = (action: CephRequest['action'], address?: string) => Promise<
 async function runAgent(request: CephRequest, signal: AbortSignal): Promise<string> {
 	// Imported lazily, because most runs do not use Ceph.
 	const { execFile } = await import('node:child_process');
-	const args = [...process.execArgv, ownProgram('fence-ceph')];
+	const args = [...process.execArgv, executablePath('fence-ceph')];
 	// The agent has a deadline of its own, and ends its commands on SIGTERM.
 	const options = { signal, timeout: timersMs.cephTimeout + 5000, maxBuffer: 16 << 20 };
 	return new Promise((resolve, reject) => {

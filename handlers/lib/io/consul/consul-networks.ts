@@ -4,16 +4,7 @@
  */
 
 import { messageOf } from '../../base/errors.ts';
-import { passingReachChecks, reachService } from '../../decide/host/reach-checks.ts';
-import {
-	type CatalogCheck,
-	decideReading,
-	type Member,
-	type Peer,
-	parseAddress,
-	rejectMisplacedAgents,
-} from '../../decide/network/reading.ts';
-import { emptySnapshot } from '../../decide/network/snapshot.ts';
+import { parseAddress } from '../../model/address.ts';
 import type {
 	NetworkReadings,
 	ReachChecks,
@@ -21,8 +12,12 @@ import type {
 	SuccessfulReading,
 } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
+import { reachService } from '../../model/reach-checks.ts';
 import type { Settings } from '../../model/settings.ts';
+import { emptySnapshot } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/world.ts';
+import type { CatalogCheck, Member, Peer } from '../../protocol/consul.ts';
+import { decideReading, passingReachChecks, rejectMisplacedAgents } from '../../protocol/consul.ts';
 import {
 	parseChecks,
 	parseMembers,

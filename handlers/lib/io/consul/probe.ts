@@ -4,7 +4,7 @@
  */
 
 import { connect } from 'node:net';
-import { parseAddress } from '../../decide/network/reading.ts';
+import { parseAddress } from '../../model/address.ts';
 import type { ProbeResult } from '../../model/world.ts';
 
 /**

@@ -5,8 +5,8 @@
 
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { rekeyByHost } from '../../decide/network/host-match.ts';
 import { reasons } from '../../messages/reasons.ts';
+import { rekeyByHost } from '../../model/host-match.ts';
 import {
 	addresslessDeviceIdOf,
 	addressOf,

@@ -5,7 +5,7 @@
 
 import { WriteError } from '../../base/errors.ts';
 import { type FencingInput, fencingInputText } from '../../schema/fencing-job.ts';
-import { ownProgram } from '../own-program.ts';
+import { executablePath } from '../executable-path.ts';
 
 /** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
 export async function startFencingProcess(
@@ -15,7 +15,7 @@ export async function startFencingProcess(
 ): Promise<void> {
 	// Imported lazily, because most runs fence no host.
 	const { spawn } = await import('node:child_process');
-	const program = ownProgram('fence-host');
+	const program = executablePath('fence-host');
 	const child = spawn(process.execPath, [...process.execArgv, program, '--config', configFile], {
 		// Consul kills our process group, and waits until our stdout and stderr are closed. So the
 		// child gets a group of its own, and inherits neither pipe.

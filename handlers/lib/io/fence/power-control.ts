@@ -3,8 +3,8 @@
  * all of them are (I10). If that fails, the same is tried with the outlets of its fallback.
  */
 
-import type { PowerOffResult, PowerReading } from '../../decide/recovery/fencing.ts';
 import { reasons } from '../../messages/reasons.ts';
+import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Period } from '../../model/world.ts';
 import type { HostFencing } from '../../schema/files/fencing-file.ts';

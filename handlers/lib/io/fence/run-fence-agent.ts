@@ -6,7 +6,7 @@
  * for the pipes, and kill only the agent.
  */
 
-import type { PowerOffResult, PowerReading } from '../../decide/recovery/fencing.ts';
+import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import type { FenceAgent } from '../../schema/files/fence-options.ts';
 
 /**

@@ -3,7 +3,7 @@
  * renewal, and the description of a response.
  */
 
-import { answerText } from '../../decide/recovery/notification.ts';
+import { answerText } from '../../protocol/masakari.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { abortCode, codeOf } from '../http/connection.ts';

@@ -4,8 +4,8 @@
  */
 
 import { CredentialsError, MasakariError, messageOf } from '../../base/errors.ts';
-import { answerText } from '../../decide/recovery/notification.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
+import { answerText } from '../../protocol/masakari.ts';
 import {
 	type CachedToken,
 	hasTokenFormat,

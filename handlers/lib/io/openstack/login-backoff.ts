@@ -7,7 +7,7 @@
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { CredentialsError } from '../../base/errors.ts';
-import type { LoginNeed } from '../../decide/needs.ts';
+import type { LoginNeed } from '../../model/openstack.ts';
 import { parseRefusedLogin, type RefusedLogin } from '../../schema/answers/keystone-answers.ts';
 import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { digest } from '../../schema/files/config.ts';

@@ -4,17 +4,19 @@
  */
 
 import { ConfigError, messageOf } from '../../base/errors.ts';
+import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
+import { defaultLimits } from '../../model/time-limits.ts';
+import type {
+	Notification,
+	PermissionResult,
+	PostAnswer,
+	PostResult,
+} from '../../protocol/masakari.ts';
 import {
 	classifyPostResult,
 	decidePermission,
-	type Notification,
-	type PermissionResult,
-	type PostAnswer,
-	type PostResult,
 	permissionProbeNotification,
-} from '../../decide/recovery/notification.ts';
-import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
-import { defaultLimits } from '../../model/time-limits.ts';
+} from '../../protocol/masakari.ts';
 import {
 	type NotificationState,
 	parseNotification,

@@ -7,7 +7,7 @@
  * the row that preceded it in the last list. Any unexpected answer leads to a complete list.
  */
 
-import { shortName } from '../../decide/network/host-match.ts';
+import { shortName } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';
 import type { SegmentHost } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';

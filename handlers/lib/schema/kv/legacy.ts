@@ -6,8 +6,8 @@
  * value stays malformed, and its schema rejects it.
  */
 
-import { snapshotLists } from '../../decide/network/snapshot.ts';
 import { pauseNameOf } from '../../model/names.ts';
+import { snapshotLists } from '../../model/snapshot.ts';
 import { isObject, type Upgrade } from '../parse.ts';
 import { valueAt } from '../validate.ts';
 

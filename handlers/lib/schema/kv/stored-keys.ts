@@ -3,10 +3,10 @@
  * a key.
  */
 
-import { addressIn } from '../../decide/network/snapshot.ts';
 import type { AnnotationKind } from '../../model/annotations.ts';
 import type { KeyRole, Unreadable } from '../../model/kv.ts';
 import { escapeForKey, nameOfKey } from '../../model/names.ts';
+import { addressIn } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/world.ts';
 import type { KvEntry } from './entry.ts';
 import { legacyNameOfKey } from './legacy.ts';

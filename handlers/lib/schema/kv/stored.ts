@@ -113,10 +113,10 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 	unreadable.push(...misspelled);
 	const folder = <T>(name: string, parse: Parse<T>) => parseAll(byFolder.get(name), parse);
 	const history: Folder<ClosedIncident> = {};
-	const held: Folder<HeldOutage> = {};
+	const heldOutages: Folder<HeldOutage> = {};
 	for (const [key, entry] of Object.entries(folder('history', parseHistory))) {
 		const { value } = entry;
-		if (value.reason === 'held') held[key] = { ...entry, value };
+		if (value.reason === 'held') heldOutages[key] = { ...entry, value };
 		else history[key] = { ...entry, value };
 	}
 	const annotations = groupAnnotations(entries);
@@ -134,7 +134,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		incidents: folder('hosts', parseIncident),
 		history,
 		historyByHost: indexHistory(history),
-		held,
+		heldOutages,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
 		annotations: byAnnotationKind<Annotations>((kind) =>

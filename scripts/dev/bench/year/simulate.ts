@@ -6,8 +6,8 @@ import { Networks } from '#cli/simulator/networks.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { Timeline } from '#cli/simulator/timeline.ts';
 import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
-import { alive } from '#core/decide/network/reading.ts';
 import type { Settings } from '#core/model/settings.ts';
+import { alive } from '#core/protocol/consul.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
 import {
 	type Downtime,

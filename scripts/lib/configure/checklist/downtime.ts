@@ -1,11 +1,10 @@
 /** The point of the checklist about failures after which VMs wait for an operator. It is never open. */
 
-import { powerOffMode } from '#core/model/settings.ts';
 import { type ChecklistFacts, note, ok, type Point } from './point.ts';
 
 export function downtimePoint({ config: { settings } }: ChecklistFacts): Point {
 	const failures = [
-		settings.fencing.mode !== powerOffMode && 'a lost storage link (fencing.mode)',
+		settings.fencing.mode !== 'power-off' && 'a lost storage link (fencing.mode)',
 		!settings.storm.recoverAfterMs && 'a dead switch (storm.recover_after)',
 		!settings.startsVms && 'a quick reboot (start_vms)',
 	].filter(Boolean);

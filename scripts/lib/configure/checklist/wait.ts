@@ -43,7 +43,7 @@ function pointWithForceDown(waitMs: number, isShortForNova: boolean, config: Con
 		return isShortForNova
 			? note(`${wait}: safe in mode act, but too short for Masakari's own host monitor`)
 			: ok(`${wait}: safe. In mode act, ${option} may be ${neededMs / 1000}: see docs/fencing.md`);
-	if (fencing.mode === 'off' && waitMs - neededMs >= minWasteMs)
+	if (fencing.mode === 'power-off' && waitMs - neededMs >= minWasteMs)
 		return note(
 			`${wait}: safe, but a fenced host's VMs are down for ${secondsText(waitMs - neededMs)} longer than needed`,
 			`if the conditions in docs/fencing.md hold, such as ${neededMs > 0 ? 'an NFS lease of at most 90s' : 'no disk or volume on NFS'}, ${setWaitText(neededMs)}`,

@@ -111,7 +111,7 @@ async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToSt
 }
 
 async function runTest(subject: Omit<PowerTest, 'onStep' | 'signal'>, call: Call): Promise<Result> {
-	const { host, settings, operator } = subject;
+	const { host, fencingSettings, operator } = subject;
 	const rows: string[][] = [];
 	const onStep = (step: string, seconds: number) => {
 		rows.push([step, `${seconds.toFixed(1)} s`.padStart(7)]);
@@ -136,7 +136,7 @@ async function runTest(subject: Omit<PowerTest, 'onStep' | 'signal'>, call: Call
 	const lines = [
 		headline,
 		table(rows),
-		`fencing.timeout is ${durationText(settings.timeoutMs)}. ${host} is still disabled in Nova.`,
+		`fencing.timeout is ${durationText(fencingSettings.timeoutMs)}. ${host} is still disabled in Nova.`,
 		...problems,
 		...notes,
 	];
@@ -156,14 +156,14 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 		);
 	const name = requireOneArgument(operands, 'HOST');
 	const operator = await call.open(call, values);
-	const { fencing: settings } = operator.settings;
+	const fencingSettings = operator.settings.fencing;
 	const host = resolveOneHost(name, knownHosts(await observeWithMasakari(operator)));
 	// A BMC can take minutes, so the rest is read after it.
-	const power = settings.mode === 'none' ? null : await operator.fence.readPower(host);
+	const power = fencingSettings.mode === 'none' ? null : await operator.fence.readPower(host);
 	const world = await observeWithMasakari(operator);
 	const nova = await readHostInNova(host, world, operator);
 	const refusals = decideRefusals({ host, world, nova, power });
-	if (refusals.length > 0 || settings.mode === 'none') {
+	if (refusals.length > 0 || fencingSettings.mode === 'none') {
 		const list = refusals.map((refusal) => `- ${refusal}`);
 		throw new InputError([`${host} cannot be tested. Nothing was changed.`, ...list].join('\n'));
 	}
@@ -176,7 +176,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	}
 	if (!values.yes) throw new InputError(refusal);
 	call.printToStderr(warning);
-	return await runTest({ host, before: world, settings, operator }, call);
+	return await runTest({ host, before: world, fencingSettings, operator }, call);
 }
 
 /** Tests the power-off that a recovery would depend on. */

@@ -7,7 +7,7 @@ import { HostmonitorError } from '#core/base/errors.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { probeAddress } from '#core/decide/host/probes.ts';
 import { awaitsNotification } from '#core/decide/host/state.ts';
-import type { EnabledFencing } from '#core/decide/recovery/fencing.ts';
+import type { EnabledFencing } from '#core/model/settings.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
@@ -26,7 +26,7 @@ export interface PowerTest {
 	readonly host: string;
 	/** The observation before the power-off. */
 	readonly before: World;
-	readonly settings: EnabledFencing;
+	readonly fencingSettings: EnabledFencing;
 	readonly operator: OperatorContext;
 	readonly signal: AbortSignal;
 	/** Receives each step when it has ended, with its duration. */
@@ -76,17 +76,18 @@ async function observeUntil(
 
 /** Powers the host off, and reads its BMC as often as a proof needs. Returns the error, or null. */
 async function powerOffAndProve(test: PowerTest): Promise<string | null> {
-	const { host, settings } = test;
+	const { host, fencingSettings } = test;
 	const { fence, clock } = test.operator;
 	const result = await timed(test, 'power off', () => fence.powerOff(host));
 	if (!result.ok) return result.error;
-	for (let number = 1; number <= settings.readings; number++) {
+	for (let number = 1; number <= fencingSettings.readings; number++) {
 		const nextAt = clock.uptime() * 1000 + timersMs.powerReadingInterval;
-		const step = `reading ${number} of ${settings.readings}`;
+		const step = `reading ${number} of ${fencingSettings.readings}`;
 		const reading = await timed(test, step, () => fence.readPower(host));
 		if (reading.kind === 'error') return reading.error;
 		if (reading.kind === 'on') return `the BMC reports on in ${step}`;
-		if (number < settings.readings) await clock.sleep(Math.max(0, nextAt - clock.uptime() * 1000));
+		if (number < fencingSettings.readings)
+			await clock.sleep(Math.max(0, nextAt - clock.uptime() * 1000));
 	}
 	return null;
 }

@@ -3,7 +3,6 @@
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { awaitsNotification } from '#core/decide/host/state.ts';
-import type { PowerReading } from '#core/decide/recovery/fencing.ts';
 import {
 	countText,
 	healthText,
@@ -12,7 +11,7 @@ import {
 	shellQuote,
 } from '#core/messages/text.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
-import { powerOffMode } from '#core/model/settings.ts';
+import type { PowerReading } from '#core/model/power.ts';
 import { isInForce, type World } from '#core/model/world.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
 
@@ -35,7 +34,7 @@ export function isUpEverywhere(host: string, world: World): boolean {
 }
 
 function* hostRefusals({ host, world, power }: TestFacts): Generator<string> {
-	if (world.settings.fencing.mode !== powerOffMode)
+	if (world.settings.fencing.mode !== 'power-off')
 		yield 'fencing.mode is not power-off, so no recovery powers a host off. See docs/fencing.md';
 	if (host === world.self)
 		yield 'it is this controller, which could not switch itself on again. Run the test on another controller';

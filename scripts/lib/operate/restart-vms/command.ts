@@ -1,9 +1,9 @@
 /** `hostmonitor restart-vms`: starts or evacuates the VMs that an outage has left down. */
 
 import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
-import { isPattern } from '#core/decide/network/host-match.ts';
 import { allVmsIn } from '#core/decide/vms/reading.ts';
 import { countText, nameListText, pauseText } from '#core/messages/text.ts';
+import { isPattern } from '#core/model/host-match.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { awaitsListing } from '#core/model/vm-list.ts';
 import { isInForce, type World } from '#core/model/world.ts';
@@ -38,7 +38,7 @@ import { isAction, planOutput } from './texts.ts';
 
 async function openRestartContext(call: Call, values: Values<typeof options>) {
 	const operator = await call.open(call, values);
-	const nova = (await operator.openOwnNova?.()) ?? operator.patientNova ?? operator.nova;
+	const nova = (await operator.openOperatorNova?.()) ?? operator.patientNova ?? operator.nova;
 	if (!nova) throw new InputError('this cloud has no Nova');
 	return {
 		...operator,

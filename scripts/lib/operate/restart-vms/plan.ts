@@ -13,7 +13,7 @@ import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/observe.ts';
 import { hostsInKv } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
-import type { OwnNova } from '../../cli/own-credentials.ts';
+import type { OperatorNova } from '../../cli/operator-credentials.ts';
 import {
 	type DownVm,
 	type HostVms,
@@ -27,7 +27,7 @@ import { readStrayBindings, type StrayBindings } from './stray-bindings.ts';
 
 /** Its `nova` has the operator's own credentials. A simulated one has no ports or volumes. */
 export type RestartContext = OperatorContext & {
-	readonly nova: Nova & Partial<OwnNova>;
+	readonly nova: Nova & Partial<OperatorNova>;
 	/** `--is-off` */
 	readonly isDeclaredOff: boolean;
 	/** `--vm` names VMs one by one, so it also takes those that are acknowledged. */
@@ -163,13 +163,13 @@ export async function planHost(
 		const { id, on: host = list.name } = step.vm;
 		return await readStrayBindings({ id, host }, evacuations, readBindings);
 	});
-	const stepsIf = (isFenced: boolean): Step[] =>
+	const stepsIf = ({ isFenced }: { readonly isFenced: boolean }): Step[] =>
 		cases.map(({ vmCase, step }, i) => ({
 			...step,
 			...(strays[i] && { strayBindings: strays[i] }),
 			decision: decideRestart({ ...vmCase, isFenced, mayBeCutOff: !!strays[i] }),
 		}));
-	const needsProof = stepsIf(false).some(
+	const needsProof = stepsIf({ isFenced: false }).some(
 		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',
 	);
 	const { isDeclaredOff } = context;
@@ -177,5 +177,5 @@ export async function planHost(
 		needsProof || isDeclaredOff
 			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
 			: undefined;
-	return { of, world, masakari, proof, steps: stepsIf(isProven(proof)) };
+	return { of, world, masakari, proof, steps: stepsIf({ isFenced: isProven(proof) }) };
 }

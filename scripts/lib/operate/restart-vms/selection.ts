@@ -1,8 +1,8 @@
 /** `--vm`, `--project` and `--except`: which of the VMs that are down `restart-vms` takes, and in which order. */
 
 import { InputError } from '#core/base/errors.ts';
-import { isPattern, matchesGlob } from '#core/decide/network/host-match.ts';
 import { nameListText } from '#core/messages/text.ts';
+import { isPattern, matchesGlob } from '#core/model/host-match.ts';
 import { printable } from '../vms/vm-texts.ts';
 
 export interface Selectors {

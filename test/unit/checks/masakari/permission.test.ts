@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { refreshPermissionIfDue } from '#checks/masakari/permission.ts';
-import type { PermissionResult } from '#core/decide/recovery/notification.ts';
+import type { PermissionResult } from '#core/protocol/masakari.ts';
 import { createSandbox, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
 import { healthyHosts, now } from '#test/support/memory/world.ts';
 

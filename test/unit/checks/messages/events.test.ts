@@ -16,7 +16,7 @@ import { healthyExcept, notifiedIncidentOf, now, planAfter } from '#test/support
 
 const stamp = { self: 'c1', now };
 const provenOff: Fencing = {
-	mode: 'off',
+	mode: 'power-off',
 	round: 1,
 	controller: 'c1',
 	offs: 1,

@@ -125,7 +125,9 @@ const start = { controller: 'c1', now };
 const runsWhileBlocked = {
 	...down,
 	kv: {
-		incidents: { n1: withNonPowerProof(sendsHeartbeats.kv.incidents.n1, 'block', start, 'off') },
+		incidents: {
+			n1: withNonPowerProof(sendsHeartbeats.kv.incidents.n1, 'block', start, 'power-off'),
+		},
 	},
 	findings: [finding('host-blocked', 2, blockOfN1)],
 };

@@ -250,7 +250,7 @@ test("failures stay correlated if another controller's clock is wrong, or this o
 });
 test('hosts that lost their power together do not count towards the rate limit', () => {
 	const proof = {
-		mode: 'off',
+		mode: 'power-off',
 		round: 1,
 		controller: 'c1',
 		readings: 3,
@@ -357,7 +357,7 @@ test('a neighbour that is masked later holds a crashed host for only 15 s, and a
 		[10, withMaskedNeighbour(unreachable)],
 	] as const;
 	const held = planAfterTimeline(cycles);
-	assert.deepEqual([closedGatesOf(held), held.next], [['together'], held.world.uptime + 5]);
+	assert.deepEqual([closedGatesOf(held), held.nextCycleAt], [['together'], held.world.uptime + 5]);
 	assert.deepEqual(
 		plannedNotifications(planAfterTimeline([...cycles, [15, withMaskedNeighbour(unreachable)]])),
 		['n1'],

@@ -76,7 +76,7 @@ test("a host's own short outage does not tie its later crash to a host that has 
 });
 
 const poweredOff: Fencing = {
-	mode: 'off',
+	mode: 'power-off',
 	round: 1,
 	controller: 'c1',
 	offs: 1,

@@ -86,7 +86,7 @@ test("a controller that cannot count the hub's voters powers no server off (I11)
 test('a server whose power-off is committed does not count towards the quorum (I11)', () => {
 	const fencing = {
 		...initialFencing,
-		mode: 'off',
+		mode: 'power-off',
 		controller: 'c1',
 		offs: 1,
 		next_try: 0,

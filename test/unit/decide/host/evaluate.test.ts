@@ -5,9 +5,10 @@ import { test } from 'node:test';
 import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { hostsToProbe, probeAddress } from '#core/decide/host/probes.ts';
 import { graceStartOf } from '#core/decide/host/state.ts';
-import { currentSnapshots, emptySnapshot } from '#core/decide/network/snapshot.ts';
+import { currentSnapshots } from '#core/decide/network/snapshot.ts';
 import { plan } from '#core/decide/plan.ts';
 import { withHostPower } from '#core/decide/recovery/power-loss.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import {
 	allUpSnapshotsOf,
 	failedHostState,
@@ -227,7 +228,7 @@ test('a host whose kernel accepts connections waits 60 s, even if its BMC report
 		firstAt: uptime,
 		lastAt: uptime + 3,
 	});
-	assert.equal(planFromView(hangs, 5, readAsOff).next, uptime + 60);
+	assert.equal(planFromView(hangs, 5, readAsOff).nextCycleAt, uptime + 60);
 });
 
 for (const [power, seconds, verdict] of [

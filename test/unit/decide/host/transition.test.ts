@@ -27,7 +27,7 @@ const storageDown = healthyExcept({ n1: 'up/up/down' });
 
 test('an unreachable host is recovered after 15 s, and the plan schedules that time', () => {
 	const first = plan(worldOf(dead));
-	assert.deepEqual([plannedNotifications(first), first.next], [[], uptime + 15]);
+	assert.deepEqual([plannedNotifications(first), first.nextCycleAt], [[], uptime + 15]);
 	assert.deepEqual(plannedNotifications(planFromView(dead, 14, first.view)), []);
 	assert.deepEqual(plannedNotifications(planFromView(dead, 15, first.view)), ['n1']);
 });

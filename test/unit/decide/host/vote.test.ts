@@ -82,7 +82,7 @@ test('a view that does not parse votes no while its controller is alive, and is 
 });
 test('a controller that waits for votes evaluates again within a second', () => {
 	const result = planAfter(30, dead, { c2: noView, c3: noView });
-	assert.equal(result.next, result.world.uptime + 1);
+	assert.equal(result.nextCycleAt, result.world.uptime + 1);
 });
 
 const upOnTenantOnly = healthyExcept({ n1: 'down/up/down' });

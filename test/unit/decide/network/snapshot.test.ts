@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
 	decideSnapshot,
-	emptySnapshot,
 	movedHosts,
 	vectorsOf,
 	withoutHost,
 } from '#core/decide/network/snapshot.ts';
 import type { Snapshot } from '#core/model/kv.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { isSameJson, type ProbeResult } from '#core/model/world.ts';
 import { hostNames, now, readingOf, settings, withSameHealth } from '#test/support/memory/world.ts';
 

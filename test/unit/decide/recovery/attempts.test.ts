@@ -14,9 +14,9 @@ import {
 	withNewAttempt,
 	withOutcome,
 } from '#core/decide/recovery/attempts.ts';
-import type { PostAnswer } from '#core/decide/recovery/notification.ts';
 import type { Incident, Outcome } from '#core/model/incident.ts';
 import type { NotificationRow } from '#core/model/openstack.ts';
+import type { PostAnswer } from '#core/protocol/masakari.ts';
 import { parseIncident } from '#core/schema/kv/stored.ts';
 import { fc } from '#test/support/fast-check.ts';
 import {

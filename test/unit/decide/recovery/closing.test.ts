@@ -122,7 +122,7 @@ test('the history keeps 200 incidents, up to 300 for three days, and all that ga
 			now - hours * 3_600_000,
 		);
 		const keys = Array.from({ length: count }, (_, i) => [String(i).padStart(5, '0'), closed]);
-		return { history: kvEntries<typeof closed>(Object.fromEntries(keys)), held: {} };
+		return { history: kvEntries<typeof closed>(Object.fromEntries(keys)), heldOutages: {} };
 	};
 	assert.equal(outdatedHistoryKeys(historyOf(300, 73), now).length, 100);
 	assert.deepEqual(outdatedHistoryKeys(historyOf(301, 71), now), ['00000']);
@@ -137,6 +137,8 @@ test("a flapping rack does not displace another host's recent outages", () => {
 		...Array.from({ length: 1100 }, (_, i) => heldAt(`n${i % 20}`, now - (1100 - i) * 1000)),
 	];
 	const keys = records.map((_, i) => String(i).padStart(5, '0'));
-	const held = kvEntries(Object.fromEntries(records.map((record, i) => [keys[i] ?? '', record])));
-	assert.deepEqual(outdatedHistoryKeys({ history: {}, held }, now), keys.slice(3, 106));
+	const heldOutages = kvEntries(
+		Object.fromEntries(records.map((record, i) => [keys[i] ?? '', record])),
+	);
+	assert.deepEqual(outdatedHistoryKeys({ history: {}, heldOutages }, now), keys.slice(3, 106));
 });

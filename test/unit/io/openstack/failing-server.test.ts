@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { buildNotification } from '#core/decide/recovery/notification.ts';
 import { maxAttempts } from '#core/io/http/retry.ts';
 import { openMasakari } from '#core/io/openstack/masakari-client.ts';
 import { openNova } from '#core/io/openstack/nova-client.ts';
+import { buildNotification } from '#core/protocol/masakari.ts';
 import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
 
 const { signal } = new AbortController();

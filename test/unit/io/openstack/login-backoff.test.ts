@@ -5,8 +5,9 @@ import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { CredentialsError } from '#core/base/errors.ts';
-import { decideLoginNeed, type LoginNeed } from '#core/decide/needs.ts';
+import { decideLoginNeed } from '#core/decide/needs.ts';
 import { openLoginBackoff } from '#core/io/openstack/login-backoff.ts';
+import type { LoginNeed } from '#core/model/openstack.ts';
 import { cloudAt, directory } from '#test/fixtures/samples/clouds.ts';
 import { healthyExcept, planAfter, viewOf } from '#test/support/memory/world.ts';
 

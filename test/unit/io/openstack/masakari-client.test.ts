@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ConfigError } from '#core/base/errors.ts';
-import { buildNotification } from '#core/decide/recovery/notification.ts';
 import type { Authorize } from '#core/io/openstack/api-request.ts';
 import { openMasakari } from '#core/io/openstack/masakari-client.ts';
+import { buildNotification } from '#core/protocol/masakari.ts';
 import { type Answer, serveJson } from '#test/support/servers/json-server.ts';
 import { listen, type Peer } from '#test/support/servers/loopback.ts';
 

@@ -88,7 +88,7 @@ function pageProblemOf(problem: FindingGroup, hosts: Hosts): PageProblem {
 		...(at >= 0 && { evidence: first.evidence.slice(at + namesText.length).replace(/^\. /, '') }),
 		lead: first.evidence.slice(0, Math.max(0, at)),
 		hosts: ids,
-		others: hasAllLinks ? '' : othersText(problem, true),
+		others: hasAllLinks ? '' : othersText(problem, { showAll: true }),
 	};
 }
 

@@ -131,7 +131,9 @@ export function pageHostsOf({
 			unprotected && !hasFailed && own.every(({ code }) => code !== unprotected.code);
 		const holds = hasFailed && facts.incident?.state !== 'notified' ? holdsOn(id, plan) : [];
 		const gateStates =
-			holds.length > 0 ? gateStatesOf({ facts, holds, context }, false, situation) : [];
+			holds.length > 0
+				? gateStatesOf({ facts, holds, context }, { isHypothetical: false }, situation)
+				: [];
 		return {
 			id,
 			name: facts.name,

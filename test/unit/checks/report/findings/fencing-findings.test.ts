@@ -19,13 +19,13 @@ import {
 } from '#checks/report/findings/fencing-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { readBmcs } from '#core/act/read-power.ts';
-import type { PowerReading } from '#core/decide/recovery/fencing.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { systemClock } from '#core/io/clock.ts';
 import { type Outlet, powerControl } from '#core/io/fence/power-control.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { BmcProgress } from '#core/model/annotations.ts';
 import type { BmcFaults } from '#core/model/kv.ts';
+import type { PowerReading } from '#core/model/power.ts';
 import { parseBmcFaults } from '#core/schema/kv/stored.ts';
 import { summarizeFinding } from '#test/support/findings.ts';
 import {
@@ -233,10 +233,10 @@ test('the output for a thousand broken BMCs fits into what Consul keeps of a che
 });
 
 for (const [seconds, timeoutMs, mode, expected] of [
-	[6, 10_000, 'off', []],
-	[9, 10_000, 'off', ['bmc-slow']],
-	[30, 60_000, 'off', ['bmc-slow']],
-	[41, 60_000, 'off', ['fault']],
+	[6, 10_000, 'power-off', []],
+	[9, 10_000, 'power-off', ['bmc-slow']],
+	[30, 60_000, 'power-off', ['bmc-slow']],
+	[41, 60_000, 'power-off', ['fault']],
 	[41, 60_000, 'verify', []],
 ] as const) {
 	test(`a reading of ${seconds} s with a timeout of ${timeoutMs} ms in mode ${mode} gives [${expected}]`, () => {

@@ -8,8 +8,8 @@ import { linkFindings } from '#checks/report/findings/link-findings.ts';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { statusOutput } from '#cli/operate/status-output.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { badLink, goodLink, reportsOf } from '#test/support/memory/links.ts';
 import {

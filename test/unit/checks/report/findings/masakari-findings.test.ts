@@ -14,8 +14,8 @@ import {
 	type NotificationLookUp,
 	unknownNotificationFindings,
 } from '#checks/report/findings/masakari-findings.ts';
-import { emptySnapshot } from '#core/decide/network/snapshot.ts';
 import type { KnownPermission, MasakariFacts, SegmentHost } from '#core/model/openstack.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
 import { fc } from '#test/support/fast-check.ts';
 import {
 	allUpSnapshotsOf,

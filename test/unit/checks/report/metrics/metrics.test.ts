@@ -152,7 +152,7 @@ test('metrics: labels are escaped, and a check exports its own run', () => {
 const open = incidentOf('n1', -60);
 const accepted = notifiedIncidentOf('n1', -60);
 const fencingInProgress = {
-	mode: 'off',
+	mode: 'power-off',
 	round: 1,
 	controller: 'c1',
 	offs: 1,

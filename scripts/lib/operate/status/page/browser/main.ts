@@ -14,8 +14,8 @@ import { linkToHost, linkToNoHost, saveView, selectedHostId, tileIdOf, view } fr
 const search = byId('search') as HTMLInputElement;
 let page: StatusPage = JSON.parse(byId('report').textContent);
 
-const focusOn = (id: string, preventScroll: boolean) =>
-	document.getElementById(id)?.focus({ preventScroll });
+const focusOn = (id: string, options: FocusOptions = {}) =>
+	document.getElementById(id)?.focus(options);
 
 function drawAge(): void {
 	const { cloud } = page;
@@ -33,7 +33,7 @@ function draw(): void {
 	drawOverview(cloud);
 	drawRacks(cloud);
 	drawHostPanel(cloud);
-	if (focused && !focused.isConnected) focusOn(focused.id, true);
+	if (focused && !focused.isConnected) focusOn(focused.id, { preventScroll: true });
 }
 
 function show(next: StatusPage): void {
@@ -67,11 +67,11 @@ function onSelectionChange({ oldURL }: HashChangeEvent): void {
 	const previous = selectedHostId(oldURL);
 	draw();
 	if (selectedHostId() === null) {
-		focusOn(document.getElementById(openerId) ? openerId : tileIdOf(previous ?? ''), false);
+		focusOn(document.getElementById(openerId) ? openerId : tileIdOf(previous ?? ''));
 		return;
 	}
 	byId('host').scrollIntoView({ block: 'nearest' });
-	focusOn('host-name', true);
+	focusOn('host-name', { preventScroll: true });
 }
 
 function onClick({ target }: MouseEvent): void {
@@ -110,7 +110,7 @@ search.oninput = () => {
 history.scrollRestoration = 'manual';
 show(page);
 if (view.position?.url === location.href) {
-	focusOn(view.position.focus, true);
+	focusOn(view.position.focus, { preventScroll: true });
 	window.scrollTo(0, view.position.scrollY);
 } else if (selectedHostId() !== null) byId('host').scrollIntoView({ block: 'nearest' });
 

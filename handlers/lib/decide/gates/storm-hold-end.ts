@@ -16,10 +16,10 @@ import { isFencedInStorm, wasPowerOffSent } from '../../model/incident.ts';
 import { countBefore } from '../../model/selection.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
 import {
-	noStormReleases,
-	type StormRelease,
-	type StormReleases,
-} from '../../model/storm-release.ts';
+	noStormHoldEnds,
+	type StormHoldEnd,
+	type StormHoldEnds,
+} from '../../model/storm-hold-end.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import {
 	type HostFacts,
@@ -41,7 +41,7 @@ export const surveyOf = (world: World) =>
 
 // When the hold ends
 
-type Schedule = Omit<StormRelease, 'objection'>;
+type Schedule = Omit<StormHoldEnd, 'objection'>;
 
 /** Returns the last answers of the host's BMC, one for each controller that has read it lately. */
 const bmcAnswers = (host: string, world: World) =>
@@ -83,7 +83,7 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 	if (isUntouched && bmcAnswers(host, context).includes('off')) return null;
 	const mayBoot = isUpNowhere(vector) && isUntouched && state.power?.answer === 'on';
 	const bootEnd = mayBoot ? state.power.firstAt + timers.stormBoot : 0;
-	return { setting, action: 'off', at: Math.max(since + holdMs / 1000, bootEnd) };
+	return { setting, action: 'power-off', at: Math.max(since + holdMs / 1000, bootEnd) };
 }
 
 // Why a host stays held
@@ -105,7 +105,7 @@ function earlyObjection(facts: HostFacts, { action }: Schedule, world: SharedWor
 	if (tooMany !== null) return tooMany;
 	const mayHaveDisks = block === undefined ? !isUpNowhere(vector) : vector[block] !== 'down';
 	if (mayHaveDisks) return reasons.mayReachItsDisks;
-	if (action === 'off' && bmcAnswers(host, world).length > 0 && !hasAnsweringBmc(host, world))
+	if (action === 'power-off' && bmcAnswers(host, world).length > 0 && !hasAnsweringBmc(host, world))
 		return reasons.bmcSilent;
 	// The loss of a session means something only if Ceph has seen the host at this address.
 	return block === undefined ? null : addressObjection(host, world);
@@ -154,7 +154,7 @@ const arePortsReturning = ({ ledger, uptime }: PlanContext): boolean =>
 // All hosts together
 
 /** Hosts that failed at the same moment get the same time, so that they are fenced together. */
-function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, StormRelease> {
+function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, StormHoldEnd> {
 	const scheduled = hosts.flatMap((facts) => {
 		const schedule = scheduleOf(facts, context);
 		return schedule ? [{ facts, schedule }] : [];
@@ -174,18 +174,18 @@ function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 }
 
 /** Returns when this rule begins to take a host out of Nova's choice, as far as the last cycle has shown. */
-function leavesAt({ last, incident }: HostFacts, release: StormRelease | undefined): number {
+function leavesAt({ last, incident }: HostFacts, release: StormHoldEnd | undefined): number {
 	if (last?.holds.some(({ gate }) => gate !== 'together' && gate !== 'outvoted')) return Infinity;
 	if (wasPowerOffSent(incident)) return incident?.fencing?.failures === 0 ? 0 : Infinity;
 	return release?.objection === null ? release.at : Infinity;
 }
 
 /** No host is fenced while its VMs could be sent to a failed host that stays in Nova's choice. */
-export function decideStormReleases(
+export function decideStormHoldEnds(
 	allHosts: ReadonlyMap<string, HostFacts>,
 	context: PlanContext,
-): StormReleases {
-	if (longestStormHoldMs(context.settings) === 0) return noStormReleases;
+): StormHoldEnds {
+	if (longestStormHoldMs(context.settings) === 0) return noStormHoldEnds;
 	const hosts = [...allHosts.values()];
 	const byHost = releasesOf(hosts, context);
 	const destinations = hosts

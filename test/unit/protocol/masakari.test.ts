@@ -5,19 +5,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isPermissionCheckDue } from '#checks/model/permission.ts';
+import { reasons } from '#core/messages/reasons.ts';
+import type { KnownPermission, NotificationRow } from '#core/model/openstack.ts';
+import { generatedTimeAt, isOwnNotification } from '#core/model/openstack.ts';
+import type { HttpAnswer, PostAnswer, PostResult } from '#core/protocol/masakari.ts';
 import {
 	buildNotification,
 	classifyPostResult,
 	decidePermission,
-	generatedTimeAt,
-	type HttpAnswer,
-	isOwnNotification,
-	isPermissionCheckDue,
-	type PostAnswer,
-	type PostResult,
-} from '#core/decide/recovery/notification.ts';
-import { reasons } from '#core/messages/reasons.ts';
-import type { KnownPermission, NotificationRow } from '#core/model/openstack.ts';
+} from '#core/protocol/masakari.ts';
 import { isoTimeAt, notificationRowOf, now } from '#test/support/memory/world.ts';
 
 test('a stopped host is OFFLINE and a started one ONLINE, with exactly the keys that Masakari allows', () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkCeph } from '#checks/fencing/check-ceph.ts';
 import { decideOverview } from '#checks/report/status/overview.ts';
-import { blocklistRightOf } from '#core/decide/recovery/ceph-caps.ts';
+import { blocklistRightOf } from '#core/model/ceph-caps.ts';
 import { type CephSandbox, createCephSandbox } from '#test/support/memory/ceph.ts';
 import { fourHealthyHosts } from '#test/support/memory/fencing.ts';
 import { incidentIn } from '#test/support/memory/sandbox.ts';

@@ -4,7 +4,7 @@ import { realpathSync } from 'node:fs';
 import { extname, join } from 'node:path';
 
 /** Returns the path of such an executable. Every executable is in a folder beside `handlers/`. */
-export function ownProgram(name: string): string {
+export function executablePath(name: string): string {
 	const self = realpathSync(process.argv[1] ?? '');
 	return join(self, '../../handlers', `${name}${extname(self)}`);
 }
@@ -12,7 +12,7 @@ export function ownProgram(name: string): string {
 /** Starts such an executable, which outlives this run. If that fails, the next cycle tries again. */
 export async function startDetached(name: string, args: readonly string[]): Promise<void> {
 	const { spawn } = await import('node:child_process');
-	const argv = [...process.execArgv, ownProgram(name), ...args];
+	const argv = [...process.execArgv, executablePath(name), ...args];
 	spawn(process.execPath, argv, { detached: true, stdio: 'ignore' })
 		.on('error', () => {})
 		.unref();

@@ -1,11 +1,11 @@
-/** The timed end of a storm's hold (I20). `decide/gates/storm-release.ts` has its rules. */
+/** The timed end of a storm's hold (I20). `decide/gates/storm-hold-end.ts` has its rules. */
 
-export interface StormRelease {
+export interface StormHoldEnd {
 	/** The setting whose time ends first. */
 	readonly setting: 'storm.recover_after' | 'fencing.block_after';
 	/** In seconds since boot. */
 	readonly at: number;
-	readonly action: 'off' | 'block';
+	readonly action: 'power-off' | 'block';
 	/** Why the host stays held. Before `at`, it is one of those that can be known in advance. */
 	readonly objection: string | null;
 }
@@ -18,21 +18,21 @@ export interface FailedDestinations {
 	readonly staying: readonly string[];
 }
 
-export interface StormReleases {
-	readonly byHost: ReadonlyMap<string, StormRelease>;
+export interface StormHoldEnds {
+	readonly byHost: ReadonlyMap<string, StormHoldEnd>;
 	readonly failedDestinations: FailedDestinations;
 }
 
-export const noStormReleases: StormReleases = {
+export const noStormHoldEnds: StormHoldEnds = {
 	byHost: new Map(),
 	failedDestinations: { leaving: [], staying: [] },
 };
 
 /** Returns how the host may be fenced now although it has failed with others, or null if it may not. */
-export function releasedFor(
+export function actionAfterStormHold(
 	host: string,
-	{ releases, uptime }: { readonly releases: StormReleases; readonly uptime: number },
-): StormRelease['action'] | null {
-	const release = releases.byHost.get(host);
-	return release?.objection === null && release.at <= uptime ? release.action : null;
+	{ stormHoldEnds, uptime }: { readonly stormHoldEnds: StormHoldEnds; readonly uptime: number },
+): StormHoldEnd['action'] | null {
+	const holdEnd = stormHoldEnds.byHost.get(host);
+	return holdEnd?.objection === null && holdEnd.at <= uptime ? holdEnd.action : null;
 }

@@ -9,7 +9,7 @@ import {
 	includedHosts,
 	matchesOf,
 	rekeyByHost,
-} from '#core/decide/network/host-match.ts';
+} from '#core/model/host-match.ts';
 import { fc } from '#test/support/fast-check.ts';
 import { defaultHosts } from '#test/support/memory/world.ts';
 

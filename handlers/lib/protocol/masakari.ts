@@ -4,15 +4,11 @@
  * that checks our permission to notify.
  */
 
-import { reasons } from '../../messages/reasons.ts';
-import { shorten } from '../../messages/text.ts';
-import type { Incident, NotificationStatus } from '../../model/incident.ts';
-import type {
-	HostEvent,
-	KnownPermission,
-	NotificationRow,
-	Refusal,
-} from '../../model/openstack.ts';
+import { reasons } from '../messages/reasons.ts';
+import { shorten } from '../messages/text.ts';
+import type { NotificationStatus } from '../model/incident.ts';
+import type { HostEvent, Refusal } from '../model/openstack.ts';
+import { generatedTimeAt } from '../model/openstack.ts';
 
 /** How Masakari answered one POST. */
 export type PostAnswer =
@@ -78,27 +74,6 @@ export function buildNotification(
 	return {
 		notification: { type: 'COMPUTE_HOST', hostname, generated_time: generatedTime, payload },
 	};
-}
-
-/** Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds. */
-export function generatedTimeAt(ms: number): string {
-	return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000Z', 'Z');
-}
-
-/**
- * Whether a row of Masakari's notification list is this incident's STOPPED. The host is not
- * compared, so pass only the rows of one host: hosts that fail together may share a
- * `generated_time`.
- */
-export function isOwnNotification(
-	row: NotificationRow,
-	{ generated_times }: Pick<Incident, 'generated_times'>,
-): boolean {
-	return (
-		row.event === 'STOPPED' &&
-		row.host_status === 'NORMAL' &&
-		generated_times.includes(row.generated_time)
-	);
 }
 
 /**
@@ -235,26 +210,4 @@ export function decidePermission(response: HttpAnswer): PermissionResult {
 		status === 400 &&
 		faultText(response.json)?.startsWith(`Host with name ${nonexistentHost} could not be found`);
 	return isProof ? { ok: true } : { ok: false, status, error };
-}
-
-const [minuteMs, dayMs] = [60_000, 86_400_000];
-
-/** Whether the credentials expire within two weeks. */
-export function credentialsExpireSoon({ ends_at }: KnownPermission, now: number): boolean {
-	return ends_at !== null && ends_at - now < 14 * dayMs;
-}
-
-/**
- * Whether the permission has to be checked again. Each POST occupies one of Masakari's few workers
- * for up to 5 s, so a good result is kept for a day. A refusal or expiring credentials are checked
- * again after 10 minutes, so that a repair shows soon, and an inconclusive result after one minute.
- */
-export function isPermissionCheckDue(cached: KnownPermission | undefined, now: number): boolean {
-	if (cached === undefined) return true;
-	const { refusal, asked_at } = cached;
-	const isConclusive = refusal === null || (refusal?.status ?? 500) < 500;
-	const isHealthy = refusal === null && !credentialsExpireSoon(cached, now);
-	const lifetimeMs = isHealthy ? dayMs : isConclusive ? 10 * minuteMs : minuteMs;
-	// The absolute value covers a result from a controller whose clock was far ahead.
-	return Math.abs(now - asked_at) >= lifetimeMs;
 }

@@ -5,19 +5,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
+import { decideSnapshot } from '#core/decide/network/snapshot.ts';
+import { memberAddress, parseAddress } from '#core/model/address.ts';
+import { emptySnapshot } from '#core/model/snapshot.ts';
+import type { AgentResponses } from '#core/protocol/consul.ts';
 import {
-	type AgentResponses,
 	alive,
 	decideReading,
 	failed,
 	leaving,
 	left,
-	memberAddress,
-	parseAddress,
 	rejectMisplacedAgents,
 	sharedDatacenters,
-} from '#core/decide/network/reading.ts';
-import { decideSnapshot, emptySnapshot } from '#core/decide/network/snapshot.ts';
+} from '#core/protocol/consul.ts';
 import { settings } from '#test/support/memory/world.ts';
 
 const member = (Name: string, Status: number, role = 'node') => {

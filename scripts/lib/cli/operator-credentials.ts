@@ -11,7 +11,7 @@ import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { openBindingsReader, type ReadBindings } from './vm-bindings.ts';
 
 /** Loads the cloud that OS_CLOUD or the other OS_* variables name, as `openstack` does. */
-export function loadOwnCloud(env: Run['env']) {
+export function loadOperatorCloud(env: Run['env']) {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
 		throw new UsageError(
 			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file. With sudo, use sudo -E',
@@ -25,11 +25,14 @@ export function loadOwnCloud(env: Run['env']) {
  * addresses into the monitor's clouds.yaml, and the playbook runs it in whatever shell it was given.
  * A cloud that the operator's files lack is looked for beside `configFile`.
  */
-export const loadOwnCloudPreferringFiles = (env: Run['env'], configFile?: string): CloudConfig =>
+export const loadOperatorCloudPreferringFiles = (
+	env: Run['env'],
+	configFile?: string,
+): CloudConfig =>
 	orNullOnError(() => loadCloud(undefined, env).cloud) ??
-	orNullOnError(() => loadOwnCloud(env)) ??
+	orNullOnError(() => loadOperatorCloud(env)) ??
 	orNullOnError(() => loadCloud(undefined, env, configFile).cloud) ??
-	loadOwnCloud(env);
+	loadOperatorCloud(env);
 
 const regionOf = (cloud: CloudConfig | null) => (cloud?.nova ?? cloud)?.region;
 
@@ -70,14 +73,14 @@ export async function isSameNova(own: Nova, monitor: Nova | null): Promise<boole
 }
 
 /** Nova with the operator's rights, and the ports and volumes of its region. */
-export type OwnNova = Nova & { readonly readBindings: ReadBindings };
+export type OperatorNova = Nova & { readonly readBindings: ReadBindings };
 
 /** Logs in. If the credentials name no region, and the catalog has several, it takes the monitor's. */
 async function logInToNova(
 	cloud: CloudConfig,
 	region: string | undefined,
 	signal: AbortSignal,
-): Promise<OwnNova> {
+): Promise<OperatorNova> {
 	const { authorize, nova } = openNovaOf(cloud, signal);
 	if ((await authorize()).nova) return { ...nova, readBindings: openBindingsReader(cloud, signal) };
 	if (region && !cloud.region) return await logInToNova({ ...cloud, region }, region, signal);
@@ -91,12 +94,12 @@ async function logInToNova(
  * VMs, which would pass for deleted. Broken credentials of the monitor must not keep VMs down, so
  * without its Nova only the names of the regions are compared.
  */
-export async function openOwnNova(
+export async function openOperatorNova(
 	{ env, signal }: Pick<Run, 'env' | 'signal'>,
 	monitor: { readonly nova: Nova | null; readonly cloud: CloudConfig | null },
 	warn: (text: string) => void,
-): Promise<OwnNova> {
-	const cloud = loadOwnCloud(env);
+): Promise<OperatorNova> {
+	const cloud = loadOperatorCloud(env);
 	const [ownRegion, region] = [regionOf(cloud), regionOf(monitor.cloud)];
 	const nova = await logInToNova(cloud, region, signal);
 	const isSame = await isSameNova(nova, monitor.nova);

@@ -4,12 +4,9 @@
  * fully qualified one, and the other way round.
  */
 
-import { maxExpandedNames, maxNameLength } from '../../base/limits.ts';
-import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
-import type { MasakariFacts } from '../../model/openstack.ts';
-import type { Settings } from '../../model/settings.ts';
-import type { World } from '../../model/world.ts';
-import { addressIn, hostsIn } from './snapshot.ts';
+import { maxExpandedNames, maxNameLength } from '../base/limits.ts';
+import { hostIdOf, mayBeOneHost } from './names.ts';
+import type { Settings } from './settings.ts';
 
 /**
  * Expands one range: `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`. Returns the text itself if it is not
@@ -87,7 +84,7 @@ export const withoutTrailingDot = (name: string): string => name.replace(/(?<=.)
 /** Returns a name without its domain. */
 export const shortName = (host: string): string => host.split('.', 1)[0] ?? '';
 
-function byShortName(hosts: Iterable<string>): Map<string, string[]> {
+export function byShortName(hosts: Iterable<string>): Map<string, string[]> {
 	const index = new Map<string, string[]>();
 	for (const host of hosts)
 		index.set(shortName(host), [...(index.get(shortName(host)) ?? []), host]);
@@ -142,51 +139,6 @@ export function rekeyByHost<T>(
 		]),
 	);
 }
-
-/**
- * Returns every host that Consul has or had, monitored or not. None of these names may be matched
- * to another host.
- */
-export function hostsOfConsul({
-	reads,
-	stored,
-}: Pick<World, 'reads' | 'stored'>): ReadonlySet<string> {
-	const current = Object.values(reads).flatMap((reading) =>
-		reading.ok ? [...reading.nodes.keys(), ...reading.unmonitored] : [],
-	);
-	const listed = Object.values(stored.snapshots).flatMap(({ value }) => hostsIn(value));
-	return new Set([...current, ...listed, ...Object.keys(stored.incidents)]);
-}
-
-/**
- * Rekeys Masakari's hosts to Consul's names. Each keeps the `name` that Masakari and Nova require.
- */
-export function rekeyMasakariHosts(
-	facts: MasakariFacts,
-	world: Pick<World, 'reads' | 'stored'>,
-): MasakariFacts {
-	if (!facts.ok) return facts;
-	const byMasakariName = new Map(
-		[...facts.hosts.values()].map((segmentHost) => [hostIdOf(segmentHost.name), segmentHost]),
-	);
-	return { ...facts, hosts: rekeyByHost(byMasakariName, hostsOfConsul(world)) };
-}
-
-/** Returns, by short name, the hosts in Masakari that are paired with no Consul host. */
-export function unpairedNames(
-	masakariHosts: ReadonlyMap<string, unknown>,
-	snapshots: World['snapshots'],
-): ReadonlyMap<string, readonly string[]> {
-	const isConsulHost = (name: string) =>
-		Object.values(snapshots).some((snapshot) => addressIn(snapshot, name) !== undefined);
-	return byShortName([...masakariHosts.keys()].filter((name) => !isConsulHost(name)));
-}
-
-/** Returns those of the `unpairedNames` that may be this host. */
-export const ambiguousNames = (
-	host: string,
-	unpaired: ReturnType<typeof unpairedNames>,
-): string[] => (unpaired.get(shortName(host)) ?? []).filter((name) => mayBeOneHost(name, host));
 
 /** One name or pattern of a list, and the hosts that it matches. */
 export interface NameMatch {

@@ -4,20 +4,22 @@
  * another host recovered or left unmonitored.
  */
 
-import * as shape from '../../base/shape.ts';
-import { reasons } from '../../messages/reasons.ts';
+import * as shape from '../base/shape.ts';
+import { reasons } from '../messages/reasons.ts';
+import { memberAddress, parseAddress } from '../model/address.ts';
 import type {
 	Health,
 	NetworkReadings,
 	NodeReading,
 	OwnAgent,
+	ReachChecks,
 	Reading,
-} from '../../model/health.ts';
-import type { Snapshot } from '../../model/kv.ts';
-import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
-import type { Settings } from '../../model/settings.ts';
-import { includedHosts } from './host-match.ts';
-import { addressIn } from './snapshot.ts';
+} from '../model/health.ts';
+import { includedHosts } from '../model/host-match.ts';
+import type { Snapshot } from '../model/kv.ts';
+import { hostIdOf, hostNameOfNode } from '../model/names.ts';
+import type { Settings } from '../model/settings.ts';
+import { addressIn } from '../model/snapshot.ts';
 
 /** One entry of `/v1/health/state/any`. Only `serfHealth` and `_node_maintenance` matter here. */
 export type CatalogCheck = shape.TypeOf<typeof catalogCheckShape>;
@@ -66,21 +68,6 @@ export interface AgentResponses {
 
 /** The values of serf.MemberStatus. */
 export const [alive, leaving, left, failed] = [1, 2, 3, 4];
-
-/** Consul's default gossip port. */
-const defaultPort = 8301;
-
-/** Formats an agent's address: `10.0.0.5`, or `10.0.0.5:8311` if the port is not 8301. */
-export function memberAddress({ Addr, Port }: Pick<Member, 'Addr' | 'Port'>): string {
-	if (Port === defaultPort) return Addr;
-	return Addr.includes(':') ? `[${Addr}]:${Port}` : `${Addr}:${Port}`;
-}
-
-/** Splits the result of `memberAddress` into the IP address and the port. */
-export function parseAddress(text: string): { readonly address: string; readonly port: number } {
-	const [, ipv6, ipv4, port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text) ?? [];
-	return { address: ipv6 ?? ipv4 ?? text, port: Number(port ?? defaultPort) };
-}
 
 /** A host is down only if catalog and gossip agree, because each alone can be wrong. */
 function decideHealth(serfHealth: string | undefined, status: number | undefined): Health {
@@ -305,4 +292,18 @@ export function failedNodesWithServers(members: readonly Member[]): string[] {
 	const lost = members.filter(({ Status }) => Status === failed);
 	const servers = lost.filter(({ Tags }) => Tags?.role === 'consul');
 	return servers.length > 0 ? [...new Set([...servers, ...lost])].map(({ Name }) => Name) : [];
+}
+
+/** Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`. */
+export function passingReachChecks(
+	checks: readonly CatalogCheck[],
+	nameRule?: string,
+): ReachChecks {
+	const passingByHost = new Map<string, string[]>();
+	for (const { Node, CheckID, Status } of checks) {
+		const host = hostIdOf(hostNameOfNode(Node, nameRule));
+		const passing = passingByHost.get(host) ?? [];
+		passingByHost.set(host, Status === 'passing' ? [...passing, CheckID] : passing);
+	}
+	return passingByHost;
 }

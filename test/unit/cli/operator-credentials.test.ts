@@ -5,11 +5,11 @@ import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import {
-	loadOwnCloud,
-	loadOwnCloudPreferringFiles,
+	loadOperatorCloud,
+	loadOperatorCloudPreferringFiles,
 	openNovaOf,
-	openOwnNova,
-} from '#cli/cli/own-credentials.ts';
+	openOperatorNova,
+} from '#cli/cli/operator-credentials.ts';
 import { dispatch } from '#cli/main.ts';
 import { type Env, loadCloud } from '#core/io/openstack/credentials.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
@@ -51,7 +51,7 @@ const rows: readonly (readonly [string, Env, Partial<CloudConfig>])[] = [
 ];
 for (const [what, variables, expected] of rows) {
 	test(`beside OS_CLOUD, ${what}`, () => {
-		const cloud = loadOwnCloud(shellWith(variables));
+		const cloud = loadOperatorCloud(shellWith(variables));
 		assert.deepEqual(cloud, { ...cloud, ...expected });
 	});
 }
@@ -60,8 +60,8 @@ test("variables change neither the monitor's cloud nor a complete one from which
 	const shell = shellWith({}, { password: 'stored', domain_id: 'd' });
 	const clouds = [
 		loadCloud('mine', shell).cloud,
-		loadOwnCloudPreferringFiles(shell),
-		loadOwnCloud(shell),
+		loadOperatorCloudPreferringFiles(shell),
+		loadOperatorCloud(shell),
 	];
 	assert.deepEqual(
 		clouds.map(({ secret }) => secret),
@@ -70,9 +70,9 @@ test("variables change neither the monitor's cloud nor a complete one from which
 });
 
 test('missing credentials and another method of login each name the step that helps', () => {
-	assert.throws(() => loadOwnCloud({}), /sudo -E/);
+	assert.throws(() => loadOperatorCloud({}), /sudo -E/);
 	assert.throws(
-		() => loadOwnCloud(shellWith({ OS_AUTH_TYPE: 'v3oidcpassword' })),
+		() => loadOperatorCloud(shellWith({ OS_AUTH_TYPE: 'v3oidcpassword' })),
 		/OS_AUTH_TYPE: .*openstack token issue/,
 	);
 });
@@ -89,7 +89,7 @@ async function logIn(own: Env, ofMonitor: Env): Promise<string[]> {
 	const warnings: string[] = [];
 	const { cloud } = loadCloud(undefined, ofMonitor);
 	const monitor = { cloud, nova: openNovaOf(cloud, signal).nova };
-	await openOwnNova({ env: own, signal }, monitor, (text) => warnings.push(text));
+	await openOperatorNova({ env: own, signal }, monitor, (text) => warnings.push(text));
 	return warnings;
 }
 
@@ -133,9 +133,9 @@ test("protect does not replace the monitor's credential by one of another cloud"
 test('protect also finds a cloud beside the configuration', () => {
 	shellWith({}, { password: 'stored', domain_id: 'd' });
 	const shell = { HOME: resolve(directory, 'empty'), OS_CLOUD: 'mine' };
-	assert.throws(() => loadOwnCloudPreferringFiles(shell));
+	assert.throws(() => loadOperatorCloudPreferringFiles(shell));
 	assert.equal(
-		loadOwnCloudPreferringFiles(shell, resolve(directory, 'hostmonitor.yaml')).secret,
+		loadOperatorCloudPreferringFiles(shell, resolve(directory, 'hostmonitor.yaml')).secret,
 		'stored',
 	);
 });

@@ -1,0 +1,337 @@
+/**
+ * The facts of each finding, by its code. The JSON status shows them to other tools, so no code or
+ * key can be renamed. `docs/runbook.md` explains each code.
+ */
+
+import type { LoginMethod } from '#core/base/errors.ts';
+import type { StoredFencingMode } from '#core/codecs/fencing-mode.ts';
+import type { AddressChange, Vector } from '#core/model/health.ts';
+import type { GateCode, ShownHold } from '#core/model/hold.ts';
+import type {
+	Attempt,
+	Fencing,
+	NonPowerProof,
+	NotificationStatus,
+	VmCount,
+} from '#core/model/incident.ts';
+import type { Override } from '#core/model/kv.ts';
+import type { LinkFault } from '#core/model/links.ts';
+import type { Refusal } from '#core/model/openstack.ts';
+import type { StormHoldEnd } from '#core/model/storm-hold-end.ts';
+import type { Overlap, StartObjection } from '#core/model/vm-list.ts';
+import type { Shortage } from './capacity.ts';
+
+/**
+ * The facts of a finding about one host. `name` is the host's name in Consul or Masakari, and no
+ * other fact may use that key.
+ */
+type AboutHost<More = unknown> = { name: string } & More;
+type NoFacts = Record<never, never>;
+
+/**
+ * A host that gates hold, or would hold if it failed.
+ *
+ * - `dead`: the host is failed now. False in a what-if.
+ * - `only`: set if the host is partly reachable, and lists the networks on which it is not up.
+ * - `gone`: no network lists the host as up or down, so `forget` would accept it.
+ */
+export type HeldHostFacts = AboutHost<{
+	holds: readonly ShownHold[];
+	dead: boolean;
+	only?: Vector;
+	gone?: true;
+	/** Its address answers, so the machine may be running under another name. */
+	answers?: true;
+	/** If its BMC fails, `recover` has it blocked in Ceph. */
+	blockable?: true;
+	/** When that setting ends its hold, in wall ms, and what forbids that. */
+	dark?: Omit<StormHoldEnd, 'action'>;
+}>;
+
+/** A host of which Masakari has accepted a notification. */
+export type NotifiedHostFacts = AboutHost<{
+	uuid: string | null;
+	status: NotificationStatus | 'accepted';
+	vms: VmCount | null;
+	/** What shows that its old VMs cannot write. Absent if nothing does, or it has run since. */
+	proof?: NonPowerProof | 'power';
+	/** The host is up again. This is set only if the recovery needs an operator. */
+	back?: true;
+	/** Its evacuation is over, and Nova has its VMs ACTIVE on it and still receives its heartbeats. */
+	heard?: true;
+	/** Masakari has ended the recovery with this status, and Nova has yet to end a move. */
+	ended_as?: NotificationStatus;
+}>;
+
+/**
+ * What became of a fenced host that ran again. `offs` counts our power-offs since then. `reason` is
+ * why it is left on, or why the last attempt to power it off failed.
+ */
+export interface EarlyReturnFacts {
+	state: 'powering-off' | 'left-on' | 'blocked' | 'down';
+	/** Set if Masakari moves no more VMs. */
+	ended?: true;
+	offs: number;
+	reason: string | null;
+}
+
+/**
+ * A link that is up, but loses packets, as `controllers` have measured it. It is a host's, which is
+ * `planned` to be out of use if it is in maintenance or evacuated. Or it is that of a controller, which
+ * alone loses packets to so many `hosts`.
+ */
+export type LinkFacts = LinkFault & { network: string; controllers: readonly string[] } & (
+		| AboutHost<{ vms: number | null; planned?: true }>
+		| { controller: string; hosts: number }
+	);
+
+/** The progress of an incident whose notification Masakari has not accepted yet. */
+export type IncidentProgress =
+	| { kind: 'attempt'; number: number; outcome: Attempt['outcome'] | 'open'; error: string | null }
+	| (Pick<Fencing, 'offs' | 'readings'> & {
+			kind: 'fencing';
+			mode: StoredFencingMode;
+			proven: boolean;
+			/** The source of the proof, unless that is the host's power. */
+			proof?: NonPowerProof;
+			error: string | null;
+			/** Why the host is not yet forced down in Nova. */
+			nova: string | null;
+	  });
+
+/**
+ * The facts of findings about failed or degraded hosts, by code. In all of them `ill` is the host's
+ * health on the networks where it is not up, `gone` means that `forget` would accept the host, and
+ * `key` is a KV key.
+ */
+export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHostFacts> {
+	'maintenance-ends': AboutHost<{ until: number }>;
+	'pause-ends': AboutHost<{ until: number }>;
+	/** The host is failed, and Masakari is about to be notified. */
+	'to-be-reported': AboutHost<{ ill: Vector }>;
+	/** `silent`: neither the host nor its BMC answers. */
+	'not-reported-yet': Omit<HeldHostFacts, 'dead'> & { progress: IncidentProgress; silent?: true };
+	/** The host is up on no network, and Consul cannot confirm that it is down. */
+	'host-lost': AboutHost<{ ill: Vector; gone: boolean; heartbeats?: true }>;
+	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
+	/** `not_up`: the host is not up on that network now, so this is no forecast. */
+	'address-changed': AboutHost<AddressChange & { not_up?: true }>;
+	/** `unprobed`: the host is running, Consul has it down on `ill`, and it could not be probed. */
+	'host-undecided': AboutHost<{ ill: Vector; unprobed?: true }>;
+	/**
+	 * The host runs, its reach checks fail on `networks`, and Consul cannot confirm that loss.
+	 * `unreadable`: no controller can query Consul there.
+	 */
+	'host-cut-off': AboutHost<{ networks: readonly string[]; unreadable?: true }>;
+	/** The host has failed `failures` times on `networks`, each time soon after its return. */
+	'host-flapping': AboutHost<{ failures: number; networks: readonly string[] }>;
+	'host-dead': AboutHost;
+	/** `lives`: the host is up on at least one network. `evacuated`: all its VMs had moved. */
+	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true; evacuated?: true }>;
+	'storm-limit': { hold: ShownHold };
+	'host-reported': NotifiedHostFacts;
+	/** Masakari was notified, and Nova will refuse, because the host still sends heartbeats. */
+	'needs-power-off': AboutHost<{ uuid: string | null; ill: Vector }>;
+	'recovery-failed': NotifiedHostFacts;
+	'recovery-stalled': NotifiedHostFacts;
+	/** `returned` is set if the host ran again during its evacuation. */
+	'vms-run-twice': AboutHost<{ returned?: EarlyReturnFacts }>;
+	'coming-back': NotifiedHostFacts | AboutHost;
+	/**
+	 * `stopped` counts the VMs that Nova shows stopped, and `since` identifies their outage. Both are
+	 * absent if we powered the host off and Nova has not listed its VMs, or if we `blocked` it. `maybe`:
+	 * their owners may have stopped some. `starting`: `start_vms` takes care of them.
+	 */
+	'vms-stopped': AboutHost<{
+		forced_down: boolean;
+		stopped?: number;
+		names?: readonly string[];
+		/** When the first and the last of the outages began that have stopped them. */
+		since?: number;
+		last_outage?: number;
+		blocked?: true;
+		maybe?: true;
+		starting?: true;
+		not_started?: StartObjection;
+	}>;
+	/**
+	 * Nova has not shown `down` VMs running since the outage that began at `since`, or has not listed
+	 * them at all. `unreadable`: the host is back, and Nova does not answer.
+	 */
+	'vms-down': AboutHost<{
+		down: number | null;
+		since: number;
+		unreadable?: true;
+		in_maintenance?: true;
+	}>;
+	/** Nova has rebuilt each of these VMs on several `hosts` at once. */
+	'evacuated-twice': AboutHost<{ overlaps: readonly Overlap[] }>;
+	/**
+	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
+	 * Masakari was not notified, so no VM has moved. `down`: the host does not run.
+	 */
+	'host-blocked': AboutHost<{
+		address: string;
+		meant_for?: string;
+		unreported?: true;
+		/** Ceph did not answer the request, and has not been read since. */
+		unconfirmed?: true;
+		down?: true;
+		/** Its nova-compute has removed the old copies, or may be about to. */
+		clean_up?: 'done' | 'awaited';
+	}>;
+	/**
+	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
+	 * would count as failed, and that has lasted too long.
+	 */
+	'agent-dead': AboutHost<{ networks: readonly string[]; late: boolean }>;
+	/** Its kernel refuses the probes on `networks`, and neither an agent nor nova-compute runs. */
+	'only-kernel-runs': AboutHost<{ networks: readonly string[] }>;
+	'host-unseen': AboutHost<{ networks: readonly string[] }>;
+	/** The host is not up on some networks, and the matrix does not recover it for that. */
+	'left-alone': AboutHost<{ ill: Vector }>;
+	'never-recovered': AboutHost;
+	'link-degraded': LinkFacts;
+	/** Two Consul nodes map to the same host. */
+	'twin-nodes': { network: string; nodes: readonly string[] };
+	'bmc-foreign': AboutHost & { owner?: string | undefined };
+	'bmc-unreadable': AboutHost<{ error: string }>;
+	/** A reading took `seconds`. `timeout` is null if the limit is that of a power-off. */
+	'bmc-slow': AboutHost<{ seconds: number; timeout: number | null }>;
+	/** `near`: the hosts that the name in `fencing.yaml` may refer to. */
+	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
+	/** `left` of `total` BMCs were not read in this run of the check. */
+	'bmcs-left': { left: number; total: number };
+	/** No run of the check has had the time to read all outlets of these hosts. */
+	'bmcs-unread': { names: readonly string[] };
+	'ceph-unreadable': { error: string };
+	/** `addresses` are those of no host, from which VMs use Ceph. Empty if Ceph has no VM's client. */
+	'block-unsafe': { addresses: readonly string[] };
+	/** A VM on the host is connected to Ceph as `user`, without the right to add to the blocklist. */
+	'ceph-caps-missing': AboutHost<{ user: string }>;
+	'block-missing': AboutHost<{ address: string }>;
+	'kdump-port-unusable': { port: number; error: string };
+}
+
+/**
+ * The facts of findings about controllers, their Consul agents and KV, by code. If `controller` is
+ * absent, the finding is about this controller.
+ */
+export interface ControllerFindingFacts {
+	'no-controller-works': NoFacts;
+	/** A Consul server of the hub has no view in KV. */
+	'controller-silent': { controller: string };
+	/** `all`: every live controller has this problem, and `controller` is one of them. */
+	'controller-cannot-notify': { controller: string; error: string; all?: true };
+	/** A controller yields: after `error` it leaves recoveries to the others for a while. */
+	'stands-back': { controller?: string; error: string };
+	'configuration-differs': { controller: string };
+	/** The hub's Consul does not answer. */
+	'hub-silent': NoFacts;
+	/** `silent`: the nodes that have failed in gossip, if a server is among them. */
+	'hub-unreadable': { error: string; silent?: readonly string[] };
+	'network-unreadable': { controller?: string; network: string; error: string; all?: true };
+	'networks-lost': { networks: readonly string[] };
+	'key-unreadable': { prefix: string; key: string; error: string };
+	'key-too-new': { key: string; error: string };
+	'lock-stuck': { key: string };
+	/** `pause` is the name of the pause, and `said` is the operator's override. */
+	paused: { pause: string; said: Override };
+	'recover-ignored': AboutHost<{ key: string }>;
+	'watch-dead': { watch: string };
+	'step-failed': { error: string };
+	'check-failed': { check: string };
+	'check-late': { check: string };
+	/** For commands: Consul has this check critical, with this `error`, which the command does not meet. */
+	'check-critical': { controller: string; check: string; error: string };
+	/** Only a check finds the cause of `code`. `error` and `step` are from its output. */
+	'check-warning': { controller: string; check: string; code: string; error: string; step: string };
+	'no-metrics': { error: string };
+	'disk-full': { controller?: string; directory: string };
+	/** The cycle has left out `count` hosts, because of this limit. */
+	'limit-reached': { limit: CycleLimit; count: number };
+	/** `supported` is the number of hosts that are supported, with names of this length. */
+	'cloud-near-limit': { hosts: number; supported: number };
+	'ca-ends': { network: string; days: number };
+	'certificate-ends': { network: string; days: number };
+	'certificate-unreadable': { network: string; error: string };
+	'no-tls': NoFacts;
+	'agent-port-open': { network: string };
+	'consul-vulnerable': { network: string; version: string };
+	/** `agents`: the node name of this controller's agent on each network. */
+	'agent-names-differ': { agents: Readonly<Record<string, string>> };
+	'datacenter-shared': { datacenter: string; networks: readonly string[] };
+	'keys-unknown': { keys: readonly string[] };
+	/** An entry of `hosts.include` or `hosts.exclude` matches no host. */
+	'entry-fits-nobody': { list: string; entry: string };
+	'entry-invalid': { list: string; entry: string; fault: EntryFault };
+	'entry-ambiguous': { list: string; entry: string; hosts: readonly string[] };
+	'session-refused': { error: string };
+	'write-refused': { keys: readonly string[]; error: string };
+	/** `expected` and `found` are network interfaces of this controller. */
+	'address-stray': AboutHost<{ network: string; address: string; expected: string; found: string }>;
+	'interface-missing': { network: string; expected: string };
+	/** The hosts in `names` do not answer probes, usually because of a firewall. */
+	'doors-silent': { network: string; names: readonly string[] };
+	/** The hosts in `names` have no reach checks, or are up on `target` and pass no check of it. */
+	'reaches-missing': { network: string; names: readonly string[]; lacks?: 'join'; target?: string };
+	/** `lost`: the event will not be retried. */
+	'event-unsent': { id: string; controller: string; error: string; lost: boolean };
+	'events-not-loaded': NoFacts;
+	'events-not-executable': { error: string };
+	'raft-refused': { network: string };
+	'autopilot-cleans': { network: string };
+	'autopilot-unknown': { network: string; error: string };
+}
+
+/** The facts of findings about Masakari and Nova, by code. */
+export interface OpenStackFindingFacts {
+	/** `found_by_check`: the command itself can query Masakari, but this controller's check cannot. */
+	'masakari-unreadable': { error: string; rejected?: LoginMethod; found_by_check?: true };
+	'masakari-refuses': Refusal;
+	'credentials-end': { ends_at: number };
+	/** `seconds`: how far this controller's clock is ahead of Masakari's. */
+	'clock-wrong': { seconds: number };
+	'clock-unknown': NoFacts;
+	/** Masakari lacks the recorded notification, or (`foreign`) has it for another host. */
+	'notification-unknown': AboutHost<{ uuid: string | null; key: string; foreign: boolean }>;
+	'out-of-service': AboutHost;
+	/** Nova has the host forced down, and it has no open incident. */
+	'forced-down': AboutHost;
+	'return-waits': AboutHost<{ error: string }>;
+	'no-reserved-host': { segment: string };
+	'segment-disabled': { segment: string; names: readonly string[] };
+	'no-segment': AboutHost;
+	'segment-host-server': AboutHost<{ segment: string }>;
+	/** `evacuated`: all its VMs have moved, and it has not been returned to service. `forgotten`: by `forget`. */
+	'segment-host-unknown': AboutHost<{ segment: string; evacuated?: true; forgotten?: true }>;
+	/** `name` is that of the segment. `service` runs or has the host's VMs. Null if Nova has none. */
+	'segment-name-wrong': AboutHost<{ service: string | null }>;
+	'segment-host-unseen': AboutHost<{ segment: string; networks: readonly string[] }>;
+	'name-refused': AboutHost;
+	'name-ambiguous': AboutHost<{ names: readonly string[] }>;
+	'host-unmonitored': AboutHost<{ lacks: 'agents' | 'include' | 'servers'; forgotten?: true }>;
+	/** `of` and `at`: the host and the time of the last notification that was not ours. */
+	'other-monitor': { of: string; at: number };
+	/** The other hosts lack the capacity for this host's VMs. */
+	'no-room': AboutHost<Omit<Shortage, 'host'>>;
+	'nova-unlisted': { error: string };
+	'nova-unreadable': { error: string };
+	'nova-refuses': { request: string; error: string };
+	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
+	'vms-unlisted': { of: string; error: string };
+}
+
+/** What a cycle has for only a limited number of hosts. `docs/limits.md` has the numbers. */
+export type CycleLimit = 'probes' | 'states' | 'ledger' | 'heartbeats' | 'vm-disks';
+
+/** Why an entry of `hosts.include` or `hosts.exclude` can match no host. */
+export type EntryFault =
+	| { readonly kind: 'too-many-names' | 'not-a-range' }
+	| { readonly kind: 'character'; readonly character: string };
+
+/** The facts of every finding, by its code. */
+export interface FindingFacts
+	extends HostFindingFacts,
+		ControllerFindingFacts,
+		OpenStackFindingFacts {}

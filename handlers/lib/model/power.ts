@@ -1,0 +1,17 @@
+/** What a host's BMC or PDU answers when it is asked for the power state, or told to power off. */
+
+/** The power state that a BMC reported for its host. */
+export type PowerReading =
+	| { readonly kind: 'on' }
+	| { readonly kind: 'off' }
+	/** `isDeviceBusy`: the BMC or PDU was in use until the timeout, so it was not queried. */
+	| {
+			readonly kind: 'error';
+			readonly error: string;
+			readonly isDeviceBusy?: true;
+			/** The BMC has answered, and its entry in the fencing file has to change. */
+			readonly isInEntry?: true;
+	  };
+
+/** The result of a power-off command. Success is no proof that the host is off: only readings are. */
+export type PowerOffResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
