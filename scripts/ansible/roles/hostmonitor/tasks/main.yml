@@ -1,4 +1,4 @@
-# The steps of the role, in their order. docs/ansible-playbook.md describes the tags.
+# The steps of the role, in their order. docs/install-ansible.md describes the tags.
 - name: Read the inventory
   tags: always
   any_errors_fatal: true

@@ -27,7 +27,7 @@
       or (_hostmonitor_validation.rc == 69 and _hostmonitor_validation.stderr_lines | hostmonitor_without_fencing_findings | length == 0)
     fail_msg: >-
       {{ _hostmonitor_validation.stderr }} Nothing was changed. Fix this problem first. If only the playbook can fix it, see
-      docs/ansible-playbook.md#repair-an-installation.
+      docs/install-ansible.md#repair-an-installation.
     quiet: true
   when: _hostmonitor_validation is not skipped
   run_once: true
