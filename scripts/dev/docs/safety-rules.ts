@@ -1,0 +1,134 @@
+/**
+ * The table of `docs/safety-rules.md`, with one row for each gate. The order, the codes and the
+ * effect of `recover` come from the product's table of gates. Only the explanations are written here.
+ */
+
+import { gates } from '#core/decide/gates/gates.ts';
+import { codeOfGate, type GateName, gateNames } from '#core/model/hold.ts';
+import { timers } from '#core/model/timers.ts';
+import { code, table } from './markdown.ts';
+import { runbookAnchorOf } from './runbook.ts';
+
+/** What operators are told about a gate. Each text is Markdown, with links relative to `docs/`. */
+interface Description {
+	/** Completes "The host is held if". */
+	readonly condition: string;
+	readonly reason: string;
+	/** Completes "The hold ends when". */
+	readonly end: string;
+}
+
+const minutes = (seconds: number): string => `${seconds / 60} min`;
+
+const descriptions: Readonly<Record<GateName, Description>> = {
+	unreadable: {
+		condition: 'a KV value that the decision needs cannot be parsed',
+		reason: 'The value may be a pause or a maintenance that somebody relies on',
+		end: 'you replace or delete the value',
+	},
+	paused: {
+		condition: 'an operator has [paused all recoveries](maintenance.md#pause-all-recoveries)',
+		reason: 'Work on the network or on OpenStack can make healthy hosts look failed',
+		end: 'you run `hostmonitor resume`, or the pause expires',
+	},
+	maintenance: {
+		condition: 'it is in [maintenance](maintenance.md#maintenance)',
+		reason: 'Somebody is working on the host',
+		end: 'you clear the maintenance',
+	},
+	overdue: {
+		condition: 'it was still down when its maintenance expired',
+		reason: 'Somebody may still be working on the host',
+		end: 'the host is back. There is no timeout',
+	},
+	leaving: {
+		condition: 'one of its Consul agents left its cluster gracefully',
+		reason: 'The host was shut down or rebooted on purpose',
+		end: 'the host is back. There is no timeout',
+	},
+	power: {
+		condition: "its BMC says that it is off while it runs, or reports another host's identity",
+		reason: 'The BMC may belong to another host, which a power-off would stop',
+		end: 'you correct `fencing.yaml`. If the BMC said "off" during this outage, you must also run `recover`',
+	},
+	together: {
+		condition: `more than \`storm.at_once\` hosts (1 by default), including this one, [failed within ${minutes(timers.stormWindow)}](failure-handling.md#which-failures-count-as-simultaneous)`,
+		reason: 'A switch has probably failed, and the VMs behind it still run',
+		end: `the other hosts have been back for ${minutes(timers.stormCooldown)}, or its BMC has shown "off" for ${minutes(timers.stormPowerOffProof)}, or [\`storm.recover_after\`](rack-failure.md) is over`,
+	},
+	gap: {
+		condition:
+			'it failed around a time when the controllers could not observe its networks, as [without a quorum](failure-handling.md#the-management-cluster-loses-its-quorum)',
+		reason: 'Many hosts may have failed unseen, and this one may just be the last to come back',
+		end: `the controllers have been able to observe again for ${minutes(timers.stormCooldown)}`,
+	},
+	'hourly-limit': {
+		condition:
+			'`storm.per_hour` other hosts (2 by default) were fenced or reported in the last hour',
+		reason: 'A VM may be crashing each host that it is moved to',
+		end: 'one of those recoveries is an hour old',
+	},
+	heartbeat: {
+		condition: 'it is down on all networks, but Nova still receives its heartbeats',
+		reason: 'The host is running. Its Consul agents have stalled, or a firewall blocks them',
+		end: "Nova marks the host's compute service as down",
+	},
+	quorum: {
+		condition:
+			"it would be powered off, and the management cluster's quorum depends on its Consul server",
+		reason: 'After the power-off, hostmonitor could not notify Masakari of this or any other host',
+		end: 'enough other Consul servers are back',
+	},
+	outvoted: {
+		condition: 'no majority of the controllers [votes](architecture.md#the-vote) for its recovery',
+		reason: "The fault may be in one controller's own network or settings",
+		end: 'more controllers vote for the recovery than against it',
+	},
+	alive: {
+		condition:
+			"its Consul agent replies to another controller's [probe](architecture.md#the-tcp-probe)",
+		reason: 'The host is running, although not every controller can reach it',
+		end: 'the agent replies to no controller',
+	},
+	clock: {
+		condition: `the controller's clock differs from Masakari's by more than ${timers.maxClockBehind} s`,
+		reason: 'The controller would put a wrong time on the notification and on its records',
+		end: 'you correct the clock. Until then, a controller with a correct clock can act',
+	},
+	disks: {
+		condition:
+			'you have set [`vm_disks: ask`](storage.md#local-disks), and a VM does not boot from a volume, or Nova does not list the VMs',
+		reason: 'An evacuation rebuilds a local disk from its image, and its data is lost',
+		end: 'the host is back, or Nova shows that all its VMs boot from volumes',
+	},
+	nova: {
+		condition:
+			'Nova does not answer, has no other host up, no longer lists this host, or would move the VMs to another failed host',
+		reason: 'The evacuation would fail, and Masakari retries only once',
+		end: 'Nova can move the VMs to a working host',
+	},
+	masakari: {
+		condition:
+			'Masakari does not answer, or would refuse or ignore the notification, as for a host in no failover segment',
+		reason: 'A power-off would stop the VMs, and nothing would restart them',
+		end: 'Masakari would accept the notification',
+	},
+	mode: {
+		condition: 'the controller runs with `mode: observe`',
+		reason: 'In that mode, hostmonitor only shows what it would do',
+		end: 'you set `mode: act`. Until then, any controller that has `mode: act` can act',
+	},
+};
+
+function rowOf(gate: GateName): string[] {
+	const { condition, reason, end } = descriptions[gate];
+	const findingCode = `held-by-${codeOfGate(gate)}`;
+	const link = `[${code(findingCode)}](runbook.md#${runbookAnchorOf(findingCode)})`;
+	return [link, condition, reason, end, gates[gate].isOpenedByRecover ? 'yes' : 'no'];
+}
+
+export const safetyRulesTable = (): string =>
+	table(
+		['Code', 'The host is held if', 'Why', 'The hold ends when', '`recover` overrides it'],
+		gateNames.map(rowOf),
+	);
