@@ -4,6 +4,7 @@
  */
 
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 import { healthShape } from '../model/health.ts';
 import {
 	type ClosedIncident,
@@ -24,7 +25,7 @@ const generatedTime = shape.matching(
 	'^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ$',
 	'a time such as 2024-01-31T09:30:00Z',
 );
-const [optionalTime, optionalText] = [shape.optional(shape.time), shape.optional(shape.text)];
+const [optionalEpochMs, optionalText] = [shape.optional(shape.epochMs), shape.optional(shape.text)];
 
 type StoredFencing = shape.TypeOf<typeof fencingShape>;
 const fencingShape = shape.object({
@@ -32,14 +33,14 @@ const fencingShape = shape.object({
 	round: shape.count,
 	controller: shape.name,
 	offs: shape.count,
-	off_at: optionalTime,
+	off_at: optionalEpochMs,
 	readings: shape.count,
-	read_at: optionalTime,
+	read_at: optionalEpochMs,
 	power: shape.optional(shape.oneOf('on', 'off')),
 	failures: shape.count,
 	error: optionalText,
-	next_try: shape.time,
-	proven_at: optionalTime,
+	next_try: shape.epochMs,
+	proven_at: optionalEpochMs,
 	doubt: optionalText,
 	in_storm: shape.optional(shape.boolean),
 });
@@ -49,44 +50,44 @@ const incidentShape = shape.kvValue({
 	name: shape.name,
 	state: shape.oneOf('fencing', 'notifying', 'notified'),
 	vector: shape.recordOf(healthShape),
-	fell_at: optionalTime,
-	seen_at: optionalTime,
-	opened_at: shape.time,
+	fell_at: optionalEpochMs,
+	seen_at: optionalEpochMs,
+	opened_at: shape.epochMs,
 	outages: shape.optional(shape.recordOf(shape.count)),
 	generated_times: shape.listOf(generatedTime),
 	attempt: shape.object({
 		number: shape.count,
 		controller: shape.name,
 		generated_time: generatedTime,
-		committed_at: shape.time,
+		committed_at: shape.epochMs,
 		outcome: shape.optional(shape.oneOf('accepted', 'refused', 'unsent', 'ambiguous')),
 		error: optionalText,
-		look_ups: shape.listOf(shape.time),
+		look_ups: shape.listOf(shape.epochMs),
 	}),
-	next_try: shape.time,
+	next_try: shape.epochMs,
 	fencing: shape.optional(fencingShape),
 	nova: shape.optional(
 		shape.object({
-			since: shape.time,
-			down_at: optionalTime,
+			since: shape.epochMs,
+			down_at: optionalEpochMs,
 			error: optionalText,
-			heard_at: optionalTime,
+			heard_at: shape.optional(shape.time),
 			reports: shape.optional(shape.count),
 		}),
 	),
-	notified_at: optionalTime,
+	notified_at: optionalEpochMs,
 	uuid: shape.optional(shape.name),
 	masakari_status: shape.optional(statusShape),
 	ended_as: shape.optional(statusShape),
-	status_at: optionalTime,
+	status_at: optionalEpochMs,
 	vms: shape.optional(
 		shape.object({
 			total: shape.count,
 			running: shape.count,
 			failed: shape.count,
 			why: shape.listOf(shape.text),
-			first_at: optionalTime,
-			last_at: optionalTime,
+			first_at: optionalEpochMs,
+			last_at: optionalEpochMs,
 			stayed: shape.optional(shape.count),
 		}),
 	),
@@ -98,9 +99,9 @@ const incidentShape = shape.kvValue({
 export type StoredClosedIncident = shape.TypeOf<typeof closedIncidentShape>;
 const closedIncidentShape = shape.object({
 	...incidentShape.properties,
-	closed_at: shape.time,
+	closed_at: shape.epochMs,
 	reason: shape.oneOf('returned', 'forgotten'),
-	served_at: optionalTime,
+	served_at: optionalEpochMs,
 	started: shape.optional(
 		shape.object({
 			state: shape.oneOf('pending', 'accepted', 'refused'),
@@ -117,8 +118,8 @@ const heldOutageShape = shape.kvValue({
 	reason: shape.exactly('held'),
 	held: shape.recordOf(shape.text),
 	withheld: shape.optional(withheldRecoveryShape),
-	fell_at: shape.time,
-	closed_at: shape.time,
+	fell_at: shape.epochMs,
+	closed_at: shape.epochMs,
 });
 
 /**
@@ -127,7 +128,7 @@ const heldOutageShape = shape.kvValue({
  */
 const resultMarks = { 'crash-kernel': 1001, block: 1002, unanswered: 1003 } as const;
 
-function decodeResult(at: number): FencingResult {
+function decodeResult(at: EpochMs): FencingResult {
 	if (at === resultMarks['crash-kernel']) return { kind: 'proof', source: 'crash-kernel' };
 	if (at === resultMarks.block) return { kind: 'proof', source: 'block' };
 	return at === resultMarks.unanswered ? { kind: 'unanswered' } : { kind: 'reading', at };

@@ -1,6 +1,7 @@
 /** The stored form of a view, in KV `controllers/<name>`. `status --json` prints it, too. */
 
 import * as shape from '../base/shape.ts';
+import type { UptimeSeconds } from '../base/time.ts';
 import { withheldRecoveryShape } from '../model/incident.ts';
 import type {
 	FlapSeries,
@@ -14,24 +15,27 @@ import type {
 import { type Codec, keepingUnknown, mapValues, restoringUnknown } from './codec.ts';
 import { decodeHolds, encodeGates, encodeHolds } from './holds.ts';
 
+/** Unlike `shape.uptimeSeconds`, it may be negative: a date can be from before this boot. */
+const signedUptimeSeconds: shape.Shape<UptimeSeconds> = shape.number;
+
 const powerShape = shape.object({
 	says: shape.oneOf('on', 'off', 'nothing'),
-	since: shape.time,
-	read: shape.time,
+	since: shape.uptimeSeconds,
+	read: shape.uptimeSeconds,
 });
 
 type StoredState = shape.TypeOf<typeof stateShape>;
 const stateShape = shape.object({
-	fell: shape.orNull(shape.number),
-	began: shape.orNull(shape.number),
-	fell_at: shape.orNull(shape.time),
-	seen_at: shape.orNull(shape.time),
-	first: shape.orNull(shape.number),
-	back: shape.orNull(shape.number),
-	unsure: shape.orNull(shape.number),
+	fell: shape.orNull(signedUptimeSeconds),
+	began: shape.orNull(signedUptimeSeconds),
+	fell_at: shape.orNull(shape.epochMs),
+	seen_at: shape.orNull(shape.epochMs),
+	first: shape.orNull(signedUptimeSeconds),
+	back: shape.orNull(signedUptimeSeconds),
+	unsure: shape.orNull(signedUptimeSeconds),
 	planned: shape.boolean,
 	answered: shape.boolean,
-	lives_on: shape.recordOf(shape.time),
+	lives_on: shape.recordOf(shape.uptimeSeconds),
 	power: shape.orNull(powerShape),
 	outage: shape.recordOf(shape.count),
 	held: shape.recordOf(shape.text),
@@ -40,7 +44,7 @@ const stateShape = shape.object({
 });
 
 type StoredWatch = shape.TypeOf<typeof watchShape>;
-const watchShape = shape.object({ saw: shape.count, changed: shape.orNull(shape.time) });
+const watchShape = shape.object({ saw: shape.count, changed: shape.orNull(shape.uptimeSeconds) });
 
 export type StoredView = shape.TypeOf<typeof viewShape>;
 const viewShape = shape.kvValue({
@@ -50,7 +54,11 @@ const viewShape = shape.kvValue({
 	networks: shape.recordOf(shape.orNull(shape.text)),
 	hosts: shape.recordOf(stateShape),
 	stands_back: shape.orNull(
-		shape.object({ until: shape.time, reason: shape.text, host: shape.optional(shape.name) }),
+		shape.object({
+			until: shape.uptimeSeconds,
+			reason: shape.text,
+			host: shape.optional(shape.name),
+		}),
 	),
 	watches: shape.recordOf(watchShape),
 });
@@ -151,7 +159,7 @@ function decodeWatches(stored: StoredView['watches']): Pick<View, 'watches' | 'g
 	return { watches: Object.fromEntries(watches), gaps: Object.fromEntries(gaps), flaps };
 }
 
-const watchEntry = (name: string, plain: object, saw: number, changed: number | null) =>
+const watchEntry = (name: string, plain: object, saw: number, changed: UptimeSeconds | null) =>
 	[name, restoringUnknown<StoredWatch>(plain, { saw, changed })] as const;
 
 const flapsEntry = (host: string, series: FlapSeries) =>

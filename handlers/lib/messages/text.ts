@@ -1,5 +1,6 @@
 /** Building blocks for messages: truncation, shell quoting and commonly suggested commands. */
 
+import type { EpochMs, Seconds } from '../base/time.ts';
 import type { Vector } from '../model/health.ts';
 import type { VmCount } from '../model/incident.ts';
 import type { Override } from '../model/kv.ts';
@@ -94,11 +95,11 @@ export function lostNetworksText(vector: Vector): string {
 }
 
 /** Describes a clock that is `seconds` ahead of Masakari's, or behind it if that is negative. */
-export const clockOffsetText = (seconds: number): string =>
+export const clockOffsetText = (seconds: Seconds): string =>
 	`${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
 
 /** Formats a time as Masakari does: ISO 8601 in UTC, in whole seconds. */
-export function timeText(ms: number): string {
+export function timeText(ms: EpochMs): string {
 	return Number.isFinite(ms) && Math.abs(ms) <= 8.64e15
 		? new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 		: 'never';

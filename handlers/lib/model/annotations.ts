@@ -4,6 +4,7 @@
  */
 
 import * as shape from '../base/shape.ts';
+import type { UptimeSeconds } from '../base/time.ts';
 import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 import { ledgerShape } from './ledger.ts';
@@ -16,7 +17,7 @@ export type Baseline = shape.TypeOf<typeof baselineShape>;
 
 export const baselineShape = shape.kvValue({
 	/** When Nova was read, in wall ms. */
-	at: shape.time,
+	at: shape.epochMs,
 	/** Present if an operator had disabled the host's compute service. */
 	disabled: shape.optional(shape.object({ reason: shape.orNull(shape.string) })),
 	/** Compat 0.5.0: the ids of the VMs that were running. With `is_copy` they are those of `must-run`. */
@@ -30,7 +31,7 @@ export type Heartbeats = shape.TypeOf<typeof heartbeatsShape>;
 const heartbeatsShape = shape.object({
 	...serviceReadingShape.properties,
 	/** When we last proved it off, or powered it off again; 0 if we have not. */
-	after: shape.time,
+	after: shape.epochMs,
 	/** The hub had it down at the last reading. */
 	is_lost: shape.optional(shape.boolean),
 	is_forced_down: shape.optional(shape.boolean),
@@ -51,17 +52,17 @@ const vmWatchShape = shape.kvValue({
 	/** The host's name in Nova. */
 	name: shape.name,
 	/** When the VMs were listed, in wall ms. It identifies the outage. */
-	at: shape.time,
+	at: shape.epochMs,
 	/** The ids of the VMs that were running then, and are still watched. */
 	running: shape.listOf(shape.name),
 	/** Those of them that the outage has stopped. */
 	stopped: shape.listOf(shape.name),
 	/** When they were last compared; absent until the host is back. */
-	checked_at: shape.optional(shape.time),
+	checked_at: shape.optional(shape.epochMs),
 	/** Its compute service at that check. */
 	service: shape.optional(serviceReadingShape),
 	/** The first such check at which nova-compute had a heartbeat. */
-	heard_at: shape.optional(shape.time),
+	heard_at: shape.optional(shape.epochMs),
 	acknowledged: shape.optional(commandRecordShape),
 	/** It is derived from `must-run`. */
 	is_copy: shape.optional(shape.boolean),
@@ -72,31 +73,31 @@ export type EarlyReturn = shape.TypeOf<typeof earlyReturnShape>;
 
 const earlyReturnShape = shape.kvValue({
 	/** The `opened_at` of its incident. All times are wall ms. */
-	opened_at: shape.time,
+	opened_at: shape.epochMs,
 	/** When the host was first seen running again. */
-	at: shape.time,
+	at: shape.epochMs,
 	/** Counts the runs of its fence agent, each of which is committed first. */
 	round: shape.count,
 	/** The power-offs since then, each counted right before it is sent. `off_at` dates the last try. */
 	offs: shape.count,
-	off_at: shape.optional(shape.time),
+	off_at: shape.optional(shape.epochMs),
 	/** When its BMC reported on; absent if another round has begun since. */
-	on_at: shape.optional(shape.time),
+	on_at: shape.optional(shape.epochMs),
 	/** No round may begin before this time. */
-	next_try: shape.time,
+	next_try: shape.epochMs,
 	/** Why the last attempt failed. */
 	error: shape.optional(shape.text),
 	/** When Nova showed that it has old copies, although it had been powered off again. */
-	copies_at: shape.optional(shape.time),
+	copies_at: shape.optional(shape.epochMs),
 	/** When it was off again, and Nova had begun to move no VM. Absent if it has run since. */
-	unmoved_at: shape.optional(shape.time),
+	unmoved_at: shape.optional(shape.epochMs),
 	/** The last round that was one in Ceph, and why it set no block. */
 	block_round: shape.optional(shape.count),
 	block_error: shape.optional(shape.text),
 	/** Why Masakari's or Nova's answer forbade the power-off; absent once one is committed. */
 	objection: shape.optional(shape.text),
 	/** When the first and the last of consecutive readings of off were taken while it seemed to run. */
-	read_off: shape.optional(shape.object({ first: shape.time, last: shape.time })),
+	read_off: shape.optional(shape.object({ first: shape.epochMs, last: shape.epochMs })),
 	/** It went on running long after its BMC had reported off, so that BMC is not used again. */
 	doubt: shape.optional(shape.boolean),
 	acknowledged: shape.optional(commandRecordShape),
@@ -107,7 +108,7 @@ export type CrashKernelMessage = shape.TypeOf<typeof crashKernelShape>;
 
 const crashKernelShape = shape.kvValue({
 	/** When it arrived, in wall ms. */
-	at: shape.time,
+	at: shape.epochMs,
 	/** The network of the address that it came from. */
 	network: shape.name,
 	/** The outage that had begun before it: by network, the catalog index of `serfHealth`. */
@@ -121,16 +122,16 @@ const blockShape = shape.kvValue({
 	/** The IP address. */
 	address: shape.name,
 	/** The `opened_at` of the first and of the latest incident that needed it. Times are wall ms. */
-	since: shape.time,
-	opened_at: shape.time,
+	since: shape.epochMs,
+	opened_at: shape.epochMs,
 	/** When a round of fencing last found it in Ceph. Absent until then, and while it is being lifted. */
-	confirmed_at: shape.optional(shape.time),
+	confirmed_at: shape.optional(shape.epochMs),
 	/** Whether Ceph had it at the last fencing check, or after a failed attempt. It is no proof. */
 	listed: shape.optional(shape.boolean),
 	/** Once its nova-compute is back: whether Nova shows all old copies removed. Only alerts use it. */
 	is_cleaned_up: shape.optional(shape.boolean),
 	/** When a controller last began to lift it. */
-	lifting_at: shape.optional(shape.time),
+	lifting_at: shape.optional(shape.epochMs),
 });
 
 /**
@@ -194,6 +195,8 @@ const publishedFindingShape = shape.object({
 	}),
 });
 
+const wholeUptimeSeconds: shape.Shape<UptimeSeconds> = shape.count;
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -202,30 +205,34 @@ export const annotationShapes = {
 	 * The host was down during the maintenance that ends at `until`, and is not back yet. A view
 	 * would lose that fact when its controller reboots.
 	 */
-	'in-repair': shape.kvValue({ until: shape.time }),
+	'in-repair': shape.kvValue({ until: shape.epochMs }),
 	before: baselineShape,
 	blocked: blockShape,
 	'bmcs-read': bmcProgressShape,
 	'ceph-clients': cephClientsShape,
 	/** KV `clock/<controller>/`: its boot by Masakari's clock, as found `uptime` seconds later. */
-	clock: shape.kvValue({ boot_id: shape.name, booted_at: shape.time, uptime: shape.count }),
+	clock: shape.kvValue({
+		boot_id: shape.name,
+		booted_at: shape.epochMs,
+		uptime: wholeUptimeSeconds,
+	}),
 	'crash-kernel': crashKernelShape,
 	/** KV `dark-hosts/<network>/`: by host, why Ceph or the forecast forbid the end of its hold, if they do. */
 	'dark-hosts': shape.kvValue({
-		at: shape.time,
+		at: shape.epochMs,
 		objections: shape.recordOf(shape.orNull(shape.text)),
 		/** By host, when its BMC last answered. */
-		answered_at: shape.optional(shape.recordOf(shape.time)),
+		answered_at: shape.optional(shape.recordOf(shape.epochMs)),
 	}),
 	'early-return': earlyReturnShape,
 	/** KV `findings/<controller>/`: by check, what needs an event and follows from no other key. */
 	findings: shape.kvValue({
 		checks: shape.recordOf(
-			shape.object({ at: shape.time, findings: shape.listOf(publishedFindingShape) }),
+			shape.object({ at: shape.epochMs, findings: shape.listOf(publishedFindingShape) }),
 		),
 	}),
 	/** KV `forgotten/<host>/`: an operator has run `forget`, so the host is retired and not lost. */
-	forgotten: shape.kvValue({ at: shape.time }),
+	forgotten: shape.kvValue({ at: shape.epochMs }),
 	/** KV `full-disk/<controller>/`: a directory of that controller whose file system is full. */
 	'full-disk': shape.kvValue({ directory: shape.text }),
 	/** KV `heartbeats/nova/`. It exists once Nova has listed its services, also after a loss of KV. */
@@ -234,7 +241,7 @@ export const annotationShapes = {
 		/** The controllers that last found Nova away, or without a host that could take VMs. */
 		away_for: shape.optional(shape.listOf(shape.name)),
 		/** When this value was written anew after a loss of KV, in wall ms. */
-		kv_lost_at: shape.optional(shape.time),
+		kv_lost_at: shape.optional(shape.epochMs),
 	}),
 	links: linkReportShape,
 	'must-run': vmListShape,
@@ -243,7 +250,7 @@ export const annotationShapes = {
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
 	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
-	'old-copies': shape.kvValue({ name: shape.name, at: shape.time }),
+	'old-copies': shape.kvValue({ name: shape.name, at: shape.epochMs }),
 	outages: ledgerShape,
 	/** KV `service-names/nova/`: only the hosts that have another service than their segment's. */
 	'service-names': shape.kvValue({ hosts: shape.recordOf(serviceNameShape) }),

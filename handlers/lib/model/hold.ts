@@ -3,6 +3,7 @@
  * has their rules. Codes, kinds and keys appear in `status --json`, and cannot be renamed.
  */
 
+import type { EpochMs, Seconds } from '../base/time.ts';
 import type { Override } from './kv.ts';
 
 /** All gates, in the order in which they are evaluated and shown. `together` is the storm gate. */
@@ -76,7 +77,7 @@ export interface Causes {
 	/** The host's agent answers the probes of this other controller. */
 	answers: { controller: string };
 	/** This controller's clock is so many seconds ahead of Masakari's. */
-	'clock-wrong': { seconds: number };
+	'clock-wrong': { seconds: Seconds };
 	/** So many VMs would lose their local disks. */
 	'local-disks': { vms: number };
 	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
@@ -107,7 +108,7 @@ export interface Causes {
 	/** The host is `on_maintenance` in Masakari. `alive`: as observed, it needs no recovery. */
 	'out-of-service': { name: string; segment: string; alive: boolean; by_recovery?: true };
 	/** Masakari would refuse the notification as a duplicate before `until`, in wall ms. */
-	'too-soon': { until: number };
+	'too-soon': { until: EpochMs };
 	/** This controller runs with `mode: observe`. */
 	observing: unknown;
 }

@@ -5,8 +5,8 @@
  */
 
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 import type { Vector } from './health.ts';
-
 import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';
 import type { FencingMode } from './settings.ts';
 import { timersMs } from './timers.ts';
@@ -20,10 +20,10 @@ export interface Incident {
 	/** The host's health on each network when the incident was opened. */
 	readonly vector: Vector;
 	/** When the outage began, as observed by the controller that recovers the host. */
-	readonly failed_at?: number;
+	readonly failed_at?: EpochMs;
 	/** When that controller last observed the host before the outage. */
-	readonly last_seen_at?: number;
-	readonly opened_at: number;
+	readonly last_seen_at?: EpochMs;
+	readonly opened_at: EpochMs;
 	/** Identifies the outage: by network, the catalog index of the host's `serfHealth` check. */
 	readonly outages?: Readonly<Record<string, number>>;
 	/** Every `generated_time` that one of our notifications may have, oldest first. */
@@ -31,20 +31,20 @@ export interface Incident {
 	/** The current or last attempt. */
 	readonly attempt: Attempt;
 	/** No new attempt may begin before this time. */
-	readonly next_try: number;
+	readonly next_try: EpochMs;
 	/** Absent if the host is recovered without fencing. */
 	readonly fencing?: Fencing;
 	/** Absent if the host is not forced down: it has no proof, or that is not configured. */
 	readonly nova?: ForceDownState;
 	/** When the acceptance by Masakari was recorded. `uuid` is the id of the notification there. */
-	readonly notified_at?: number;
+	readonly notified_at?: EpochMs;
 	readonly uuid?: string;
 	/** It is `running` for as long as Nova moves a VM, also if Masakari has ended the recovery. */
 	readonly masakari_status?: NotificationStatus;
 	/** Masakari's own status, if that has ended the recovery while Nova was moving a VM. */
 	readonly ended_as?: NotificationStatus;
 	/** When `masakari_status` was recorded. */
-	readonly status_at?: number;
+	readonly status_at?: EpochMs;
 	/** The sum of the host's list of VMs. Absent if Nova has not listed them. */
 	readonly vms?: VmCount;
 	/**
@@ -64,13 +64,13 @@ export interface Attempt {
 	readonly controller: string;
 	/** The notification's timestamp. Retries keep it, until Masakari has definitely refused it. */
 	readonly generated_time: string;
-	readonly committed_at: number;
+	readonly committed_at: EpochMs;
 	/** Absent until the result is recorded, which is treated like `ambiguous`. */
 	readonly outcome?: Outcome;
 	/** Why it was not accepted: the HTTP status and text, without secrets. */
 	readonly error?: string;
 	/** The times of the look-ups that did not find this notification in Masakari. */
-	readonly look_ups: readonly number[];
+	readonly look_ups: readonly EpochMs[];
 }
 
 /** How one POST to Masakari ended. It determines what any controller may do next. */
@@ -95,7 +95,7 @@ export interface Fencing {
 	/** The power-offs that were committed, whether or not sent. */
 	readonly offs: number;
 	/** About when the last one that was sent ended. It is first stored right before the sending. */
-	readonly off_at?: number;
+	readonly off_at?: EpochMs;
 	/** The number of consecutive readings of `off`, each made before the previous one expired. */
 	readonly readings: number;
 	/** Absent if there has been none since the last power-off. */
@@ -109,9 +109,9 @@ export interface Fencing {
 	readonly failures: number;
 	readonly error?: string;
 	/** No round may begin before this time, because one is running or a back-off applies. */
-	readonly next_try: number;
+	readonly next_try: EpochMs;
 	/** When the host got a proof, of any source in `recovery/proof.ts`. A power-off removes it. */
-	readonly proven_at?: number;
+	readonly proven_at?: EpochMs;
 	/**
 	 * What contradicts the BMC, for example that the host is still up after its power-off. The
 	 * `power` gate then holds the host until an operator runs `recover`.
@@ -123,7 +123,7 @@ export interface Fencing {
 
 export type FencingResult =
 	/** The BMC reported `power`. */
-	| { readonly kind: 'reading'; readonly at: number }
+	| { readonly kind: 'reading'; readonly at: EpochMs }
 	/** The BMC answered no reading, so a block in Ceph may follow. Only with `fencing.block`. */
 	| { readonly kind: 'unanswered' }
 	| { readonly kind: 'proof'; readonly source: NonPowerProof };
@@ -136,15 +136,15 @@ export const nonPowerProofOf = ({ fencing }: Pick<Incident, 'fencing'>): NonPowe
 	fencing?.last_result?.kind === 'proof' ? fencing.last_result.source : null;
 
 /** Returns when a round last read the BMC, unless it has had another result since. */
-export const lastReadingAt = (fencing?: Pick<Fencing, 'last_result'>): number | undefined =>
+export const lastReadingAt = (fencing?: Pick<Fencing, 'last_result'>): EpochMs | undefined =>
 	fencing?.last_result?.kind === 'reading' ? fencing.last_result.at : undefined;
 
 /** The progress of setting `forced_down` in Nova, for a host that has a proof. */
 export interface ForceDownState {
 	/** When the first attempt was committed. */
-	readonly since: number;
+	readonly since: EpochMs;
 	/** When Nova accepted the force-down. */
-	readonly down_at?: number;
+	readonly down_at?: EpochMs;
 	/** Why the last attempt did not force the host down. */
 	readonly error?: string;
 	/**
@@ -163,8 +163,8 @@ export interface VmCount {
 	/** The first few VMs that failed, each with Nova's reason, and then those that Masakari has skipped. */
 	readonly why: readonly string[];
 	/** When the first and the latest VM were seen running on another host. */
-	readonly first_at?: number;
-	readonly last_at?: number;
+	readonly first_at?: EpochMs;
+	readonly last_at?: EpochMs;
 	/** How many of the `running` ones are still on the host, which is back. Absent if none is. */
 	readonly stayed?: number;
 }
@@ -200,7 +200,7 @@ export const hasMovedAllVms = (incident: Incident): boolean =>
 	!incident.vms?.stayed;
 
 /** Whether a recent recovery has ended, and Nova has not shown that all its VMs run. */
-export const lacksVmCount = (incident: Incident, now: number): boolean =>
+export const lacksVmCount = (incident: Incident, now: EpochMs): boolean =>
 	isEvacuationOver(incident) &&
 	now - (incident.status_at ?? 0) < timersMs.followAfterEnd &&
 	(!incident.vms || incident.vms.running < incident.vms.total);
@@ -210,11 +210,11 @@ export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;
 export const commandRecordShape = shape.object({
 	who: shape.name,
 	why: shape.text,
-	at: shape.time,
+	at: shape.epochMs,
 });
 
 /** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
-export const automaticAcknowledgement = (at: number): CommandRecord => ({
+export const automaticAcknowledgement = (at: EpochMs): CommandRecord => ({
 	who: 'hostmonitor',
 	why: 'its VMs are ACTIVE in Nova',
 	at,
@@ -224,10 +224,10 @@ export const isByOperator = ({ who }: CommandRecord): boolean =>
 	who !== automaticAcknowledgement(0).who;
 
 export interface ClosedIncident extends Incident {
-	readonly closed_at: number;
+	readonly closed_at: EpochMs;
 	readonly reason: 'returned' | 'forgotten';
 	/** When the host was returned to service; absent while, as far as is known, it gets no VMs. */
-	readonly served_at?: number;
+	readonly served_at?: EpochMs;
 	/**
 	 * The STARTED notification, which is best effort. Present only if the host came back and Masakari
 	 * had accepted STOPPED.
@@ -258,8 +258,8 @@ export interface HeldOutage {
 	/** The closed gates, each with its message. Release 0.1.0 had other gates. */
 	readonly holds: readonly { readonly gate: string; readonly text: string }[];
 	readonly withheld?: WithheldRecovery;
-	readonly failed_at: number;
-	readonly closed_at: number;
+	readonly failed_at: EpochMs;
+	readonly closed_at: EpochMs;
 }
 
 /**
@@ -278,7 +278,8 @@ export const wasPowerOffSent = (incident: Pick<Incident, 'fencing'> | undefined)
 export const isFencedInStorm = (incident: Incident | undefined): boolean =>
 	incident?.fencing?.in_storm === true;
 
-export const failureTimeMs = ({ failed_at, opened_at }: Incident): number => failed_at ?? opened_at;
+export const failureTimeMs = ({ failed_at, opened_at }: Incident): EpochMs =>
+	failed_at ?? opened_at;
 
 /**
  * Returns the host that a history record belongs to. The name in its key `TIME-HOST` is Consul's,

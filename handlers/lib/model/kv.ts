@@ -20,8 +20,8 @@ export type Override = shape.TypeOf<typeof overrideShape>;
 const overrideShape = shape.object({
 	who: shape.name,
 	why: singleLineText,
-	at: shape.time,
-	until: shape.optional(shape.time),
+	at: shape.epochMs,
+	until: shape.optional(shape.epochMs),
 });
 
 /** KV `maintenance/<host>` and `recover/<host>`. */
@@ -63,7 +63,7 @@ export const snapshotShape = shape.kvValue({
 	 * For hosts that gossip lists at a new address: since when the old one has not answered, in wall
 	 * ms.
 	 */
-	moving: shape.recordOf(shape.time),
+	moving: shape.recordOf(shape.epochMs),
 	/** Hosts in `consul maint`. An entry stays until a read shows the host without it. */
 	maintenance: shape.listOf(shape.name),
 	/** The Raft peers, and former peers until they are seen alive as clients. */
@@ -78,7 +78,7 @@ export type HandlerRuns = shape.TypeOf<typeof handlerRunsShape>;
 
 export const handlerRunsShape = shape.kvValue({
 	boot_id: shape.name,
-	ran: shape.recordOf(shape.object({ at: shape.time, saw: shape.count })),
+	ran: shape.recordOf(shape.object({ at: shape.uptimeSeconds, saw: shape.count })),
 });
 
 /** By host, the fault that one controller last found with its BMC. */

@@ -11,7 +11,12 @@
  */
 
 import * as shape from '../base/shape.ts';
+import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import type { NetworkOutage } from './view.ts';
+
+/** Unlike `shape.uptimeSeconds`, it may be negative: a date can be from before this boot. */
+const signedUptimeSeconds: shape.Shape<UptimeSeconds> = shape.number;
+const signedEpochMs: shape.Shape<EpochMs> = shape.number;
 
 /**
  * One date in a ledger. An outage has several if its evidence gives several, such as the loss of the
@@ -27,13 +32,13 @@ export type Outage = shape.TypeOf<typeof outageShape>;
 
 const outageShape = shape.object({
 	kind: shape.oneOf('failure', 'planned', 'shutdown', 'suspected', 'masked'),
-	start: shape.number,
+	start: signedUptimeSeconds,
 	/** When the host was seen alive again. */
-	end: shape.optional(shape.number),
+	end: shape.optional(signedUptimeSeconds),
 	/** Of a suspicion: the networks on which Consul had lost the host. */
 	networks: shape.optional(shape.listOf(shape.name)),
 	/** When all hosts were last observed before `start`, in wall ms. It is only displayed. */
-	seen_at: shape.optional(shape.time),
+	seen_at: shape.optional(shape.epochMs),
 });
 
 export type LedgerEntry = shape.TypeOf<typeof entryShape>;
@@ -62,9 +67,9 @@ export type StoredLedger = shape.TypeOf<typeof ledgerShape>;
 export const ledgerShape = shape.kvValue({
 	boot_id: shape.name,
 	/** The wall time of that boot in ms, by which the next boot converts the dates. */
-	booted_at: shape.number,
+	booted_at: signedEpochMs,
 	/** When this value was written. */
-	uptime: shape.time,
+	uptime: shape.uptimeSeconds,
 	hosts: shape.recordOf(entryShape),
 });
 

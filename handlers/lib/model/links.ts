@@ -22,7 +22,7 @@ const linkFaultShape = shape.object({
 	/** The size of a full-size ping, as an IP packet. */
 	mtu: shape.count,
 	/** The median of the pings that were answered. */
-	round_trip_ms: shape.time,
+	round_trip_ms: shape.durationMs,
 	/** The stored and public name of `stallsTcp`. */
 	is_useless: shape.boolean,
 });
@@ -42,7 +42,7 @@ const linkStateShape = shape.object({
 	/** The result of the last measurement, and how often and since when it has been the same. */
 	last: shape.oneOf('bad', 'good', 'silent'),
 	repeats: shape.count,
-	since: shape.time,
+	since: shape.epochMs,
 	/** The last result that has lasted. Absent until one has. */
 	verdict: shape.optional(shape.oneOf('bad', 'good', 'silent')),
 	/** Its verdict has been `bad`. The record then stays until its repair has had its all-clear. */
@@ -50,7 +50,7 @@ const linkStateShape = shape.object({
 	/** The last three, while `last` or `verdict` is `bad`. */
 	faults: shape.optional(shape.listOf(linkFaultShape)),
 	/** How many VMs ran on the host, if Nova has said, and when it was asked. */
-	vms: shape.optional(shape.object({ count: shape.orNull(shape.count), at: shape.time })),
+	vms: shape.optional(shape.object({ count: shape.orNull(shape.count), at: shape.epochMs })),
 });
 
 /** What a controller reports about one network. */
@@ -67,7 +67,7 @@ const networkLinksShape = shape.object({
 export type LinkReport = shape.TypeOf<typeof linkReportShape>;
 
 export const linkReportShape = shape.kvValue({
-	at: shape.time,
+	at: shape.epochMs,
 	networks: shape.recordOf(networkLinksShape),
 });
 
@@ -75,7 +75,7 @@ export const linkReportShape = shape.kvValue({
 export type LinkQuirk = shape.TypeOf<typeof linkQuirkShape>;
 
 const linkQuirkShape = shape.object({
-	at: shape.time,
+	at: shape.epochMs,
 	/** No ping was answered. */
 	is_silent: shape.optional(shape.boolean),
 	/** Pings get lost and TCP handshakes do not, as behind a rate limit for ICMP. */

@@ -1,10 +1,11 @@
 /** The timed end of a storm's hold (I20). `decide/gates/storm-hold-end.ts` has its rules. */
 
+import type { UptimeSeconds } from '../base/time.ts';
+
 export interface StormHoldEnd {
 	/** The setting whose time ends first. */
 	readonly setting: 'storm.recover_after' | 'fencing.block_after';
-	/** In seconds since boot. */
-	readonly at: number;
+	readonly at: UptimeSeconds;
 	readonly action: 'power-off' | 'block';
 	/** Why the host stays held. Before `at`, it is one of those that can be known in advance. */
 	readonly objection: string | null;
@@ -31,7 +32,10 @@ export const noStormHoldEnds: StormHoldEnds = {
 /** Returns how the host may be fenced now although it has failed with others, or null if it may not. */
 export function actionAfterStormHold(
 	host: string,
-	{ stormHoldEnds, uptime }: { readonly stormHoldEnds: StormHoldEnds; readonly uptime: number },
+	{
+		stormHoldEnds,
+		uptime,
+	}: { readonly stormHoldEnds: StormHoldEnds; readonly uptime: UptimeSeconds },
 ): StormHoldEnd['action'] | null {
 	const holdEnd = stormHoldEnds.byHost.get(host);
 	return holdEnd?.objection === null && holdEnd.at <= uptime ? holdEnd.action : null;

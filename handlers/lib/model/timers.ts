@@ -14,7 +14,13 @@
  * events stay with those.
  */
 
-export const timers = {
+import type { Seconds } from '../base/time.ts';
+
+/** Gives each entry the type `Seconds`, so that the compiler refuses it as a point in time. */
+const inSeconds = <Table extends Record<string, number>>(table: Table) =>
+	table as { readonly [Name in keyof Table]: Seconds };
+
+export const timers = inSeconds({
 	// The grace period: `gracePeriodMs` in `decide/host/outage.ts` chooses between these
 
 	/**
@@ -410,7 +416,7 @@ export const timers = {
 	 * must exceed `maxRetry`, the longest wait that is stored.
 	 */
 	maxFutureTime: 600,
-} as const;
+});
 
 /** The same table in milliseconds, for comparisons with wall times. */
 export const timersMs = Object.fromEntries(

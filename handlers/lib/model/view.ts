@@ -6,6 +6,7 @@
  * that end in `Ms` are wall time.
  */
 
+import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import type { Hold } from './hold.ts';
 import type { WithheldRecovery } from './incident.ts';
 
@@ -33,13 +34,13 @@ export interface HostState {
 	/** The last status that this controller could determine. */
 	readonly status: Status;
 	/** Since when the verdict has been `undecided`, so that `status` may be outdated; else null. */
-	readonly undecidedSince: number | null;
+	readonly undecidedSince: UptimeSeconds | null;
 	/** When the outage began, the host was in maintenance or out of service, or an agent had left. */
 	readonly isPlanned: boolean;
 	/** The host is alive, and an agent that Consul has lost answered this controller's probe. */
 	readonly answersProbe: boolean;
 	/** By network that the host has left or lost: since when it has been running without it. */
-	readonly runsWithout: Readonly<Record<string, number>>;
+	readonly runsWithout: Readonly<Record<string, UptimeSeconds>>;
 	/** The readings of its BMC; null if the BMC is not being read, or they have expired. */
 	readonly power: PowerSeries | null;
 	/** The networks that it has lost in its current or recent outages. */
@@ -53,12 +54,12 @@ export type Status =
 	/** It was neither observed failed, nor alive for certain. */
 	| { readonly kind: 'unseen' }
 	/** The verdict is `none`. */
-	| { readonly kind: 'alive'; readonly since: number }
+	| { readonly kind: 'alive'; readonly since: UptimeSeconds }
 	| Failed
 	/** It is alive again after an unplanned failure. For `timers.stormCooldown` it may be flapping. */
 	| {
 			readonly kind: 'cooldown';
-			readonly since: number;
+			readonly since: UptimeSeconds;
 			readonly failure: Pick<Failed, 'since' | 'starts'>;
 	  };
 
@@ -66,15 +67,15 @@ export type Status =
 export interface Failed {
 	readonly kind: 'failed';
 	/** The start of the grace period. It restarts when the host loses its last network. */
-	readonly since: number;
+	readonly since: UptimeSeconds;
 	/** Null if this controller has rebooted, and has not observed the failure again since. */
 	readonly starts: OutageStarts | null;
 	/** When the outage began. Unlike `starts`, this survives a reboot of the controller. */
-	readonly failedAtMs: number | null;
+	readonly failedAtMs: EpochMs | null;
 	/** When this controller last observed all hosts before the outage. It is only displayed. */
-	readonly lastSeenAtMs: number | null;
+	readonly lastSeenAtMs: EpochMs | null;
 	/** When the host came back from the outage before this one. */
-	readonly previousReturn: number | null;
+	readonly previousReturn: UptimeSeconds | null;
 	/** Set once only `mode: observe` has kept this controller from recovering the host. */
 	readonly withheld?: WithheldRecovery;
 }
@@ -84,8 +85,8 @@ export interface Failed {
  * than the grace period, and are negative if the outage began before the controller's boot.
  */
 export interface OutageStarts {
-	readonly first: number;
-	readonly latest: number;
+	readonly first: UptimeSeconds;
+	readonly latest: UptimeSeconds;
 }
 
 /**
@@ -103,13 +104,13 @@ export type BmcAnswer = 'on' | 'off' | 'nothing';
 /** Consecutive readings of a host's BMC by one controller, all with the same answer. */
 export interface PowerSeries {
 	readonly answer: BmcAnswer;
-	readonly firstAt: number;
-	readonly lastAt: number;
+	readonly firstAt: UptimeSeconds;
+	readonly lastAt: UptimeSeconds;
 }
 
 /** After a failure, a controller yields: for a while it leaves recoveries to the others. */
 export interface Yield {
-	readonly until: number;
+	readonly until: UptimeSeconds;
 	readonly reason: string;
 	/** Set if the POST for this host got no answer. The yield ends early if Masakari did accept it. */
 	readonly host?: string;
@@ -119,22 +120,22 @@ export interface WatchState {
 	/** A hash or an index of the data that the watch covers. */
 	readonly fingerprint: number;
 	/** Since when a change of that data has been waiting for the handler; null if none is. */
-	readonly pendingSince: number | null;
+	readonly pendingSince: UptimeSeconds | null;
 }
 
 /** A period in which a controller could not observe a network. `ended` is null while it lasts. */
 export interface ObservationGap {
-	readonly began: number;
-	readonly ended: number | null;
+	readonly began: UptimeSeconds;
+	readonly ended: UptimeSeconds | null;
 }
 
 /** Whether a gap began before its controller's boot, so that its length is unknown. */
 export const includesBoot = ({ began }: ObservationGap): boolean => began === 0;
 
-export const gapSinceBoot = (ended: number): ObservationGap => ({ began: 0, ended });
+export const gapSinceBoot = (ended: UptimeSeconds): ObservationGap => ({ began: 0, ended });
 
 export interface FlapSeries {
 	readonly failures: number;
 	/** When the last of them began. */
-	readonly lastStart: number | null;
+	readonly lastStart: UptimeSeconds | null;
 }

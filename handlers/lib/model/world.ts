@@ -6,6 +6,7 @@
  * The invariants (I1, I2, …), which comments cite, are listed in `docs/development/invariants.md`.
  */
 
+import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import type { Annotations, Heartbeats } from './annotations.ts';
 import type { NetworkReadings, ReachChecks, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
@@ -63,7 +64,7 @@ export interface Stored {
 	readonly notifyPermissions: Entry<NotifyPermissions> | null;
 	readonly totals: Entry<Totals> | null;
 	/** When the lock's holder took it, in wall ms by its own clock; null if the lock is free. */
-	readonly lockedAt: number | null;
+	readonly lockedAt: EpochMs | null;
 	/** The held keys of the processes that wait for a slow OpenStack. Absent if there are none. */
 	readonly patientLocks?: readonly string[];
 	readonly unreadable: readonly Unreadable[];
@@ -95,8 +96,8 @@ export const isUnanswered = (probe: ProbeResult | undefined): boolean =>
 
 /** A period in seconds since boot. */
 export interface Period {
-	readonly began: number;
-	readonly ended: number;
+	readonly began: UptimeSeconds;
+	readonly ended: UptimeSeconds;
 }
 
 /** It ends with the latest failed read, so the hub may still be down. `isStored`: a view has it. */
@@ -111,23 +112,23 @@ export interface World {
 	readonly self: string;
 	readonly bootId: string;
 	/** When the reads of the networks began, in seconds since boot. No reading is older. */
-	readonly readsBeganAt: number;
+	readonly readsBeganAt: UptimeSeconds;
 	/**
 	 * When those reads were complete, in seconds since boot. Decisions use it as the current time.
 	 */
-	readonly uptime: number;
+	readonly uptime: UptimeSeconds;
 	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
-	readonly probesEndedAt: number;
+	readonly probesEndedAt: UptimeSeconds;
 	/**
 	 * When this controller's check last observed all hosts before this cycle, in wall ms. It is only
 	 * shown to operators.
 	 */
-	readonly previousObservationAt: number | null;
+	readonly previousObservationAt: EpochMs | null;
 	/**
 	 * The wall time in ms, which is Masakari's if ours is known to be wrong. Only for timestamps shared
 	 * with operators, Masakari or other controllers.
 	 */
-	readonly now: number;
+	readonly now: EpochMs;
 	readonly stored: Stored;
 	readonly reads: NetworkReadings;
 	/** The snapshot of each network, updated with these reads. */
@@ -206,7 +207,7 @@ export interface HostFacts {
 export interface AttemptStart {
 	readonly controller: string;
 	/** The wall time in ms. */
-	readonly now: number;
+	readonly now: EpochMs;
 	readonly generatedTime: string;
 }
 
@@ -214,11 +215,11 @@ export interface AttemptStart {
  * Returns a wall time from KV, or 0 if it is far in the future. Such a time was written before a
  * clock was set back, and must not be waited for.
  */
-export const zeroIfFarAhead = (at: number, now: number): number =>
+export const zeroIfFarAhead = (at: EpochMs, now: EpochMs): EpochMs =>
 	at - now > timersMs.maxFutureTime ? 0 : at;
 
 /** Whether an override is still in force. It ends late by the allowed clock skew, never early. */
-export function isInForce({ until }: Override, now: number): boolean {
+export function isInForce({ until }: Override, now: EpochMs): boolean {
 	return until === undefined || now - timersMs.clockSkew < until;
 }
 
@@ -242,14 +243,14 @@ export function isClockInSync(masakari: MasakariFacts | null): boolean {
 }
 
 /** Returns this controller's wall time in ms, or Masakari's if ours is known to be wrong. */
-export function correctedWallTime(now: number, masakari: MasakariFacts | null): number {
+export function correctedWallTime(now: EpochMs, masakari: MasakariFacts | null): EpochMs {
 	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);
 }
 
 /** The same for an observation. If Masakari was not read, its time follows from our uptime (I18). */
 export function trustedWallTime(
-	now: number,
+	now: EpochMs,
 	{
 		masakari,
 		stored,
@@ -257,7 +258,7 @@ export function trustedWallTime(
 		bootId,
 		uptime,
 	}: Pick<World, 'masakari' | 'stored' | 'self' | 'bootId' | 'uptime'>,
-): number {
+): EpochMs {
 	const known = stored.annotations.clock[self]?.value;
 	if (masakari?.ok || known?.boot_id !== bootId) return correctedWallTime(now, masakari);
 	const expected = Math.round(known.booted_at + uptime * 1000);

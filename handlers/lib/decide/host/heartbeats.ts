@@ -9,6 +9,7 @@
  * All controllers share the annotation `heartbeats`, so what one has seen counts for all.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Heartbeats } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { ComputeService, ComputeServices, ServiceReading } from '../../model/openstack.ts';
@@ -163,7 +164,7 @@ function withReading(
 	last: Heartbeats | undefined,
 	service: ComputeService,
 	candidates: Candidates | null,
-	after: number,
+	after: EpochMs,
 	mayBeOld: boolean,
 ): Heartbeats {
 	const reading = readingOf(service);
@@ -192,7 +193,7 @@ function withReading(
 }
 
 /** Returns when we last proved the host off or powered it off again; 0 if we have not. */
-function lastActionAt(host: string, { incidents, annotations }: Stored): number {
+function lastActionAt(host: string, { incidents, annotations }: Stored): EpochMs {
 	const provenAt = incidents[host]?.value.fencing?.proven_at ?? 0;
 	return Math.max(provenAt, annotations['early-return'][host]?.value.off_at ?? 0);
 }

@@ -7,6 +7,7 @@
  * Times are seconds since boot, except `now` and names that end in `Ms`.
  */
 
+import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
 import { failureTimeMs } from '../../model/incident.ts';
 import {
 	isConfirmed,
@@ -36,12 +37,12 @@ import { otherViews } from './vote.ts';
 
 type Times = Pick<World, 'now' | 'uptime'>;
 
-const bootedAtMs = ({ now, uptime }: Times) => Math.round(now - uptime * 1000);
+const bootedAtMs = ({ now, uptime }: Times): EpochMs => Math.round(now - uptime * 1000);
 
-export const sinceBoot = (wallMs: number, times: Times): number =>
+export const sinceBoot = (wallMs: EpochMs, times: Times): UptimeSeconds =>
 	(wallMs - bootedAtMs(times)) / 1000;
 
-export const wallTimeMs = (seconds: number, times: Times): number =>
+export const wallTimeMs = (seconds: UptimeSeconds, times: Times): EpochMs =>
 	Math.max(0, Math.round(bootedAtMs(times) + seconds * 1000));
 
 // This controller's own dates
@@ -64,7 +65,10 @@ export function lastLedger(world: World): Ledger {
 const isFromThisBoot = (stored: StoredLedger, { bootId, uptime }: World) =>
 	stored.boot_id === bootId && stored.uptime <= uptime;
 
-function storedLedger(world: World): { ledger: Map<string, LedgerEntry>; writtenAt: number } {
+function storedLedger(world: World): {
+	ledger: Map<string, LedgerEntry>;
+	writtenAt: UptimeSeconds;
+} {
 	const stored = world.stored.annotations.outages[world.self]?.value;
 	const entries = Object.entries(stored?.hosts ?? {});
 	if (!stored || isFromThisBoot(stored, world))
@@ -77,11 +81,11 @@ function storedLedger(world: World): { ledger: Map<string, LedgerEntry>; written
 	return { ledger, writtenAt: stored.uptime + shift };
 }
 
-const shiftedBy = (seconds: number, outages: readonly Outage[]): Outage[] =>
+const shiftedBy = (shiftSeconds: number, outages: readonly Outage[]): Outage[] =>
 	outages.map(({ start, end, ...rest }) => ({
 		...rest,
-		start: start + seconds,
-		...(end !== undefined && { end: end + seconds }),
+		start: start + shiftSeconds,
+		...(end !== undefined && { end: end + shiftSeconds }),
 	}));
 
 /** A view has copies of a host's first and latest date. */
@@ -124,7 +128,7 @@ function maskedEntry(host: string, state: HostState, world: World): LedgerEntry 
 // The dates of others
 
 /** Returns since when this controller has been unable to evaluate the host, in seconds since boot. */
-function unobservedSince({ last }: HostFacts, world: World): number {
+function unobservedSince({ last }: HostFacts, world: World): UptimeSeconds {
 	if (!ownView(world)) return -Infinity;
 	const undecidedSince = last?.undecidedSince ?? world.uptime;
 	// No cycle runs while the hub cannot be read.

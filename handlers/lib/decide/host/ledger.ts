@@ -10,6 +10,7 @@
  * dates of a controller that was (`ledger-sources.ts`). Times are seconds since boot.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import {
 	currentOutagesOf,
@@ -65,7 +66,7 @@ function withoutExpired(entry: LedgerEntry, { uptime }: World): LedgerEntry {
 	return { outages: entry.outages.filter((outage) => !isConfirmed(outage)), lost: {} };
 }
 
-const isLongOver = ({ end = Infinity }: Outage, uptime: number) =>
+const isLongOver = ({ end = Infinity }: Outage, uptime: UptimeSeconds) =>
 	uptime - end >= timers.stormCooldown;
 
 function nextEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
@@ -80,7 +81,7 @@ const beginningNow = (kind: Outage['kind'], { uptime, previousObservationAt }: W
 	...(previousObservationAt !== null && { seen_at: previousObservationAt }),
 });
 
-const endedAt = (end: number, outages: readonly Outage[]): Outage[] =>
+const endedAt = (end: UptimeSeconds, outages: readonly Outage[]): Outage[] =>
 	outages.map((outage) => (isConfirmed(outage) ? { end, ...outage } : outage));
 
 // The verdict `none`

@@ -4,6 +4,7 @@
  * the BMC: a host that is up on any network is never proven off.
  */
 
+import type { EpochMs, Seconds, UptimeSeconds } from '../../base/time.ts';
 import { type Fencing, lastReadingAt } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries } from '../../model/view.ts';
@@ -13,9 +14,9 @@ import { isHeldByStormGates } from './state.ts';
 interface OffReadings {
 	readonly count: number;
 	/** From the first reading to the last. */
-	readonly length: number;
-	readonly ageOfFirst: number;
-	readonly ageOfLast: number;
+	readonly length: Seconds;
+	readonly ageOfFirst: Seconds;
+	readonly ageOfLast: Seconds;
 }
 
 /** What a proof needs on each occasion, besides the required number of readings. */
@@ -47,7 +48,10 @@ export function provesPowerOff(
  * readings, which begin `timers.powerReadingInterval` apart. The 50 ms allow for the uptime's steps
  * of 10 ms.
  */
-export function offReadingsInView(series: PowerSeries | null, uptime: number): OffReadings | null {
+export function offReadingsInView(
+	series: PowerSeries | null,
+	uptime: UptimeSeconds,
+): OffReadings | null {
 	if (series?.answer !== 'off') return null;
 	const length = Math.max(0, series.lastAt - series.firstAt);
 	const count = Math.ceil((length + 0.05) / timers.powerReadingInterval);
@@ -55,7 +59,10 @@ export function offReadingsInView(series: PowerSeries | null, uptime: number): O
 }
 
 /** Returns the readings of an incident's rounds. It dates only the last, in wall ms like `now`. */
-export function offReadingsInRounds(fencing: Fencing | undefined, now: number): OffReadings | null {
+export function offReadingsInRounds(
+	fencing: Fencing | undefined,
+	now: EpochMs,
+): OffReadings | null {
 	const lastAt = lastReadingAt(fencing);
 	if (fencing === undefined || lastAt === undefined) return null;
 	const ageOfLast = Math.abs(now - lastAt) / 1000;
@@ -67,7 +74,7 @@ export const hasLongBeenOff = (series: PowerSeries | null): boolean =>
 	provesPowerOff('storm', offReadingsInView(series, series?.lastAt ?? 0), 1);
 
 /** Returns the host's series, or null if there is none or its last reading has expired. */
-export function unexpiredPowerSeries(last: HostState | undefined, uptime: number) {
+export function unexpiredPowerSeries(last: HostState | undefined, uptime: UptimeSeconds) {
 	const series = last?.power ?? null;
 	return series && uptime - series.lastAt <= timers.powerReadingLifetime ? series : null;
 }
@@ -77,7 +84,10 @@ export function unexpiredPowerSeries(last: HostState | undefined, uptime: number
  * slow BMC or PDU may still continue it. It is shortened to less than `timers.stormPowerOffProof`,
  * so only a new reading makes it a proof.
  */
-export function keptPowerSeries(last: HostState | undefined, uptime: number): PowerSeries | null {
+export function keptPowerSeries(
+	last: HostState | undefined,
+	uptime: UptimeSeconds,
+): PowerSeries | null {
 	const unexpired = unexpiredPowerSeries(last, uptime);
 	if (unexpired || !last?.power) return unexpired;
 	const { answer, firstAt, lastAt } = last.power;

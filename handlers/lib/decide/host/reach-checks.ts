@@ -6,6 +6,7 @@
  * A host is "masked" while only its passing reach checks keep it from being failed.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import type { Vector } from '../../model/health.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { isReachCheckOf, networksToReach } from '../../model/reach-checks.ts';
@@ -79,7 +80,7 @@ export function maskedSince(
 	host: string,
 	state: HostState,
 	{ settings, snapshots }: World,
-): number | null {
+): UptimeSeconds | null {
 	if (isLastKnownFailed(state)) return null;
 	// Reach checks do not count on a network that the host has left.
 	const lostSince = Object.entries(state.runsWithout).filter(

@@ -1,5 +1,6 @@
 /** Decides whether an operator's `recover` override applies to a host. */
 
+import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -10,7 +11,7 @@ import { lastState, returnedAt } from './state.ts';
  * Whether an override lasts at most `timers.recoverLifetime` and is not dated in the future, as the
  * command writes it. Any other must not open gates.
  */
-export function hasValidLifetime({ at, until }: HostOverride, now: number): boolean {
+export function hasValidLifetime({ at, until }: HostOverride, now: EpochMs): boolean {
 	return (
 		until !== undefined && until - at <= timersMs.recoverLifetime && at <= now + timersMs.clockSkew
 	);
@@ -20,7 +21,7 @@ export function hasValidLifetime({ at, until }: HostOverride, now: number): bool
  * Whether a `recover` in KV is valid and has not expired. One that expires without a notification
  * is never deleted.
  */
-export const isRecoverActive = (override: HostOverride | undefined, now: number): boolean =>
+export const isRecoverActive = (override: HostOverride | undefined, now: EpochMs): boolean =>
 	override !== undefined && hasValidLifetime(override, now) && isInForce(override, now);
 
 /**

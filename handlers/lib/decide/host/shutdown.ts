@@ -4,6 +4,7 @@
  * ends the maintenance after the boot.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
@@ -20,7 +21,7 @@ export const isShutdownMaintenance = (maintenance: HostFacts['maintenance']): bo
  * Returns the maintenance of a host that is shutting down. An operator's maintenance is kept,
  * unless it would end before the agents have stopped.
  */
-export function shutdownMaintenance(existing: HostOverride | null, now: number): HostOverride {
+export function shutdownMaintenance(existing: HostOverride | null, now: EpochMs): HostOverride {
 	if (
 		existing &&
 		existing.who !== shutdownAuthor &&

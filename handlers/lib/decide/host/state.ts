@@ -3,6 +3,7 @@
  * All times are seconds since the boot of the controller that owns the state.
  */
 
+import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
 import { codeOfGate, type GateName } from '../../model/hold.ts';
 import type { WithheldRecovery } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
@@ -23,12 +24,12 @@ export type Phase = 'healthy' | 'failed' | 'cooldown' | 'unknown';
  * Returns the host's phase. Only `uptime`, the clock of the state's owner, can end a cooldown.
  * Leave it out for another controller's state, or if cooldown and healthy need not be told apart.
  */
-export function phaseOf(state: HostState | undefined, uptime?: number): Phase {
+export function phaseOf(state: HostState | undefined, uptime?: UptimeSeconds): Phase {
 	if (state === undefined) return 'healthy';
 	return state.undecidedSince === null ? lastKnownPhase(state.status, uptime) : 'unknown';
 }
 
-function lastKnownPhase(status: Status, uptime?: number): Exclude<Phase, 'unknown'> {
+function lastKnownPhase(status: Status, uptime?: UptimeSeconds): Exclude<Phase, 'unknown'> {
 	if (status.kind !== 'cooldown') return status.kind === 'failed' ? 'failed' : 'healthy';
 	const isOver = uptime !== undefined && uptime - status.since >= timers.stormCooldown;
 	return isOver ? 'healthy' : 'cooldown';
@@ -38,7 +39,7 @@ function lastKnownPhase(status: Status, uptime?: number): Exclude<Phase, 'unknow
 export const isLastKnownFailed = ({ status }: HostState): boolean => status.kind === 'failed';
 
 /** Whether the last known phase is `failed` or `cooldown`. */
-export const isFailedOrCoolingDown = ({ status }: HostState, uptime: number): boolean =>
+export const isFailedOrCoolingDown = ({ status }: HostState, uptime: UptimeSeconds): boolean =>
 	lastKnownPhase(status, uptime) !== 'healthy';
 
 /** Whether the controller has observed the host alive, and no failure since. */
@@ -53,25 +54,25 @@ export function lastFailure(state: HostState | undefined): Pick<Failed, 'since' 
 }
 
 /** When the grace period of the host's last failure started; null if no failure is recorded. */
-export const graceStartOf = (state: HostState | undefined): number | null =>
+export const graceStartOf = (state: HostState | undefined): UptimeSeconds | null =>
 	lastFailure(state)?.since ?? null;
 
 export const outageStartsOf = (state: HostState | undefined): OutageStarts | null =>
 	lastFailure(state)?.starts ?? null;
 
 /** When the last outage began. That can be before `graceStartOf`, and even before the boot. */
-export const lastOutageStart = (state: HostState | undefined): number | null =>
+export const lastOutageStart = (state: HostState | undefined): UptimeSeconds | null =>
 	outageStartsOf(state)?.latest ?? null;
 
 /** When a failed host's outage began, in wall ms; null for any other host. */
-export const failedAtMs = (state: HostState | undefined): number | null =>
+export const failedAtMs = (state: HostState | undefined): EpochMs | null =>
 	state?.status.kind === 'failed' ? state.status.failedAtMs : null;
 
 export const withheldRecoveryOf = (state: HostState | undefined): WithheldRecovery | undefined =>
 	state?.status.kind === 'failed' ? state.status.withheld : undefined;
 
 /** When the controller last saw the host come back; null if it has not. */
-export function returnedAt(state: HostState | undefined): number | null {
+export function returnedAt(state: HostState | undefined): UptimeSeconds | null {
 	const status = state?.status;
 	if (status === undefined || status.kind === 'unseen') return null;
 	return status.kind === 'failed' ? status.previousReturn : status.since;
@@ -135,7 +136,7 @@ function atBoot(status: Status): Status {
 export function hasLongRunWithoutNetwork(
 	last: HostState | undefined,
 	network: string,
-	uptime: number,
+	uptime: UptimeSeconds,
 ): boolean {
 	return uptime - (last?.runsWithout[network] ?? uptime) >= timers.longRunWithoutNetwork;
 }

@@ -9,6 +9,7 @@
  * controller booted, except `now`, those of an incident, and names that end in `Ms`. These are wall ms.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
 import { currentOutagesOf, type LedgerEntry, recentOutagesOf } from '../../model/ledger.ts';
@@ -90,7 +91,7 @@ function aliveState(facts: HostFacts, { lost }: LedgerEntry, world: World): Host
  * Returns since when the host has been back without interruption. The time restarts if the host
  * may have been down while this controller could not observe it, or ran no cycle.
  */
-function backSince({ host, last, incident }: HostFacts, world: World): number {
+function backSince({ host, last, incident }: HostFacts, world: World): UptimeSeconds {
 	const { probesEndedAt, uptime, now } = world;
 	const backAt = returnedAt(last);
 	if (!last || backAt === null || !isSeenAlive(last) || last.undecidedSince !== null)

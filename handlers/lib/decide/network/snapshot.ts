@@ -3,6 +3,7 @@
  * in KV, and keeps what Consul forgets, such as hosts that left or vanished.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { NetworkReadings, Reading, SuccessfulReading, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
@@ -16,7 +17,7 @@ import { isUnanswered, type ProbeResult, type Stored, type World } from '../../m
  */
 interface OldAddressProbes {
 	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
-	readonly now: number;
+	readonly now: EpochMs;
 }
 
 /** Whether some network has forgotten the host, as restarted servers do with dead members. */
@@ -45,13 +46,13 @@ function decideAddresses(
 	previous: Snapshot,
 	reading: SuccessfulReading,
 	probes: ReadonlyMap<string, ProbeResult> | undefined,
-	now: number,
+	now: EpochMs,
 ) {
 	const addresses: Record<string, string> = Object.assign(
 		{},
 		...snapshotLists.map((list) => previous[list]),
 	);
-	const moving: Record<string, number> = {};
+	const moving: Record<string, EpochMs> = {};
 	const moved = movedHosts(previous, reading);
 	for (const [host, { address }] of reading.nodes) {
 		if (address === undefined) continue;
@@ -79,7 +80,7 @@ export function decideSnapshot(
 	previous: Snapshot,
 	reading: SuccessfulReading,
 	probes?: ReadonlyMap<string, ProbeResult>,
-	now = 0,
+	now: EpochMs = 0,
 ): Snapshot {
 	const before = new Map<string, SnapshotList>();
 	for (const state of snapshotLists) {
