@@ -1,4 +1,7 @@
-/** Reads from Nova all that a list of VMs depends on. It stores nothing, so commands use it too. */
+/**
+ * Reads from Nova all that is needed to update a host's list of the VMs that must run. It stores
+ * nothing, so commands use it too.
+ */
 
 import type { Context } from '../context.ts';
 import { currentEvacuations } from '../decide/vms/evacuations.ts';
@@ -26,7 +29,10 @@ type ReadContext = Pick<Context, 'clock' | 'settings' | 'requestStartDeadline'> 
 	readonly nova: Nova;
 };
 
-/** Asks about each item, a few at a time. None is begun after a failure, or when the time is up. */
+/**
+ * Calls `read` for each key, a few at a time, and returns the answers that came. No further call
+ * begins after one has failed, or after the run's deadline for requests.
+ */
 async function readEach<T>(
 	keys: readonly string[],
 	read: (key: string) => Promise<NovaResult<T>>,
@@ -60,10 +66,13 @@ async function readElsewhere(
 	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
 }
 
-/** More VMs than this are not started at once, so their action logs need not be read again yet. */
+/** Fewer VMs than this are started in one run, so the action logs of the others can wait. */
 const maxRereadLogs = 16;
 
-/** Returns the VMs that `start_vms` may start next. Their owners may have stopped them meanwhile. */
+/**
+ * Returns the VMs that `start_vms` may start next. Their action logs are read again, because an
+ * owner may have asked for a stop meanwhile.
+ */
 const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] =>
 	vms
 		.filter((vm) => settings.startsVms && vm.is_stopped_by_nova && vm.status === 'SHUTOFF')
@@ -71,13 +80,17 @@ const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] 
 		.slice(0, maxRereadLogs)
 		.map(({ id }) => id);
 
-/** An operator can evacuate a host of which Masakari was not notified. */
+/**
+ * Whether Nova may have records of evacuations although we have not notified Masakari. An operator
+ * can evacuate a host by hand.
+ */
 function mayBeEvacuated({ vms = [], moves }: VmList, onHost: readonly Vm[]): boolean {
 	const isUntouched = (vm: Vm) => !['moving', 'broken'].includes(vmConditionOf(vm));
 	const untouched = new Set(onHost.filter(isUntouched).map(({ id }) => id));
 	return moves !== undefined || vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
 }
 
+/** Reads the host's service, its VMs, their evacuations, the VMs that have moved, and action logs. */
 export async function readVms(
 	list: VmList,
 	circumstances: Circumstances,
@@ -123,7 +136,8 @@ export async function readVms(
 		nova.readActions,
 		context,
 	);
-	// Nova also lists nothing if it has lost the host's cell since its first answer.
+	// An empty list or a missing VM can also mean that Nova has lost the host's cell since its first
+	// answer. The host's service is then missing too, so it is read once more.
 	const isEmpty = isFirstReading && onHost.value.length === 0;
 	if (isEmpty || [...elsewhere.values()].includes(null)) {
 		const again = await nova.readService(name);

@@ -2,6 +2,7 @@
 
 import type { LoginMethod } from '../base/errors.ts';
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 import type { Incident, NotificationStatus } from './incident.ts';
 
 /** A host's nova-compute service, as Nova lists it. */
@@ -17,16 +18,16 @@ export interface ComputeService {
 	readonly isEnabled: boolean;
 	readonly disabledReason: string | null;
 	/**
-	 * The date of its last heartbeat or edit, in ms by Nova's clock; null if there was neither. Only
+	 * The date of its last heartbeat or edit, by Nova's clock; null if there was neither. Only
 	 * `decide/host/heartbeats.ts` interprets it.
 	 */
-	readonly updatedAt: number | null;
+	readonly updatedAt: EpochMs | null;
 }
 
 /** What one reading shows of a compute service. `flags` describes all that an edit can change. */
 export type ServiceReading = shape.TypeOf<typeof serviceReadingShape>;
 
-export const serviceReadingShape = shape.object({ updated_at: shape.time, flags: shape.text });
+export const serviceReadingShape = shape.object({ updated_at: shape.epochMs, flags: shape.text });
 
 /** One attempt to move a VM off a failed host. */
 export interface Evacuation {
@@ -40,9 +41,9 @@ export interface Evacuation {
 	readonly status: string;
 	/** The destination host; null until there is one. */
 	readonly to: string | null;
-	/** When it began and last changed, in ms by Nova's clock. */
-	readonly createdAt?: number;
-	readonly updatedAt?: number;
+	/** When it began and last changed, by Nova's clock. */
+	readonly createdAt?: EpochMs;
+	readonly updatedAt?: EpochMs;
 }
 
 /**
@@ -88,9 +89,9 @@ export interface Vm {
 	readonly host?: string;
 	/** What Nova is doing to it, such as `powering-on`. Absent if nothing. */
 	readonly task?: string;
-	/** Its last change, and when it was created, evacuated or resized, in ms by Nova's clock. */
-	readonly updatedAt?: number;
-	readonly arrivedAt?: number;
+	/** Its last change, and when it was created, evacuated or resized, by Nova's clock. */
+	readonly updatedAt?: EpochMs;
+	readonly arrivedAt?: EpochMs;
 }
 
 /** An entry of a VM's action log. Nova writes it when it accepts a request. */
@@ -99,8 +100,8 @@ export interface VmAction {
 	readonly name: string;
 	/** Null if nova-compute has done it by itself. */
 	readonly user: string | null;
-	/** In ms by Nova's clock. */
-	readonly at?: number;
+	/** By Nova's clock. */
+	readonly at?: EpochMs;
 	readonly hasFailed?: true;
 }
 
@@ -133,8 +134,8 @@ export interface SegmentHost {
 export type MasakariFacts =
 	| {
 			readonly ok: true;
-			/** Masakari's wall time at its last answer, in ms. Our own if Masakari's is not available. */
-			readonly date: number;
+			/** Masakari's time at its last answer. Our own if Masakari's is not available. */
+			readonly date: EpochMs;
 			/**
 			 * How far our wall clock is ahead of Masakari's: the median over its answers, which are dated
 			 * in whole seconds. Null if Masakari's time is not available.
@@ -175,15 +176,15 @@ export const refusalShape = shape.object({
 /** The result of one check whether we are permitted to notify. */
 export type KnownPermission = shape.TypeOf<typeof knownPermissionShape>;
 const knownPermissionShape = shape.object({
-	/** When the check was made, in wall ms. */
-	asked_at: shape.time,
+	/** When the check was made. */
+	asked_at: shape.epochMs,
 	/**
 	 * Null if Masakari accepts our notifications. Compat 0.2.0: absent while a controller of that
 	 * release is making the check.
 	 */
 	refusal: shape.optional(shape.orNull(refusalShape)),
-	/** When the credentials expire, in wall ms. Null if never, or if Keystone does not report it. */
-	ends_at: shape.orNull(shape.time),
+	/** When the credentials expire. Null if never, or if Keystone does not report it. */
+	ends_at: shape.orNull(shape.epochMs),
 });
 
 /**
@@ -206,9 +207,9 @@ export interface LoginNeed {
 	readonly retriesEarly: boolean;
 }
 
-/** Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds. */
-export function generatedTimeAt(ms: number): string {
-	return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000Z', 'Z');
+/** Formats a time as a `generated_time`: UTC, rounded down to whole seconds. */
+export function generatedTimeAt(time: EpochMs): string {
+	return new Date(Math.floor(time / 1000) * 1000).toISOString().replace('.000Z', 'Z');
 }
 
 /**

@@ -1,10 +1,12 @@
 /**
  * Finds the lists of VMs in KV, and the incidents that belong to them.
  *
- * Compat 0.5.0: that release has a host's VMs in the annotations `before` and `vm-watch`. A list is
- * made of them if it has written them. Otherwise they are our copies, which stay because they are documented.
+ * Compat 0.5.0: that release stored a host's VMs in the annotations `before` and `vm-watch`. If it
+ * has written those, a list is made of them. Today's code still writes both, marked `is_copy`,
+ * because they are documented keys.
  */
 
+import type { EpochMs } from '../base/time.ts';
 import type { Baseline, VmWatch } from './annotations.ts';
 import {
 	type ClosedIncident,
@@ -33,7 +35,7 @@ export interface Recovery {
 }
 
 /** Returns the host's open incident, or else the last that was open or evacuating at or after `since`. */
-export function recoverySince(since: number, host: string, stored: Stored): Recovery | undefined {
+export function recoverySince(since: EpochMs, host: string, stored: Stored): Recovery | undefined {
 	const open = stored.incidents[host]?.value;
 	if (open) return { record: open };
 	const [last] = closedIncidentsOf(host, stored)
@@ -94,16 +96,17 @@ function listOfWatch({ running, stopped, is_copy, ...watch }: VmWatch): VmList |
 
 /** Returns the list of the host's last outage, if it has one. */
 export function vmListOf(host: string, stored: Stored): VmList | undefined {
-	const own = stored.annotations['must-run'][host]?.value;
+	const current = stored.annotations['must-run'][host]?.value;
 	const watch = stored.annotations['vm-watch'][host]?.value;
 	const [ofWatch, ofBaseline] = [watch && listOfWatch(watch), listOfBaseline(host, stored)];
 	const isWatchLater = ofWatch && ofWatch.at > (ofBaseline?.back_at ?? Infinity);
 	const old = isWatchLater ? ofWatch : (ofBaseline ?? ofWatch);
-	const isOfLaterOutage = own && old && old.at > (own.back_at ?? own.at + timersMs.stormWindow);
-	const isOfSameOutage = own && (old?.back_at ?? Infinity) >= own.at;
-	if (!own || (old && (isOfLaterOutage || (isOfSameOutage && !own.vms)))) return old;
+	const isOfLaterOutage =
+		current && old && old.at > (current.back_at ?? current.at + timersMs.stormWindow);
+	const isOfSameOutage = current && (old?.back_at ?? Infinity) >= current.at;
+	if (!current || (old && (isOfLaterOutage || (isOfSameOutage && !current.vms)))) return old;
 	const acknowledged = watch?.acknowledged;
-	return acknowledged && acknowledged.at > own.at ? { ...own, acknowledged } : own;
+	return acknowledged && acknowledged.at > current.at ? { ...current, acknowledged } : current;
 }
 
 export function vmLists(stored: Stored): (readonly [host: string, list: VmList])[] {
@@ -115,16 +118,18 @@ export function vmLists(stored: Stored): (readonly [host: string, list: VmList])
 	});
 }
 
-/** Returns the value of `vm-watch` that stands for a list. That release ignores planned outages. */
+/**
+ * Returns the copy of a list that is stored as `vm-watch`. Planned outages get none, as in 0.5.0.
+ */
 export function watchOfList({ name, at, vms, ...list }: VmList): VmWatch | null {
-	const own = vms?.filter((vm) => mustRun(vm) && !vm.on);
-	if (!own || list.is_planned) return null;
-	const stopped = own.filter(({ state }) => state === 'stopped');
+	const onHost = vms?.filter((vm) => mustRun(vm) && !vm.on);
+	if (!onHost || list.is_planned) return null;
+	const stopped = onHost.filter(({ state }) => state === 'stopped');
 	return {
 		version: 1,
 		name,
 		at: downSinceMs(stopped, { name, at, ...list }),
-		running: own.filter((vm) => vm.state !== 'running' || vm.watched_until).map(({ id }) => id),
+		running: onHost.filter((vm) => vm.state !== 'running' || vm.watched_until).map(({ id }) => id),
 		stopped: stopped.map(({ id }) => id),
 		...(list.back_at && { checked_at: list.back_at }),
 		...(list.heard_at && { heard_at: list.heard_at }),

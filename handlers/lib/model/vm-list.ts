@@ -1,7 +1,7 @@
 /**
  * The list of the VMs that must run, one for each host that has failed. A VM that ran there counts as
  * down until Nova shows it running on any host, it is deleted, its owner stops it, or an operator
- * acknowledges it. Every statement about VMs comes from this list. All times are wall ms.
+ * acknowledges it. Every statement about VMs comes from this list.
  */
 
 import * as shape from '../base/shape.ts';
@@ -30,19 +30,25 @@ const listedVmShape = shape.object({
 	/** Where Nova has it, if that is another host. */
 	on: shape.optional(shape.name),
 	/** The start of an earlier outage, if it has been down since then. */
-	since: shape.optional(shape.time),
-	/** It runs, but Nova or Masakari may still stop it. The first reading after this time ends that. */
-	watched_until: shape.optional(shape.time),
+	since: shape.optional(shape.epochMs),
+	/** The VM runs, but Nova or Masakari may still stop it, so it is read again until this time. */
+	watched_until: shape.optional(shape.epochMs),
 	/** Its host has booted, and Nova's action log shows that no user has stopped it. */
 	is_stopped_by_nova: shape.optional(shape.boolean),
-	/** Its guest may have shut itself down. `stopped_at` is set while that is being found out. */
+	/**
+	 * It is unclear whether a boot of the host has stopped the VM, or its guest has shut itself down.
+	 * `stopped_at` is set while hostmonitor waits to see whether the other VMs stop too.
+	 */
 	is_doubtful: shape.optional(shape.boolean),
-	stopped_at: shape.optional(shape.time),
-	/** Its last change by Nova's clock, if its action log has been read since. */
-	logged_at: shape.optional(shape.time),
+	stopped_at: shape.optional(shape.epochMs),
+	/**
+	 * Nova's date of the VM's last change when its action log was read. While that date stays the
+	 * same, the log need not be read again.
+	 */
+	logged_at: shape.optional(shape.epochMs),
 	/** How often `start_vms: auto` has asked Nova to start it, and when last. */
 	tries: shape.optional(shape.count),
-	tried_at: shape.optional(shape.time),
+	tried_at: shape.optional(shape.epochMs),
 });
 
 /** A VM that was paused, in rescue, or running in `ERROR`. It is named, and left to its owner. */
@@ -66,35 +72,40 @@ export const vmListShape = shape.kvValue({
 	/** The host's name in Nova. */
 	name: shape.name,
 	/** When the outage began. */
-	at: shape.time,
+	at: shape.epochMs,
 	/** The host was shut down, or was in maintenance and did not crash. */
 	is_planned: shape.optional(shape.boolean),
 	/** When the first of several shutdowns began, if VMs have been down ever since. */
-	planned_since: shape.optional(shape.time),
+	planned_since: shape.optional(shape.epochMs),
 	/** Absent until Nova has listed them. */
 	vms: shape.optional(shape.listOf(listedVmShape)),
 	paused: shape.optional(shape.listOf(pausedVmShape)),
 	overlaps: shape.optional(shape.listOf(overlapShape)),
 	/** The VMs that Masakari has left locked. Absent unless it has lost the recovery. */
 	locked: shape.optional(shape.listOf(shape.object(vmIdentity))),
-	/** `vms` has only those of an earlier outage so far. */
+	/** So far `vms` has only the VMs that are still down from the host's previous outage. */
 	is_partial: shape.optional(shape.boolean),
-	/** Nova has refused to list them, or has never had this host. */
+	/** Nova has refused to list the host's VMs, or has never had this host. */
 	is_unlistable: shape.optional(shape.boolean),
-	/** The host has been up before they were listed, so those that have stopped since this time count. */
-	stopped_after: shape.optional(shape.time),
+	/**
+	 * The host may have booted before its VMs were first listed, and Nova may have stopped them
+	 * already. A VM that was stopped after this time therefore counts as one that must run.
+	 */
+	stopped_after: shape.optional(shape.epochMs),
 	/** The host may never have stopped: it went on sending heartbeats, or no controller saw it fail. */
 	is_doubtful: shape.optional(shape.boolean),
 	/** When the host was seen up again, without an open incident. */
-	back_at: shape.optional(shape.time),
-	/** The last of the frequent readings after that, and the host's compute service then. */
-	checked_at: shape.optional(shape.time),
+	back_at: shape.optional(shape.epochMs),
+	/**
+	 * When Nova was last read for the host that is back, and what its compute service showed then.
+	 */
+	checked_at: shape.optional(shape.epochMs),
 	service: shape.optional(serviceReadingShape),
 	is_disabled: shape.optional(shape.boolean),
-	/** The first such reading since Nova last did not answer. */
-	readable_at: shape.optional(shape.time),
-	/** The first such reading at which nova-compute had a heartbeat. */
-	heard_at: shape.optional(shape.time),
+	/** When Nova began to answer these readings again, after it had not for a while. */
+	readable_at: shape.optional(shape.epochMs),
+	/** When a reading first showed a heartbeat of nova-compute after the host's return. */
+	heard_at: shape.optional(shape.epochMs),
 	/**
 	 * When Masakari was `last` seen at work, and the id of the last `record` of an evacuation that is
 	 * accounted for. Compat 0.6.0: only that release reads `count` and `first`.
@@ -102,16 +113,16 @@ export const vmListShape = shape.kvValue({
 	moves: shape.optional(
 		shape.object({
 			count: shape.count,
-			first: shape.time,
-			last: shape.time,
+			first: shape.epochMs,
+			last: shape.epochMs,
 			record: shape.optional(shape.integer),
 		}),
 	),
 	/** When a VM was first seen stopped, and when none was down any more. */
-	stopped_at: shape.optional(shape.time),
-	running_at: shape.optional(shape.time),
+	stopped_at: shape.optional(shape.epochMs),
+	running_at: shape.optional(shape.epochMs),
 	/** When `start_vms: auto` last started a VM on this host, also in an earlier outage. */
-	started_at: shape.optional(shape.time),
+	started_at: shape.optional(shape.epochMs),
 	acknowledged: shape.optional(commandRecordShape),
 });
 
@@ -120,10 +131,10 @@ export type VmSweep = shape.TypeOf<typeof vmSweepShape>;
 
 export const vmSweepShape = shape.kvValue({
 	/** When the observation gap began, and since when a stop may be due to it. */
-	at: shape.time,
-	stopped_after: shape.time,
+	at: shape.epochMs,
+	stopped_after: shape.epochMs,
 	/** When the search ends. Absent while Nova has no host up, or does not answer. */
-	until: shape.optional(shape.time),
+	until: shape.optional(shape.epochMs),
 	/** The last VM of the last page that was read. */
 	marker: shape.optional(shape.name),
 });

@@ -1,15 +1,23 @@
 /**
- * Interprets a VM's action log, which has the newest first. It is the only record of what an owner
- * wanted, because Masakari resets the state of a VM before it evacuates it.
+ * Interprets a VM's action log, in which Nova lists who has asked for what, the newest action
+ * first. The log is the only record of what an owner wanted, because Masakari resets the state of a
+ * VM before it evacuates it.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { VmAction } from '../../model/openstack.ts';
 
 export type ActionLog = readonly VmAction[];
 
-/** An outage is dated by its detection, and owners may have noticed it this much earlier. */
+/**
+ * An outage is dated by its detection. An owner may have noticed the failure, and have reacted, up
+ * to this much earlier.
+ */
 const detectionMs = 60_000;
-/** Masakari evacuates a VM within this time of locking it, and stops it within that of the evacuation. */
+/**
+ * Masakari locks a VM, evacuates it, and may stop it. These are the longest times between those
+ * steps.
+ */
 const [lockToMoveMs, moveToStopMs] = [120_000, 600_000];
 
 const startingActions = [
@@ -22,10 +30,16 @@ const startingActions = [
 	'unrescue',
 	'restore',
 ];
-/** After these a VM can run although its owner has asked for a stop, and nobody for a start. */
+/**
+ * These actions can make a VM run without a start, so a stop that is older than one of them says
+ * nothing.
+ */
 const overridingActions = ['evacuate', 'rebuild', 'resetState'];
 
-/** `nova`: nova-compute found it not running, as after a boot of its host or a shutdown from within. */
+/**
+ * Why a VM does not run. `nova` means that nobody asked for the stop: nova-compute found the guest
+ * not running, as it does after a boot of the host, or after a shutdown from within the guest.
+ */
 export type StopCause = 'nova' | 'owner' | 'deletion' | 'pause';
 
 export const isByOwner = (cause: StopCause | null | undefined): boolean =>
@@ -40,9 +54,12 @@ const causesByAction: ReadonlyMap<string, StopCause> = new Map([
 	['rescue', 'pause'],
 ]);
 
-const isBefore = ({ at = Infinity }: VmAction, outageAt: number) => at < outageAt - detectionMs;
+const isBefore = ({ at = Infinity }: VmAction, outageAt: EpochMs) => at < outageAt - detectionMs;
 
-/** Whether the same user has done `name` shortly before the action at `index`, and only resets since. */
+/**
+ * Whether the action at `index` directly follows an action called `name` of the same user, within
+ * `withinMs`. Resets of the VM's state between the two are ignored.
+ */
 function follows(log: ActionLog, index: number, name: string, withinMs: number): boolean {
 	const { user, at = 0 } = log[index] ?? {};
 	const previous = log.slice(index + 1).find((action) => action.name !== 'resetState');
@@ -50,7 +67,7 @@ function follows(log: ActionLog, index: number, name: string, withinMs: number):
 }
 
 /** Returns why a VM does not run, or null if nobody has stopped it since its last start. */
-export function stopCauseIn(log: ActionLog, outageAt: number): StopCause | null {
+export function stopCauseIn(log: ActionLog, outageAt: EpochMs): StopCause | null {
 	let found: 'nova' | null = null;
 	for (const [index, action] of log.entries()) {
 		const { name, user, hasFailed } = action;
@@ -59,34 +76,41 @@ export function stopCauseIn(log: ActionLog, outageAt: number): StopCause | null 
 		if (overridingActions.includes(name) && isOld) break;
 		const cause = causesByAction.get(name);
 		if (!cause || (hasFailed && isOld)) continue;
-		// nova-compute also stops a VM after its owner has, and Masakari one that it has moved.
+		// Two kinds of stop are not an owner's, so the search goes on behind them. A stop without a
+		// user is nova-compute's. A stop right after an evacuation by the same user is Masakari's.
 		if (user === null) found = 'nova';
 		else if (name !== 'stop' || !follows(log, index, 'evacuate', moveToStopMs)) return cause;
 	}
 	return found;
 }
 
-export const isStartedSince = (log: ActionLog, outageAt: number): boolean =>
+export const isStartedSince = (log: ActionLog, outageAt: EpochMs): boolean =>
 	log.some(
 		({ name, at = Infinity, hasFailed }) =>
 			startingActions.includes(name) && !hasFailed && at >= outageAt,
 	);
 
-/** Whether Masakari has sent one of the last evacuations. It locks a VM first, and `restart-vms` never does. */
+/**
+ * Whether Masakari has sent any of the VM's last `lastCount` evacuations. Masakari locks a VM just
+ * before it evacuates it, and `restart-vms` never does, so the lock tells them apart.
+ */
 export const hasMasakariEvacuated = (log: ActionLog, lastCount: number): boolean =>
 	log
 		.flatMap(({ name }, index) => (name === 'evacuate' ? index : []))
 		.slice(0, lastCount)
 		.some((index) => follows(log, index, 'lock', lockToMoveMs));
 
-/** Whether the last lock is one that Masakari has set for an evacuation, or was set in the outage by a stranger. */
-export function isLockOfMasakari(log: ActionLog, outageAt: number): boolean {
+/**
+ * Whether Masakari has set the VM's last lock. That is so if an evacuation followed the lock, or if
+ * it was set during the outage by another user than the one who created the VM.
+ */
+export function isLockOfMasakari(log: ActionLog, outageAt: EpochMs): boolean {
 	const index = log.findIndex(({ name }) => name === 'lock');
 	const lock = log[index];
 	if (!lock) return false;
 	const isForMove = ({ name }: VmAction, i: number) =>
 		name === 'evacuate' && follows(log, i, 'lock', lockToMoveMs);
-	// Its engine may have been killed between the two requests.
+	// Masakari's engine may have been killed after the lock, and before it asked for the evacuation.
 	const isByStranger = lock.user !== log.at(-1)?.user && (lock.at ?? 0) >= outageAt;
 	return log.slice(0, index).some(isForMove) || isByStranger;
 }

@@ -3,6 +3,7 @@
  * It starts a VM only where Nova has it, and evacuates none.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
 import type { Entry } from '../../model/kv.ts';
@@ -21,7 +22,10 @@ const maxTries = 3;
 /** VMs that all boot at once would overload their host and its storage. */
 const maxStartsAtOnce = 10;
 
-/** Whether an alarm says that an evacuated host has run again. Its VMs may have moved to any host. */
+/**
+ * Whether an alert says that an evacuated host has run again, so that it may have old copies of its
+ * VMs. Those VMs may have moved to any host, so no host's VMs are started meanwhile.
+ */
 function mayAnyHostRunOldCopies(stored: Stored): boolean {
 	const { annotations } = stored;
 	const isOpen = ([host, { value }]: readonly [string, Entry<EarlyReturn>]) =>
@@ -43,13 +47,14 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	if (stored.annotations.blocked[host]) return 'blocked';
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.nova && !record.served_at) return 'forced-down';
-	// An operator is at work, or another monitor has begun an evacuation.
+	// We have not notified Masakari, and yet the host is disabled in Nova. So an operator is working
+	// on it, or another monitor has begun an evacuation.
 	if (list.is_disabled && record?.state !== 'notified') return 'disabled';
 	if (mayAnyHostRunOldCopies(stored) || openOverlapsOf(list).length > 0) return 'old-copies';
-	// One of those VMs may be what crashes the host.
+	// The host has crashed soon after we started its VMs. One of those VMs may be the cause.
 	const { at, started_at = -Infinity } = list;
 	if (started_at < at && at - started_at < timersMs.repeatedCrash) return 'crashed-again';
-	// This comes last, because it alone ends without an operator.
+	// This objection comes last, because it is the only one that ends without an operator.
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
 	return null;
 }
@@ -83,7 +88,7 @@ export function vmsToStart(facts: HostFacts, list: VmList, world: World): Listed
 }
 
 /** Returns the list to store before Nova is asked to start these VMs. */
-export function withStartsBegun(list: VmList, vms: readonly ListedVm[], now: number): VmList {
+export function withStartsBegun(list: VmList, vms: readonly ListedVm[], now: EpochMs): VmList {
 	const tried = (vm: ListedVm): ListedVm =>
 		vms.includes(vm) ? { ...vm, state: 'starting', tries: (vm.tries ?? 0) + 1, tried_at: now } : vm;
 	return { ...list, vms: (list.vms ?? []).map(tried), started_at: now };

@@ -1,8 +1,12 @@
 /**
- * Tells a boot of a host from a shutdown within a guest. Nova logs both as a stop without a user. But a
- * boot stops all VMs at once, before Nova has confirmed that they run, and a guest stops only itself.
+ * Decides why VMs have stopped on a host that is back: because the host has rebooted, or because
+ * their guests have shut themselves down. Only in the first case must they run again.
+ *
+ * Nova logs both as a stop without a user. But a reboot stops all VMs of a host at once, before
+ * Nova has confirmed that any of them runs, whereas a guest stops only itself.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
@@ -10,16 +14,27 @@ import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts'
 import { isStartedSince } from './action-log.ts';
 import type { VmReading } from './reading.ts';
 
-/** Guests do not shut down together in such numbers. */
+/**
+ * If this many VMs stop at once, we assume that their host has rebooted, because guests rarely shut
+ * themselves down together.
+ */
 const minStopsOfBoot = 3;
 
-/** `pending`: nova-compute may be about to stop the other VMs too. `unclear`: a person has to decide. */
+/**
+ * What has stopped some VMs: a `boot` of their host, or each `guest` itself. `pending` means that
+ * it is too early to tell, because nova-compute may be about to stop the other VMs too. With
+ * `unclear`, a person has to decide.
+ */
 export type StopVerdict = 'boot' | 'guest' | 'pending' | 'unclear';
 
+/** Whether an earlier reading has already seen this VM stopped, and has decided on the cause. */
 export const isStopJudged = ({ state, is_stopped_by_nova }: ListedVm): boolean =>
 	state === 'stopped' || state === 'starting' || is_stopped_by_nova === true;
 
-/** Of the VMs that may have run all along, returns those that have now stopped, and those that have not. */
+/**
+ * Takes the listed VMs that no earlier reading has seen stopped. Returns those that are stopped
+ * now, and those that still run.
+ */
 export function newStopsOn(listed: readonly ListedVm[], onHost: readonly Vm[]) {
 	const watched = new Map(
 		listed.filter((vm) => isUnsettled(vm) && !isStopJudged(vm)).map((vm) => [vm.id, vm]),
@@ -27,38 +42,46 @@ export function newStopsOn(listed: readonly ListedVm[], onHost: readonly Vm[]) {
 	const hasStopped = (vm: Vm) => vmConditionOf(vm) === 'stopped';
 	return {
 		stopped: onHost.flatMap((vm) => (hasStopped(vm) && watched.get(vm.id)) || []),
-		// nova-compute does not look at a VM that has a task.
+		// nova-compute does not correct the status of a VM that has a task, so its status proves
+		// nothing.
 		running: onHost.filter(
 			(vm) => watched.has(vm.id) && !vm.task && vmConditionOf(vm) === 'running',
 		),
 	};
 }
 
-/** Returns what has stopped the VMs that are newly stopped. `listed` must lack those that owners have stopped. */
+/**
+ * Returns what has stopped the VMs that are newly stopped. The caller must leave the VMs that their
+ * owners have stopped out of `listed`.
+ */
 export function judgeNewStops(
 	listed: readonly ListedVm[],
 	{ at, is_doubtful }: VmList,
 	{ onHost, logs }: VmReading,
-	now: number,
+	now: EpochMs,
 ): StopVerdict {
 	const { stopped, running } = newStopsOn(listed, onHost);
+	// A VM that has run through the outage shows that the host has not rebooted.
 	const kept = running.filter(({ id }) => !isStartedSince(logs.get(id) ?? [], at));
 	const lastStopAt = Math.max(0, ...stopped.map(({ stopped_at = now }) => stopped_at));
+	// The host may never have been down, or all these VMs were seen running after its return.
 	const hasOutlastedOutage = is_doubtful || stopped.every(({ state }) => state === 'running');
 	if (kept.length > 0) {
 		if (Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
 		const proven = kept.filter(({ id, updatedAt = 0 }) => updatedAt < at || logs.has(id));
 		return hasOutlastedOutage && proven.length >= stopped.length ? 'guest' : 'unclear';
 	}
-	// These have a task, or were rebooted, so they may have kept running too.
+	// No VM is proven to have kept running. But these have a task, or have been started since the
+	// outage, so they may have kept running, and speak against a reboot.
 	const others = onHost.filter((vm) => ['running', 'starting'].includes(vmConditionOf(vm)));
 	const isLikeBoot = !hasOutlastedOutage && stopped.length > others.length;
 	return isLikeBoot || stopped.length >= minStopsOfBoot ? 'boot' : 'unclear';
 }
 
 /**
- * Marks the list of a host that may never have stopped. Its heartbeats can show that later than a VM's
- * stop, so the stops that were taken for a boot are now `unclear`, unless their number proves one.
+ * Marks the list of a host that may never have stopped, because Nova went on receiving its
+ * heartbeats. That can become known after a VM's stop was put down to a reboot. Such stops are now
+ * doubtful, unless there are so many that they prove a reboot.
  */
 export function withDoubt(last: VmList): VmList {
 	const list = { ...last, is_doubtful: true };

@@ -3,6 +3,7 @@
  * finished although VMs do not run, and as failed although they do.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Incident, VmCount } from '../../model/incident.ts';
@@ -25,11 +26,12 @@ export function whyLeft({ status }: ListedVm, incident: Incident | undefined): W
 }
 
 /** Returns the count to store in the incident. It is undefined until Nova has listed the VMs. */
-export function countVms(list: VmList, incident: Incident, now: number): VmCount | undefined {
+export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCount | undefined {
 	const { vms: previous } = incident;
 	const vms = list.vms?.filter(mustRun);
 	if (!vms || awaitsListing(list)) return previous;
-	// The list of a later outage has only those VMs of this one that were still down.
+	// If the host has failed again, its new list keeps only those VMs of this outage that were still
+	// down. An empty list must therefore not replace a complete count.
 	const isComplete = previous && previous.running === previous.total;
 	if (isComplete && vms.length === 0) return previous;
 	const running = vms.filter(({ state }) => state === 'running');

@@ -1,10 +1,12 @@
 /**
- * Interprets Nova's records of the evacuations from one host, which come newest first. Nova keeps a
- * record for each attempt of each outage, and one that was abandoned stays open. A new attempt can
- * take over such a record, and leave its own open, so the newest need not be the current one.
+ * Interprets Nova's records of the evacuations from one host, which Nova lists newest first.
  *
- * When nova-compute starts, it removes the old copies of these VMs, but completes only one
- * record of each.
+ * Nova keeps a record for each attempt of each outage, and the record of an abandoned attempt stays
+ * open for ever. A new attempt may write its progress into such an old record, and leave the new
+ * record open. So the newest record need not describe the current attempt.
+ *
+ * When nova-compute starts on the evacuated host, it removes the old copies of the VMs that have
+ * moved. It then marks only one record of each VM as `completed`.
  */
 
 import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
@@ -24,22 +26,26 @@ export function currentEvacuations(evacuations: readonly Evacuation[], list: VmL
 
 /** Returns a VM's open records, unless another attempt has moved it, or its host has been cleaned up since. */
 export function openEvacuationsOf(vm: string, evacuations: readonly Evacuation[]): Evacuation[] {
-	const own = evacuations.filter((record) => record.vm === vm);
+	const ofVm = evacuations.filter((record) => record.vm === vm);
 	const isOvertaken = (open: Evacuation) =>
-		own.some(({ id, status }) => status === 'done' || (status === 'completed' && id > open.id));
-	return own.filter((record) => isOpenEvacuation(record) && !isOvertaken(record));
+		ofVm.some(({ id, status }) => status === 'done' || (status === 'completed' && id > open.id));
+	return ofVm.filter((record) => isOpenEvacuation(record) && !isOvertaken(record));
 }
 
 /**
- * Whether Nova is moving a VM that it lists on its old host. A destination that has begun goes on
- * without the VM's task: Masakari resets that, and Nova ends it before it stores the new host.
+ * Whether Nova is moving a VM that it still lists on the old host. Once a record names a
+ * destination, the VM counts as moving even without a task. Masakari can reset the task while the
+ * destination goes on, and Nova clears the task before it stores the new host.
  */
 export const isBeingEvacuated = (vm: Vm, evacuations: readonly Evacuation[]): boolean =>
 	openEvacuationsOf(vm.id, evacuations).some(
 		({ to }) => to !== null || vmConditionOf(vm) === 'moving',
 	);
 
-/** Whether Nova is moving any VM. Without `onSource`, an open record suffices. */
+/**
+ * Whether Nova is moving any VM. `onSource` are the VMs that Nova lists on the old host. If they
+ * are not known, any open record counts as a move.
+ */
 export const isAnyVmMoving = (
 	evacuations: readonly Evacuation[],
 	onSource?: readonly Vm[],
@@ -51,13 +57,15 @@ export const isAnyVmMoving = (
 
 /** Returns the different hosts that have been rebuilding a VM at the same time. */
 export function overlappingDestinations(vm: string, evacuations: readonly Evacuation[]): string[] {
-	const own = evacuations.filter((record) => record.vm === vm);
-	// After an abandoned attempt, each one works with an older record than that which dates it.
-	const shift = own.findIndex(({ status, to }) => to !== null || status === 'error');
-	const hosts = own.flatMap(({ to }, i) => {
-		const beganAt = own[i - shift]?.createdAt ?? 0;
+	const ofVm = evacuations.filter((record) => record.vm === vm);
+	// If an attempt has taken over an abandoned record, the new record has only the time at which
+	// that attempt began, and an older record has its destination. `shift` is the number of the
+	// newest records without a destination, and so the distance between the two.
+	const shift = ofVm.findIndex(({ status, to }) => to !== null || status === 'error');
+	const hosts = ofVm.flatMap(({ to }, i) => {
+		const beganAt = ofVm[i - shift]?.createdAt ?? 0;
 		const isUnderWay = (one: Evacuation) => isOpenEvacuation(one) || beganAt < (one.updatedAt ?? 0);
-		return own
+		return ofVm
 			.slice(i + 1)
 			.filter(isUnderWay)
 			.flatMap((one) => (to && one.to && one.to !== to ? [one.to, to] : []));
@@ -86,8 +94,9 @@ export const successfulEvacuations = (
 	);
 
 /**
- * Counts the VMs that may have an old copy on the host. A clean-up after a later attempt has removed
- * it. A record that is `done` counts in any case, because Nova clears no `forced_down` beside it.
+ * Counts the VMs of which the evacuated host may still have an old copy. An open record counts
+ * unless a later record of that VM is `completed`, which shows that the copy was removed. A record
+ * that is `done` always counts, because Nova refuses to clear `forced_down` while it has one.
  */
 export function countOldCopies(evacuations: readonly Evacuation[]): number {
 	const [cleanedUp, withOldCopy] = [new Set<string>(), new Set<string>()];

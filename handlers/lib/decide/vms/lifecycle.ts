@@ -1,8 +1,10 @@
 /**
- * Decides when a host gets a list of VMs, when Nova is read for it, and when it is deleted. The list
- * is stored even if Nova does not answer, so that the outage is not forgotten meanwhile.
+ * Decides when a host gets a list of the VMs that must run (`model/vm-list.ts`), when Nova is read
+ * for that list, and when the list is deleted. The list is stored even if Nova does not answer, so
+ * that the outage is not forgotten meanwhile.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { failureTimeMs, isEvacuationOver, lacksVmCount } from '../../model/incident.ts';
 import { addressIn } from '../../model/snapshot.ts';
@@ -47,7 +49,10 @@ function hasCrashedInMaintenance(facts: HostFacts, { snapshots }: World): boolea
 	return maintenance !== null && left.length === 0 && isUpNowhere(vector) && !isServer;
 }
 
-/** Null if the host is neither down nor back, or if controllers would change its list in turns. */
+/**
+ * Returns whether the host is `down` or `back`. Returns null if that is unknown, or if another
+ * controller sees the opposite: the two would otherwise open and close the host's list in turns.
+ */
 function conditionOf({ host, verdict, vector, incident }: HostFacts, world: World) {
 	if (incident || verdict === 'recovery') return 'down';
 	const ofPeers = otherViews(world).flatMap(([, { hosts }]) => hosts.get(host) ?? []);
@@ -83,12 +88,13 @@ export function leftOverFrom(
 }
 
 /** Returns the list of an outage that began at `at`. */
-function newList(facts: HostFacts, at: number, last: VmList | undefined, world: World): VmList {
+function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world: World): VmList {
 	const { host, name, incident, last: state } = facts;
 	const isDownOnPurpose = phaseOf(state) === 'failed' ? state?.isPlanned : isPlannedOutage(facts);
 	const isPlanned = isDownOnPurpose && !incident && !hasCrashedInMaintenance(facts, world);
 	const isOpen = last && mayHaveDownVms(host, world.stored);
-	// The host may have booted during the gap, and Nova may have stopped its VMs already.
+	// If the outage began soon after a period in which the controllers observed nothing, the host may
+	// have rebooted in that period. Nova may then have stopped its VMs already.
 	const gap = lastHubGap(world);
 	const isAfterGap = gap !== undefined && at - gap.ended < timersMs.stormWindow;
 	const stopped_after =
@@ -104,7 +110,10 @@ function newList(facts: HostFacts, at: number, last: VmList | undefined, world: 
 	};
 }
 
-/** Notes that only Consul has lost the host, until it has stopped sending heartbeats too. */
+/**
+ * Marks the list as doubtful while Nova receives the host's heartbeats, because only Consul may
+ * have lost the host. The mark is removed once the heartbeats stop too.
+ */
 function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList {
 	const { is_doubtful, ...list } = last;
 	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? list : last;
@@ -114,12 +123,15 @@ function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList
 function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World) {
 	const { host, incident } = facts;
 	const { stored, now } = world;
-	// An incident can end while Consul has its host down, if Nova has that in service again (I17).
+	// The last list's outage is over if the host came back, or if its incident was closed. An
+	// incident can be closed while Consul has the host down, if Nova has the host in service again
+	// (I17).
 	const closedAt = recoverySince(last?.at ?? now, host, { ...stored, incidents: {} })?.record
 		.closed_at;
 	const endedAt = last?.back_at ?? (last && closedAt && closedAt >= last.at ? closedAt : undefined);
 	if (last && endedAt === undefined) return withHeartbeats(last, facts, world);
-	// What has become of the VMs of an old evacuation says nothing about that evacuation.
+	// An evacuation that ended long ago gets no list, because what its VMs do today says nothing
+	// about it.
 	if (!last && incident && isEvacuationOver(incident) && !lacksVmCount(incident, now))
 		return undefined;
 	const failedAt = (incident ? failureTimeMs(incident) : failedAtMs(facts.last)) ?? now;
@@ -128,7 +140,8 @@ function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World
 
 function listOfReturnedHost(facts: HostFacts, last: VmList | undefined, world: World) {
 	const { uptime, now } = world;
-	// The outage was over before a check of any controller had stored a list for it.
+	// A host in its cooldown has just come back from a failure. If that failure was so short that no
+	// controller has stored a list for it, the list is made now.
 	const start = phaseOf(facts.last, uptime) === 'cooldown' ? lastOutageStart(facts.last) : null;
 	const failedAt = start === null ? null : Math.round(now - (uptime - start) * 1000);
 	const isUnlisted = failedAt !== null && failedAt > (last?.back_at ?? (last ? Infinity : 0));
@@ -160,8 +173,9 @@ export interface ListToRead {
 }
 
 /**
- * Returns the lists for which Nova is to be read, first those that have changed. A cycle takes only
- * the urgent ones. The check `masakari` takes `all` that a reading could change.
+ * Returns the lists for which Nova is to be read. `changed` are those whose host has just failed or
+ * come back. A cycle asks only for the `urgent` others. The check `masakari` asks for `all` that a
+ * reading could change.
  */
 export function listsToRead(
 	hosts: ReadonlyMap<string, HostFacts>,
@@ -179,7 +193,7 @@ export function listsToRead(
 		const isDue = Math.abs(now - checked_at) >= checkIntervalMs;
 		const isUrgent =
 			(awaitsListing(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
-		// Nova gives a dead host VMs until it notices the failure.
+		// Until Nova notices the failure, it may still schedule new VMs to the dead host.
 		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
 		const isOpen = () => (mayGrow || mayChange(list)) && !isAcknowledged(host, list, stored);
 		if (list.at !== last?.at || back_at !== last.back_at || list.is_doubtful !== last.is_doubtful)
@@ -190,8 +204,9 @@ export function listsToRead(
 }
 
 /**
- * Whether a list must stay in KV. One that is settled outlasts the host's cooldown, in which the host
- * would get a new one, and the hour in which another crash rules out a second automatic start.
+ * Whether a list must stay in KV. Even if all its VMs run, it is kept for a while, for two reasons.
+ * A host that has just come back would otherwise get a new list for the same outage. And
+ * `start_vms` needs the time of its last start, to notice that the host has crashed again.
  */
 export function isVmListNeeded(list: VmList, host: string, world: World): boolean {
 	const { stored, snapshots, now } = world;
@@ -202,7 +217,7 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 		return true;
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return true;
-	// Only a VM that is known to be down is waited for without a limit.
+	// A VM that is known to be down keeps the list for ever. VMs in doubt keep it only for a day.
 	const isFollowed = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||

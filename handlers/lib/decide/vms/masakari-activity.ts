@@ -1,8 +1,11 @@
 /**
- * Tells a Masakari that works from one that has lost a recovery. An engine that is restarted drops
- * its work, but leaves the notification `running` and some VMs locked. Only Nova shows the difference.
+ * Decides whether Masakari is still working on a recovery, or has lost it. An engine that is
+ * restarted drops its work, but leaves the notification `running` and some VMs locked. Masakari's
+ * API does not show that. So a recovery counts as lost once Nova has shown no new move of a VM for
+ * too long.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Incident } from '../../model/incident.ts';
 import type { Evacuation } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
@@ -14,8 +17,8 @@ import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './readi
 /** How long a recovery may move no VM if nothing more is known. */
 export const maxNoProgressMs = 900_000;
 /**
- * Beside its wait, Masakari needs at most this long to begin the first move. Nova may spend a minute
- * of that in a call to the dead host.
+ * After `wait_period_after_service_update`, Masakari needs at most this long to begin the first
+ * move. Nova may spend a minute of that in a call to the dead host.
  */
 const maxFirstMoveMs = 150_000;
 /** Masakari gives a move `wait_period_after_evacuation`, for which the manual advises 360 s. */
@@ -31,14 +34,16 @@ export function lostAtOf(
 	incident: Incident | undefined,
 	list: VmList | undefined,
 	settings: Settings,
-): number {
+): EpochMs {
 	const { masakari_status, ended_as, status_at = Infinity } = incident ?? {};
 	if (masakari_status !== 'running' || !list) return Infinity;
 	const { last = -Infinity } = list.moves ?? {};
+	// Masakari has ended the recovery, and only a rebuild in Nova keeps it `running`.
 	if (ended_as) return Math.max(last, status_at) + timersMs.rebuild;
-	// Its retry waits again, and may begin before any cycle has seen the status `error`.
+	// Masakari's retry begins with its whole wait again. That wait is always allowed for, because the
+	// retry may begin before any cycle has seen the status `error`.
 	const nextMoveBy = last + maxMoveMs + (settings.masakariWaitMs ?? defaultWaitMs);
-	// One cycle dates the moves a moment before the status.
+	// A cycle that sees both the first move and the status `running` dates the move slightly earlier.
 	const hasBegun = last > status_at - timersMs.detectionSkew;
 	return hasBegun ? nextMoveBy : Math.max(nextMoveBy, status_at + maxTimeToBeginMs(settings));
 }
@@ -47,8 +52,9 @@ export const uncountedRecords = ({ moves }: VmList, records: readonly Evacuation
 	records.filter(({ id }) => id > (moves?.record ?? 0));
 
 /**
- * Returns the list's `moves` after a reading. Until the recovery is lost, each new record and each
- * arrival is progress. Afterwards operators move VMs, so only what Masakari itself has sent counts.
+ * Returns the list's `moves` after a reading of Nova. Until the recovery counts as lost, each new
+ * record and each VM that arrives is Masakari's progress. Afterwards operators may move VMs too, so
+ * only an evacuation that the action log attributes to Masakari counts.
  */
 export function movesAfter(
 	list: VmList,
@@ -65,10 +71,12 @@ export function movesAfter(
 	const hasArrival = vms.some(
 		({ id, state, on }) => state === 'moving' && !on && elsewhere.get(id),
 	);
-	// A late record has its own date, because a command reads it anew in each run, and stores nothing.
+	// A move that comes after the recovery was lost is dated by its record, and not by this reading.
+	// A command stores nothing, so it would otherwise find the same move new in each run.
 	const lateMoves = news.filter(isMasakaris).map(({ createdAt = now }) => Math.min(createdAt, now));
 	const hasProgress = now < lostAt ? news.length > 0 || hasArrival : lateMoves.length > 0;
-	// Without its log a record stays uncounted, so that `restart-vms` judges it with its own rights.
+	// If we may not read a VM's action log, its record stays uncounted. `restart-vms` can then
+	// attribute it, with the operator's credentials.
 	if (!hasProgress && (news.length === 0 || news.some(({ vm }) => !logs.has(vm)))) return moves;
 	return {
 		count: new Set(evacuations.map(({ vm }) => vm)).size,
@@ -78,7 +86,10 @@ export function movesAfter(
 	};
 }
 
-/** Whether this reading has to search all VMs for the locks of a lost recovery. Later ones follow those. */
+/**
+ * Whether this reading has to search all VMs for locks that a lost recovery has left. That is done
+ * once. Later readings only check whether those VMs are still locked.
+ */
 export const searchesLocks = ({ locked }: VmList, { lostAt, now }: Circumstances): boolean =>
 	locked === undefined && now >= lostAt;
 

@@ -1,5 +1,6 @@
 /** What one reading of Nova shows of a host's VMs, and under which circumstances it was made. */
 
+import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
 import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import type { ActionLog } from './action-log.ts';
@@ -7,20 +8,31 @@ import type { ActionLog } from './action-log.ts';
 export interface VmReading {
 	readonly service: ComputeService;
 	readonly onHost: readonly Vm[];
-	/** All records of this outage, newest first. They are read only if there may be any. */
+	/**
+	 * Nova's records of the evacuations of this outage, newest first. They are read only if there may
+	 * be any.
+	 */
 	readonly evacuations: readonly Evacuation[];
-	/** By id, the VMs that have left the host, and null for a deleted one. The others were not read. */
+	/**
+	 * By id, the VMs that have left the host, and null for a VM that was deleted. A VM that is
+	 * missing here was not read.
+	 */
 	readonly elsewhere: ReadonlyMap<string, Vm | null>;
 	/** By id, the action logs that were needed, and could be read. */
 	readonly logs: ReadonlyMap<string, ActionLog>;
 }
 
 export interface Circumstances {
-	/** Whether Masakari was notified of the outage, and whether it may still move VMs. */
+	/**
+	 * `none`: Masakari was not notified. `evacuating`: it may still move VMs. `over`: it has ended
+	 * the recovery.
+	 */
 	readonly recovery: 'none' | 'evacuating' | 'over';
-	/** When Masakari counts as having lost the recovery, by the readings before this one. */
-	readonly lostAt: number;
-	readonly now: number;
+	/**
+	 * When the recovery counts as lost if Masakari moves no further VM: see `masakari-activity.ts`.
+	 */
+	readonly lostAt: EpochMs;
+	readonly now: EpochMs;
 }
 
 export const allVmsIn = ({ onHost, elsewhere }: Pick<VmReading, 'onHost' | 'elsewhere'>): Vm[] => [

@@ -1,11 +1,14 @@
 /**
- * Decides the state of a listed VM, from its condition in Nova, its action log and its host's outage.
+ * Decides the state of a listed VM, from its condition in Nova, its action log and its host's
+ * outage.
  *
- * Nova shows a VM as running for as long as its host is down. It corrects that only after nova-compute
- * has started again and has compared the power states. So that counts at once on another host, and
- * on its own host only once nova-compute has been sending heartbeats for a while.
+ * Nova goes on showing a VM as running while its host is down. It corrects that only after
+ * nova-compute has started again, and has compared its records with the hypervisor. So we believe
+ * "running" at once if the VM is on another host. On the host that had failed, we believe it only
+ * after nova-compute has been sending heartbeats for a while.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -38,7 +41,10 @@ type Judgement = Pick<
 >;
 type Judge = (evidence: VmEvidence) => Judgement;
 
-/** Returns another state for a VM that is still down, with what is known of its stop. */
+/**
+ * Returns a new state for a VM that is still down, and keeps what is known about the cause of its
+ * stop.
+ */
 const down = (
 	state: ListedVm['state'],
 	{ is_stopped_by_nova, is_doubtful }: Judgement,
@@ -56,19 +62,22 @@ function undecided({ last, place, now }: VmEvidence): Judgement {
 }
 
 function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Judgement {
-	const watchedUntil = (until: number): Judgement => {
+	const watchedUntil = (until: EpochMs): Judgement => {
 		return { state: 'running', ...(now < until && { watched_until: until }) };
 	};
 	if (place === 'failed-host') return { state: 'left' };
 	if (place === 'other-host') {
 		const until = (last.on && last.watched_until) || now + stopAfterMoveMs;
-		// A lock may be that of another host's recovery.
+		// Masakari may still stop a VM that it has moved, so the VM is watched for a while. That also
+		// applies to a locked VM, which the recovery of another host may be working on.
 		return watchedUntil(recovery === 'evacuating' || vm.isLocked ? until : now);
 	}
-	// Only nova-compute ends a start. ERROR can be reset by anybody.
+	// Only nova-compute can turn a stopped or starting VM into a running one, so that is a proof. A
+	// VM that was in ERROR proves nothing, because an administrator can reset its status.
 	if (last.status === 'SHUTOFF' || last.state === 'starting') return { state: 'running' };
 	const { heard_at = Infinity } = list;
-	// nova-compute skips a VM with a task. It would have ended a live migration at its start.
+	// nova-compute does not check a VM that has a task, so its status may be outdated. A live
+	// migration is the exception: nova-compute would have ended it when it started, so it is new.
 	const isSkipped = vm.task !== undefined && vm.status !== 'MIGRATING';
 	if (last.state !== 'running' && (isSkipped || now - heard_at < timersMs.powerStateSync))
 		return { state: 'unknown' };
@@ -90,13 +99,15 @@ function judgeBroken({ last, place, recovery, now }: VmEvidence): Judgement {
 function judgeStopped(evidence: VmEvidence): Judgement {
 	const { last, place, cause, newStops, list, reading, now } = evidence;
 	if (place === 'other-host') {
-		// If that host has booted, the VM is on its list.
+		// The VM has run on its new host, and then stopped without a request. We take that for a
+		// shutdown by its guest. If the new host has rebooted instead, that host's list has the VM.
 		const isByGuest = cause === 'nova' && last.state === 'running';
 		return { state: isByGuest ? 'stopped-by-owner' : 'stopped' };
 	}
 	const verdict = isStopJudged(last) ? null : newStops;
 	if (verdict === 'pending') return { ...undecided(evidence), stopped_at: last.stopped_at ?? now };
 	if (verdict === 'guest') return { state: 'stopped-by-owner' };
+	// Somebody has started the VM since the outage, so the outage is not what has stopped it now.
 	const hasStoppedAgain =
 		cause === 'nova' && isStartedSince(reading.logs.get(last.id) ?? [], list.at);
 	if (verdict === 'unclear' || last.is_doubtful || hasStoppedAgain)
@@ -133,13 +144,13 @@ function judge(last: ListedVm, vm: Vm, isOnHost: boolean, evidence: Evidence): J
 	const cause = isStoppedOrBroken(vm) ? stopCauseOf(last, list, reading) : null;
 	if (cause === 'deletion') return { state: 'deleted' };
 	if (cause === 'owner' || cause === 'pause') return { state: 'stopped-by-owner' };
-	const ownHost = list.back_at === undefined ? 'failed-host' : 'returned-host';
+	const listedHost = list.back_at === undefined ? 'failed-host' : 'returned-host';
 	return judges[vmConditionOf(vm)]({
 		...evidence,
 		last,
 		vm,
 		cause,
-		place: isOnHost ? ownHost : 'other-host',
+		place: isOnHost ? listedHost : 'other-host',
 	});
 }
 
@@ -152,7 +163,9 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	if (vm === null) return { id, name: last.name, state: 'deleted', status: 'DELETED' };
 	const { project, status, task, fault, host, updatedAt } = vm;
 	const judgement = judge(last, vm, onHost !== undefined, evidence);
-	// Nova's dates have whole seconds, and it changes a VM before it logs that.
+	// The action log need not be read again while the VM's date stays the same. But Nova's dates have
+	// whole seconds, and Nova changes a VM before it logs the action. So the date is stored only once
+	// the VM has had the same status in two readings, and has no task.
 	const isAtRest =
 		status === last.status && !task && !judgement.stopped_at && isStoppedOrBroken(vm);
 	const isLogKnown = isAtRest && (logs.has(id) || last.logged_at === updatedAt);

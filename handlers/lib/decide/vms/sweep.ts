@@ -1,9 +1,11 @@
 /**
- * Finds the outages that no controller has seen, as when the whole site loses its power. After an
- * observation gap of half the controllers, or a loss of KV, Nova is searched for VMs that have stopped
- * since. A host on which they all have has booted, and gets a list like any host that is back.
+ * Finds the outages that no controller has seen, as when the whole site loses its power. After at
+ * least half the controllers could not observe the hosts (an observation gap), or after a loss of
+ * KV, a sweep searches Nova for VMs that have stopped since. If all VMs of a host have stopped,
+ * that host has rebooted, and gets a list of VMs like any host that is back.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -22,18 +24,18 @@ import { liveViews } from '../host/state.ts';
 import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
 import { lastHubGap, recentLossOfKv } from './unobserved.ts';
 
-/** The annotation's name in place of a host's. */
+/** The sweep is stored like a fact about a host, with this name in the place of the host's. */
 export const sweepKey = 'nova';
 
 export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefined =>
 	stored.annotations['vm-sweep'][sweepKey]?.value;
 
-export const isSweepOver = ({ at, until }: VmSweep, now: number): boolean =>
+export const isSweepOver = ({ at, until }: VmSweep, now: EpochMs): boolean =>
 	now >= (until ?? at + timersMs.followAfterReturn);
 
 /**
- * Returns this controller's last gap on the hub, unless most controllers have none. Half of them are
- * not enough: one whose boot has restored the quorum may have lost its old view, and so its gap.
+ * Returns this controller's last observation gap, if at least half the controllers have had one. A
+ * majority is not required: a controller that has rebooted may have lost the record of its gap.
  */
 function sharedGap(world: World) {
 	const { hub } = world.settings;
@@ -58,8 +60,11 @@ export type SweepProgress =
 	| { readonly kind: 'unanswered' | 'refused' }
 	| { readonly kind: 'read'; readonly marker?: string | undefined; readonly hasFoundHost: boolean };
 
-/** Returns the sweep after a run. It lasts for as long as it finds further hosts, or cannot tell. */
-export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: number): VmSweep {
+/**
+ * Returns the sweep after a run. Its end is put off whenever it finds another host, or Nova does
+ * not answer.
+ */
+export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: EpochMs): VmSweep {
 	// Nova refuses the marker of a VM that no longer exists, so a failed run starts over.
 	const { marker: _, until, ...sweep } = last;
 	const later = now + timersMs.lastPowerStateSync;
@@ -70,10 +75,11 @@ export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: n
 }
 
 /**
- * Returns since when a stop on the host is not accounted for. Null if the host is not healthy, or if
- * its list still follows VMs that may be running.
+ * Returns the time after which the stop of a VM on this host is explained by no list. Returns null
+ * if the sweep has to leave the host alone: it is not healthy, or its list is still being read for
+ * VMs that may be running.
  */
-export function unaccountedSince(host: string, sweep: VmSweep, world: World): number | null {
+export function unaccountedSince(host: string, sweep: VmSweep, world: World): EpochMs | null {
 	const list = vmListOf(host, world.stored);
 	if (list && (list.back_at === undefined || awaitsListing(list))) return null;
 	const { vms = [], back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
@@ -84,9 +90,12 @@ export function unaccountedSince(host: string, sweep: VmSweep, world: World): nu
 	return Math.max(sweep.stopped_after, back_at, isFollowed ? 0 : checked_at, running_at);
 }
 
-/** Returns the list of such a host, or null unless its VMs show that it may have booted. */
+/**
+ * Returns a new list for a host whose VMs show that it may have rebooted after `since`, or else
+ * null.
+ */
 export function listOfUnseenOutage(
-	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: number },
+	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: EpochMs },
 	onHost: readonly Vm[],
 	sweep: VmSweep,
 	world: World,
@@ -94,14 +103,16 @@ export function listOfUnseenOutage(
 	const { stored, now } = world;
 	const last = vmListOf(host, stored);
 	const at = Math.max(sweep.at, Math.min(since + 1, now));
-	// A VM shows nothing if it has arrived since, or if the last list explains its stop.
+	// A VM is no evidence if it has arrived on the host later, or if the last list explains its stop.
 	const isOfThisGap = (last?.back_at ?? 0) >= sweep.at;
 	const isExplained = (id: string) =>
 		last?.vms?.some((vm) => vm.id === id && (isDown(vm) || (isOfThisGap && !mustRun(vm))));
-	const witnesses = onHost.filter(({ id, arrivedAt = 0 }) => arrivedAt < at && !isExplained(id));
-	const changed = witnesses.filter(({ updatedAt = 0 }) => updatedAt >= since);
-	const hasKeptRunning = witnesses.some((vm) => wasRunning(vm) && !changed.includes(vm));
+	const evidence = onHost.filter(({ id, arrivedAt = 0 }) => arrivedAt < at && !isExplained(id));
+	const changed = evidence.filter(({ updatedAt = 0 }) => updatedAt >= since);
+	const hasKeptRunning = evidence.some((vm) => wasRunning(vm) && !changed.includes(vm));
 	if (hasKeptRunning || !changed.some(isStoppedOrBroken)) return null;
+	// `stopped_after` is earlier than the gap only if the controllers have booted, as after a power cut.
+	// Otherwise a single stopped VM is weak evidence: its guest may have shut itself down.
 	const haveControllersBooted = sweep.stopped_after < sweep.at;
 	return {
 		version: 1,

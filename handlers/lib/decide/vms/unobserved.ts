@@ -1,5 +1,9 @@
-/** Finds the last period in which a host may have booted and lost its VMs without any record of that. */
+/**
+ * Finds the last period in which this controller did not observe the hosts. A host may have
+ * rebooted in such a period, and have lost its VMs, without any record in KV.
+ */
 
+import type { EpochMs } from '../../base/time.ts';
 import { timersMs } from '../../model/timers.ts';
 import { includesBoot } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
@@ -7,18 +11,23 @@ import { heartbeatsKey } from '../host/heartbeats.ts';
 import { wallTimeMs } from '../host/ledger-sources.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
 
-/** Nova may be up, and have stopped VMs, this long before the controllers have booted. */
+/**
+ * After a power cut, Nova may be up, and may have stopped VMs, this long before the controllers
+ * boot.
+ */
 const maxHeadStartMs = 900_000;
 
-/** Times are wall ms. */
 export interface UnobservedPeriod {
-	readonly began: number;
-	readonly ended: number;
-	/** Since when the stop of a VM may be due to it. */
-	readonly stoppedAfter: number;
+	readonly began: EpochMs;
+	readonly ended: EpochMs;
+	/** A VM that Nova has stopped after this time may have been lost in this period. */
+	readonly stoppedAfter: EpochMs;
 }
 
-/** Returns this controller's last observation gap on the hub, if it has had one lately. */
+/**
+ * Returns the last period in which this controller could not read the hub (the cluster with our
+ * KV).
+ */
 export function lastHubGap(world: World): UnobservedPeriod | undefined {
 	const gap = observationGapsOn(world.settings.hub, world).at(-1);
 	if (!gap) return undefined;
@@ -27,7 +36,10 @@ export function lastHubGap(world: World): UnobservedPeriod | undefined {
 	return { began, ended: wallTimeMs(gap.ended ?? world.uptime, world), stoppedAfter };
 }
 
-/** Returns a recent loss of KV. It takes with it the lists, and all record of a host that has left. */
+/**
+ * Returns a recent loss of KV. It counts as such a period, because the lists of VMs are lost with
+ * KV, and so is all record of a host that was shut down.
+ */
 export function recentLossOfKv({ stored, now }: World): UnobservedPeriod | undefined {
 	const at = stored.annotations.heartbeats[heartbeatsKey]?.value.kv_lost_at;
 	const isRecent = at !== undefined && Math.abs(now - at) < timersMs.stormCooldown;

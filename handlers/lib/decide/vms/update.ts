@@ -1,5 +1,6 @@
 /** Updates a list of VMs with one reading of Nova, and says which action logs that takes. */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -26,12 +27,17 @@ import { stopCauseOf, withEvidence } from './states.ts';
 
 type ReadingWithoutLogs = Omit<VmReading, 'logs'>;
 
-/** Returns the VMs on the host that join its list. Once Masakari has changed them, it is too late. */
+/**
+ * Returns the VMs on the host that are added to its list. After the first reading, none is added
+ * once Masakari was notified or the host is back, because a VM's status then no longer shows
+ * whether it ran when the host failed.
+ */
 function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {
 	const { at, vms, stopped_after = Infinity, back_at } = list;
 	const isFirstReading = awaitsListing(list);
 	if (!isFirstReading && (back_at !== undefined || recovery !== 'none')) return [];
-	// A failed evacuation also leaves a VM in ERROR that was stopped.
+	// A VM in ERROR counts if an evacuation of this outage has failed. But that also happens to a VM
+	// that its owner had stopped, which the power state shows.
 	const isStoppedByOutage = ({ status, power, updatedAt }: Vm) =>
 		status === 'ERROR' && recovery !== 'none' && power !== 'shut-down'
 			? (updatedAt ?? at) >= at
@@ -44,7 +50,10 @@ function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstanc
 	);
 }
 
-/** Returns the VMs that have left the host before its first reading. Those that arrived stopped were so. */
+/**
+ * Returns the VMs that were evacuated before the list was first read. A VM that is stopped on its
+ * new host is left out, because an evacuation keeps a stopped VM stopped.
+ */
 function movedBeforeFirstReading(list: VmList, { elsewhere }: ReadingWithoutLogs): Vm[] {
 	const isNew = ({ id }: Vm) => awaitsListing(list) && !list.vms?.some((vm) => vm.id === id);
 	const moved = allVmsIn({ onHost: [], elsewhere }).filter(isNew);
@@ -94,7 +103,11 @@ export function logsToRead(
 	return [...records.map(({ vm }) => vm), ...vms.map(({ id }) => id)];
 }
 
-/** Returns the VMs that had a guest, but did not simply run. One that runs again is dropped. */
+/**
+ * Returns the VMs that had a guest without serving: they were paused, in rescue or in ERROR. They
+ * are only named to operators, and marked once the outage has stopped them. A VM that runs again is
+ * dropped.
+ */
 function pausedVmsAfter(
 	list: VmList,
 	listed: readonly ListedVm[],
@@ -117,7 +130,10 @@ function pausedVmsAfter(
 	});
 }
 
-/** An overlap stays when its records are deleted with the VM, because the second guest is not. */
+/**
+ * Returns the VMs that two hosts have rebuilt at the same time. Such a VM stays listed even if it
+ * is deleted, which removes its records in Nova: the second guest is not deleted with it.
+ */
 function overlapsAfter(
 	{ overlaps = [] }: VmList,
 	listed: readonly ListedVm[],
@@ -132,15 +148,18 @@ function overlapsAfter(
 	return lastOfEach([...overlaps, ...found]);
 }
 
-/** Returns when nova-compute was first seen to send a heartbeat. It reports nothing while it is lost. */
-function heardAt(list: VmList, service: ComputeService, now: number): number | undefined {
+/**
+ * Returns when nova-compute was first seen to send a heartbeat after its host's return. That time
+ * is dropped whenever Nova has the service down, because nova-compute then checks no VM.
+ */
+function heardAt(list: VmList, service: ComputeService, now: EpochMs): EpochMs | undefined {
 	if (list.back_at === undefined || (!service.isUp && !service.isForcedDown)) return undefined;
 	const hasHeartbeat = list.service !== undefined && isHeartbeat(list.service, readingOf(service));
 	return list.heard_at ?? (hasHeartbeat ? now : undefined);
 }
 
 /** Returns the list with what a reading shows of its host. */
-function withService(last: VmList, service: ComputeService, now: number): VmList {
+function withService(last: VmList, service: ComputeService, now: EpochMs): VmList {
 	const { service: _, heard_at: __, is_disabled, ...rest } = last;
 	const list = { ...rest, name: service.host };
 	if (last.back_at === undefined) return list;
@@ -155,6 +174,7 @@ function withService(last: VmList, service: ComputeService, now: number): VmList
 	};
 }
 
+/** Returns the list after one reading of Nova: its VMs, Masakari's progress, locks and overlaps. */
 export function withReading(
 	last: VmList,
 	reading: VmReading,
