@@ -9,8 +9,8 @@ const knownLimits = 'docs/reference/edge-cases.md#known-limits';
 const vmLimits = 'docs/vms.md#limits';
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
 const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
-const tooEarly = 'docs/early-return.md#when-a-fenced-host-comes-back-too-early';
-const window = 'docs/early-return.md#the-window-that-remains';
+const tooEarly = 'docs/fencing.md#when-a-fenced-host-comes-back-too-early';
+const window = 'docs/fencing.md#the-window-that-remains';
 const notPoweredOff = 'docs/fencing.md#when-a-host-is-not-powered-off';
 const kdump = 'docs/kdump.md#crash-dumps-kdump';
 
