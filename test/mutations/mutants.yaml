@@ -1680,7 +1680,7 @@
 
 - name: dark-rack-stays-held
   breaks: "block_after opens no gate."
-  find: "if (gate.isOpenedByTime && isReleased) continue;"
+  find: "if (gate.isOpenedByTime && hasStormHoldEnded) continue;"
   replace: ""
   test: "a dark rack is blocked in one round, and then reported although that exceeds the hourly limit"
 
@@ -1746,8 +1746,8 @@
 
 - name: rack-beside-failed-destination
   breaks: "A rack is fenced although its VMs could go to a host without storage."
-  find: "release.objection ?? obstacle"
-  replace: "release.objection"
+  find: "holdEnd.objection ?? obstacle"
+  replace: "holdEnd.objection"
   test: "recover_after leaves a rack alone if its VMs could be sent"
 
 - name: rack-reported-into-itself
@@ -1782,7 +1782,7 @@
 
 - name: rack-has-just-got-power
   breaks: "A rack is powered off on readings of off that are seconds old."
-  find: "isUntouched && bmcAnswers(host, context).includes('off')"
+  find: "hasGotNoPowerOff && bmcAnswers(host, context).includes('off')"
   replace: "false"
   test: "recover_after leaves a rack that is off"
 

@@ -1,5 +1,10 @@
-/** The decisions that come before the plan, from KV alone: whether to run a cycle, read Masakari, or log in again. */
+/**
+ * The decisions that come before the observation, and so depend on KV alone: whether to run a cycle
+ * at all, whether to read Masakari, and how urgent it is to retry a password that Keystone has
+ * refused.
+ */
 
+import type { EpochMs } from '../base/time.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { isEvacuationOver } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
@@ -16,7 +21,10 @@ import { mustStayOff } from './recovery/early-return.ts';
 import { isFencingInProgress } from './recovery/fencing.ts';
 import { recentRecoveries } from './recovery/follow-up.ts';
 
-/** Returns the failed hosts that are not reported, unless they are held whatever Masakari answers. */
+/**
+ * Returns the failed hosts that are not reported yet, except those that are held whatever Masakari
+ * answers.
+ */
 const hostsWaitingForMasakari = (stored: Stored, self: string): string[] =>
 	[...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) => {
 		const isHeldAnyway = state.holds.some(({ gate }) => !gates[gate].keepsReadingMasakari);
@@ -24,6 +32,11 @@ const hostsWaitingForMasakari = (stored: Stored, self: string): string[] =>
 		return isLastKnownFailed(state) && !isHeldAnyway && !isReported ? host : [];
 	});
 
+/**
+ * Returns how urgent it is to retry a password that Keystone has refused. The failed logins of all
+ * controllers add up and could lock the account. So a controller retries early only if its name
+ * sorts first, or if another controller is able to notify, which suggests that the password works.
+ */
 export function decideLoginNeed(stored: Stored, self: string): LoginNeed {
 	const peers = liveViews({ stored }).flatMap(([name]) => (name === self ? [] : name));
 	return {
@@ -52,9 +65,11 @@ export function needsMasakari({
 		...Object.values(stored.incidents).map(({ value }) => value),
 		...recentRecoveries({ stored, now }).map(({ record }) => record),
 	];
-	// Until its evacuation is over, an incident's times are written and compared (I18).
+	// Until an evacuation is over, times are written to its incident and compared. So our clock must
+	// be checked against Masakari's (I18).
 	const hasUnfinishedIncident = !incidents.every(isEvacuationOver);
-	// The clock is one reason why a controller cannot notify.
+	// This controller has recorded that it cannot notify. A wrong clock may be the reason, and only
+	// Masakari's time can show whether it is still wrong.
 	const mayHaveWrongClock = stored.notifyFaults[self] !== undefined;
 	const hasPendingStarted = pendingStartedNotifications({ stored, settings, now }).length > 0;
 	const hasEvacuatedHost = states.some(
@@ -74,7 +89,7 @@ export function needsMasakari({
  * Whether KV shows any host that might be recovered, or powered off again. If not, a watch handler
  * skips the cycle.
  */
-export function mayNeedRecovery(settings: Settings, stored: Stored, now: number): boolean {
+export function mayNeedRecovery(settings: Settings, stored: Stored, now: EpochMs): boolean {
 	const isNotified = (host: string) => stored.incidents[host]?.value.state === 'notified';
 	const vectors = vectorsOf(settings, currentSnapshots(settings, {}, stored));
 	const hasFailedHost = [...vectors].some(
@@ -91,5 +106,5 @@ export function mayNeedRecovery(settings: Settings, stored: Stored, now: number)
 	);
 }
 
-const hasAnyActiveRecover = ({ recover }: Stored, now: number): boolean =>
+const hasAnyActiveRecover = ({ recover }: Stored, now: EpochMs): boolean =>
 	Object.values(recover).some(({ value }) => isRecoverActive(value, now));

@@ -1,15 +1,19 @@
 /**
- * Decides on a refence: the power-off of a host that was reported on a proof, and runs again during
- * its evacuation (I12). It is the host's first if the proof needed none, as after a power loss.
+ * Decides on a refence: the power-off of a host that was proven off and reported to Masakari, and
+ * that runs again during its evacuation (an "early return", I12). Its VMs could otherwise run
+ * twice. This may be the first power-off that the host gets from us, for example if it had lost its
+ * power by itself.
  *
- * This cuts the power of a host that is up, so two independent sources must agree: the networks or
- * Nova show it running, and its fence agent reports on. Under the lock, `powerOffObjection` then
- * checks Masakari's and Nova's latest answers.
+ * A refence cuts the power of a host that is up, so two independent sources must agree: the
+ * networks or Nova show the host running, and its BMC reports on. Under the lock,
+ * `powerOffObjection` then checks Masakari's and Nova's latest answers.
  *
- * With `fencing.block`, a host that cannot be powered off is blocked in Ceph instead (I13). The same
- * answers and the same orders of an operator forbid that.
+ * With `fencing.block`, a host that cannot be powered off is blocked in Ceph instead (I13).
+ * Masakari's and Nova's answers, and an operator's pause, maintenance or acknowledgement, forbid a
+ * block just as they forbid a power-off.
  */
 
+import type { EpochMs } from '../base/time.ts';
 import { causeText } from '../messages/hold-causes.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
@@ -28,10 +32,16 @@ import { blockableAddress } from './recovery/block.ts';
 import { earlyReturnOf, isRunningAgain, mustStayOff } from './recovery/early-return.ts';
 import type { StepOf } from './steps.ts';
 
-/** A host that keeps coming back is probably being switched on by a person. */
+/**
+ * A host is refenced at most this often. If it keeps coming back, a person is probably switching it
+ * on.
+ */
 const maxPowerOffs = 3;
 
-/** Returns why a host that has returned early is left running, or null if it is not. */
+/**
+ * Returns why a host that has returned early must be left running, or null if it may be powered
+ * off.
+ */
 export function reasonNotToRefence(
 	facts: HostFacts,
 	incident: Incident,
@@ -57,8 +67,9 @@ export function reasonNotToRefence(
 }
 
 /**
- * Returns the address at which a host that has returned early may be blocked, or null. A block needs
- * no BMC and stops no Consul server, so the reasons that concern only those do not forbid it.
+ * Returns the address at which a host that has returned early may be blocked in Ceph, or null. A
+ * block needs no BMC and stops no Consul server. So a doubted BMC, the limit of power-offs, and the
+ * gates `power` and `quorum` do not forbid it.
  */
 export function addressOfEarlyReturn(
 	facts: HostFacts,
@@ -73,15 +84,17 @@ export function addressOfEarlyReturn(
 }
 
 /**
- * Whether the last round was one of the BMC, and has just failed. So while both fail, the BMC and
- * Ceph are tried in turns.
+ * Whether the last round (one committed attempt) used the BMC and not Ceph, and has just failed. A
+ * block is tried next. So while both fail, the BMC and Ceph are tried in turns.
  */
-const hasBmcJustFailed = ({ error, round, block_round, next_try }: EarlyReturn, now: number) =>
+const hasBmcJustFailed = ({ error, round, block_round, next_try }: EarlyReturn, now: EpochMs) =>
 	error !== undefined && block_round !== round && now - next_try <= timersMs.fencingProofLifetime;
 
 /**
- * A missing answer of Masakari or Nova is an objection, which delays all controllers. So one that
- * cannot reach them gives the others a head start, or it could take every turn.
+ * Returns how much longer this controller waits than the others. If a controller gets no answer
+ * from Masakari or Nova, it stores an objection, which delays all controllers. So a controller that
+ * cannot reach Masakari or Nova lets the others go first. Otherwise it could take every turn, and
+ * the host would never be powered off.
  */
 const handoverMs = ({ objection }: EarlyReturn, { masakari, services }: SharedWorld): number =>
 	objection !== undefined && (masakari?.ok === false || services?.ok === false)
@@ -109,6 +122,8 @@ export function earlyReturnStep(
 	const { stored, now } = world;
 	if (!incident || !mustStayOff(incident) || !isRunningAgain(host, incident, world)) return null;
 	const earlyReturn = earlyReturnOf(host, incident, stored);
+	// `unmoved_at` is when a refence had the host off again before any VM began to move. If the host
+	// runs although the networks have had time to detect that power-off, it has booted once more.
 	const runsOnceMore =
 		Math.abs(now - (earlyReturn?.unmoved_at ?? now)) >= timersMs.powerOffDetection;
 	if (earlyReturn === undefined || runsOnceMore) return { kind: 'record-return', host, incident };
@@ -121,6 +136,7 @@ export function earlyReturnStep(
 	if (now < zeroIfFarAhead(earlyReturn.next_try, now) + handoverMs(earlyReturn, world))
 		return 'wait';
 	if (isBlockNext) return { kind: 'refence', host, incident, earlyReturn, action: 'block' };
+	// A power-off needs a recent reading of "on". Without one, the BMC is read first.
 	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
 	return { kind: 'refence', host, incident, earlyReturn, action: isOn ? 'power-off' : 'read' };
 }

@@ -1,8 +1,9 @@
 /**
- * Chooses the next recovery step of a failed host that no gate holds, and its time. Times are seconds
- * since this controller booted, except `now` and names that end in `Ms`.
+ * Chooses the next recovery step of a failed host that no gate holds, and the time of that step.
+ * The steps are, in this order: fence the host, force it down in Nova, and notify Masakari.
  */
 
+import type { UptimeSeconds } from '../base/time.ts';
 import { isOnlyObserved } from '../model/hold.ts';
 import { isFencedInStorm } from '../model/incident.ts';
 import { actionAfterStormHold } from '../model/storm-hold-end.ts';
@@ -27,21 +28,34 @@ import { activeYield } from './view.ts';
 /** The next recovery step of a failed host, and when it may be taken. */
 export interface ScheduledRecovery {
 	readonly step: Step;
-	readonly readyAt: number;
-	readonly outageStart: number;
-	/** The host waits only for votes, Masakari's lists or Nova, so `readyAt` is just the next poll. */
+	readonly readyAt: UptimeSeconds;
+	readonly outageStart: UptimeSeconds;
+	/**
+	 * The host waits only for votes, Masakari's lists or Nova, so `readyAt` is just the time of the
+	 * next poll.
+	 */
 	readonly isPolling: boolean;
 }
 
-/** Each host takes a process on the controller, and all of a round must begin within seconds. */
+/**
+ * At most this many hosts are fenced together. Each needs a process of its own on the controller,
+ * and all those processes must start within seconds.
+ */
 const maxHostsInRound = 16;
 
-/** Whether the host's recovery rests on the timed end of a storm's hold, and not on an operator. */
+/**
+ * Whether the host is recovered because `storm.recover_after` or `fencing.block_after` has ended
+ * its hold, and not because an operator has run `recover`.
+ */
 export const isRecoveredByTime = ({ host, incident }: HostFacts, context: PlanContext): boolean =>
 	(actionAfterStormHold(host, context) !== null || isFencedInStorm(incident)) &&
 	!hasRecoverOverride(context, host);
 
-/** Returns the one step that fences all such hosts that are at the same stage. */
+/**
+ * Returns one step that fences several hosts whose storm hold has ended by time: the first such
+ * host in `ready`, and those that need the same action. Returns null if no such host is to be
+ * fenced.
+ */
 export function rackStep(ready: readonly ScheduledRecovery[], context: PlanContext): Step | null {
 	const [first, ...others] = ready.flatMap(({ step }) =>
 		step.kind === 'fence' && isRecoveredByTime(step.host, context) ? [step] : [],
@@ -50,23 +64,28 @@ export function rackStep(ready: readonly ScheduledRecovery[], context: PlanConte
 	return first ? { ...first, alongWith: alongWith.slice(0, maxHostsInRound - 1) } : null;
 }
 
-/** Whether a notification waits until the other hosts of the storm are down in Nova. */
+/**
+ * Whether a notification must wait because Nova could still send the VMs to another failed host,
+ * such as one of the same rack that has lost only its storage.
+ */
 const isWaitingForRack = ({ kind, host }: RecoveryStep, context: PlanContext): boolean =>
 	kind === 'notify' &&
 	Object.values(context.stormHoldEnds.failedDestinations).some(({ length }) => length > 0) &&
 	isRecoveredByTime(host, context);
 
-export const gracePeriodEnd = (facts: HostFacts, state: HostState, world: World): number =>
+export const gracePeriodEnd = (facts: HostFacts, state: HostState, world: World): UptimeSeconds =>
 	(graceStartOf(state) ?? world.uptime) + hostGracePeriodMs(facts, world) / 1000;
 
 /**
- * Returns a failed host's next recovery step and its time, or null if no step can be scheduled.
- * The step waits for the latest of four times:
+ * Returns a failed host's next recovery step and its time, or null if no step can be scheduled. The
+ * step waits for the latest of four times:
  *
  * - the end of the grace period, which is shorter if the host has stopped by itself;
- * - the end of the back-off after an earlier notification, force-down or fencing round;
- * - the next poll, if votes, Masakari's lists, a missed heartbeat or the rest of its rack are still to come;
- * - the end of the time for which this controller yields to the others.
+ * - the end of the back-off after an earlier notification, force-down or attempt at fencing;
+ * - the next poll, if the step still needs votes, Masakari's lists, a missed heartbeat, or the
+ *   fencing of other hosts that failed together with this host;
+ * - the end of the time for which this controller leaves recoveries to the other controllers, after
+ *   it has failed to act.
  */
 export function scheduleRecovery(
 	facts: HostFacts,
@@ -85,6 +104,8 @@ export function scheduleRecovery(
 		: graceEnd;
 
 	const isOutvoted = isHeldBy(state, 'outvoted');
+	// Votes that are still missing so long after the grace period will not come, so the polling
+	// stops.
 	if (isOutvoted && uptime > graceEnd + timers.voteSkew) return null;
 	const needsPoll =
 		isOutvoted ||
@@ -100,7 +121,11 @@ export function scheduleRecovery(
 
 const withheldActions = { none: 'report', verify: 'verify', 'power-off': 'power-off' } as const;
 
-/** Notes for operators the first cycle in which only `mode: observe` keeps a recovery from beginning. */
+/**
+ * With `mode: observe`, records in the host's state what this controller would have done, and how
+ * long after the failure. That is recorded once, in the first cycle in which nothing but that mode
+ * keeps the recovery from beginning. It is only shown to operators.
+ */
 export function withWithheldRecovery(
 	facts: HostFacts,
 	state: HostState,
@@ -118,21 +143,29 @@ export function withWithheldRecovery(
 	return { ...state, status: { ...status, withheld } };
 }
 
-/** Whether the step needs a missed heartbeat, and none is due yet. */
+/**
+ * Whether the step must wait until the host has missed heartbeats in Nova. That applies to a
+ * repeated force-down, to a power-off, and to a notification without a proof. An operator's
+ * `recover` ends the wait for the last two.
+ */
 function isWaitingForSilence(step: RecoveryStep, context: PlanContext): boolean {
 	const { host, incident } = step.host;
-	// The first attempt to force a host down records its proof, so it does not wait.
+	// The first attempt to force a host down does not wait, because it also records the proof in KV.
 	if (step.kind === 'force-down')
 		return !!incident?.nova && forceDownObjection(host, incident, context)?.kind === 'not-silent';
-	const isDecided = step.kind === 'fence' ? step.action !== 'power-off' : step.proof !== null;
+	const isExemptAction = step.kind === 'fence' ? step.action !== 'power-off' : step.proof !== null;
 	return (
-		!isDecided && !hasRecoverOverride(context, host) && awaitsMissedHeartbeats(step.host, context)
+		!isExemptAction &&
+		!hasRecoverOverride(context, host) &&
+		awaitsMissedHeartbeats(step.host, context)
 	);
 }
 
 /**
- * Returns the next of the steps fence, force down and notify, of which the first two are optional.
- * Null while the networks have yet to detect a power-off.
+ * Returns the host's next step: fence, force down or notify. The first two are optional. A "proof"
+ * is evidence that the host's VMs cannot write to their disks any more, and fencing goes on until
+ * there is one. Returns null while the networks have yet to detect a power-off, or if only a block
+ * is allowed and the host's address cannot be blocked.
  */
 function nextRecoveryStep(evaluated: HostFacts, context: PlanContext): RecoveryStep | null {
 	const { settings, masakari, now } = context;
@@ -144,13 +177,15 @@ function nextRecoveryStep(evaluated: HostFacts, context: PlanContext): RecoveryS
 	const proof = proofOf(facts, context);
 	if (fencing.mode === 'none') return { kind: 'notify', host: facts, proof };
 	if (proof !== null) {
-		// No timeout skips a force-down to which the heartbeats object.
+		// The notification normally stops waiting for the force-down after a timeout. But while the
+		// host's heartbeats cast doubt on the proof, the step remains `force-down`, however long that
+		// takes.
 		const isDoubted = incident?.nova && forceDownObjection(facts.host, incident, context);
 		const kind = needsForceDown(incident, fencing, now) || isDoubted ? 'force-down' : 'notify';
 		return { kind, host: facts, proof };
 	}
 	const block = { kind: 'fence', host: facts, action: 'block' } as const;
-	// The gates are then open only for a block, and never for a power-off.
+	// The storm's hold has ended only for a block in Ceph, so this host must not be powered off.
 	if (actionAfterStormHold(facts.host, context) === 'block')
 		return addressToBlock(facts, context) ? block : null;
 	if (isBlockNext(facts, context)) return block;
@@ -164,16 +199,18 @@ function nextRecoveryStep(evaluated: HostFacts, context: PlanContext): RecoveryS
  * Returns when the host's incident allows another step, which is in the past if nothing has to be
  * waited for. Null if the last notification must be looked up first.
  */
-function backOffEnd(facts: HostFacts, context: PlanContext): number | null {
+function backOffEnd(facts: HostFacts, context: PlanContext): UptimeSeconds | null {
 	const { self, uptime, now } = context;
 	const attemptAtMs = nextAttemptAt(facts.incident);
 	if (attemptAtMs === null) return null;
 
 	const { controller, failures = 0, next_try = 0 } = facts.incident?.fencing ?? {};
-	// Another controller may reach a BMC that this one failed to reach, so it gets a head start.
+	// After a failure, this controller waits longer than the others, which may be able to reach the
+	// BMC.
 	const handoverMs = failures > 0 && controller === self ? timersMs.fencingHandover : 0;
 	const fencingAtMs = next_try + handoverMs;
 
+	// The back-off of fencing only spares the BMC, so a proof that needs no BMC does not wait for it.
 	const needsNoBmc =
 		isDeclaredOff(facts, context) ||
 		runsCrashKernel(facts, context) ||

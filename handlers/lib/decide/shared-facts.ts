@@ -1,4 +1,7 @@
-/** Derives from a world what the decisions about all its hosts share (`model/shared-facts.ts`). */
+/**
+ * Computes the facts that need a pass over all hosts or records (`model/shared-facts.ts`). Each is
+ * computed on first use and at most once, so that the decision about each host need not repeat it.
+ */
 
 import { racksByName } from '../model/racks.ts';
 import { hostsIn } from '../model/snapshot.ts';
@@ -21,7 +24,10 @@ function once<T>(compute: () => T): () => T {
 	};
 }
 
-/** The facts are those of this very world. Call it again for a copy with other readings or records. */
+/**
+ * Returns the world with its shared facts. They are computed from exactly this argument, so call
+ * this function again for a copy of the world that has other readings or records.
+ */
 export function withSharedFacts(world: World): SharedWorld {
 	const { settings, stored, snapshots, services, masakari, self } = world;
 	const nova = once(() => summarizeNova(services, world));

@@ -10,7 +10,7 @@ import type { NotificationRow } from '../model/openstack.ts';
 import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, isClockInSync, type SharedWorld, type World } from '../model/world.ts';
-import { ownNotification } from './gates/masakari.ts';
+import { ourNotification } from './gates/masakari.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import {
 	heldOutageToRecord,
@@ -24,19 +24,23 @@ import type { Proof } from './recovery/proof.ts';
 export type Step =
 	/**
 	 * Notify Masakari that the host has failed: open its incident, or begin the next attempt. `proof`
-	 * is null only without fencing.
+	 * says how we know that its VMs cannot write any more, and is null only without fencing.
 	 */
 	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
 	/** Force the host down in Nova before the notification. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
-	/** Power the host off, read its BMC, or block it in Ceph. Only the end of a storm's hold sets `alongWith`. */
+	/**
+	 * Power the host off, read its BMC, or block it in Ceph. `alongWith` lists further hosts that get
+	 * the same action at once. It is set only at the timed end of a storm's hold, when hosts that
+	 * failed together are fenced together.
+	 */
 	| {
 			readonly kind: 'fence';
 			readonly host: HostFacts;
 			readonly action: FenceAction;
 			readonly alongWith?: readonly HostFacts[];
 	  }
-	/** The same for a fenced host that runs again during its evacuation. */
+	/** Power off, read or block a fenced host that runs again during its evacuation. */
 	| {
 			readonly kind: 'refence';
 			readonly host: string;
@@ -49,7 +53,7 @@ export type Step =
 	| { readonly kind: 'record-held'; readonly host: string; readonly outage: HeldOutage }
 	/** Record that a fenced host runs again during its evacuation. */
 	| { readonly kind: 'record-return'; readonly host: string; readonly incident: Incident }
-	/** Masakari has our notification: record it in the incident as accepted. */
+	/** Masakari lists our notification, although we have recorded no acceptance: record it now. */
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
 	/** Search Masakari for a notification whose POST has an unknown result. */
 	| { readonly kind: 'look-up'; readonly host: string }
@@ -79,7 +83,10 @@ export function stepsOf<K extends Step['kind']>(
 	return steps.filter((step): step is StepOf<K> => kinds.some((kind) => kind === step.kind));
 }
 
-/** Returns the step that an open incident needs, other than a new attempt; null if there is none. */
+/**
+ * Returns the step that an open incident needs, other than a new attempt. Returns null if there is
+ * none.
+ */
 function openIncidentStep(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
@@ -88,9 +95,10 @@ function openIncidentStep(host: string, incident: Incident, world: World): Step 
 			? { kind: 'follow', host, uuid }
 			: null;
 	}
-	const row = ownNotification(world, host);
+	const row = ourNotification(world, host);
 	if (row) return { kind: 'adopt', host, row };
-	// With a wrong clock, a look-up that comes too early could be counted.
+	// A look-up counts only if it comes long enough after the POST. With a wrong clock, one that
+	// comes too early could be counted, and the notification could be sent twice.
 	const needsLookUp = isClockInSync(world.masakari) && isLookUpDue(incident, world.now);
 	return needsLookUp ? { kind: 'look-up', host } : null;
 }
@@ -114,15 +122,18 @@ export function followUpSteps(
 	return step ? [step] : [];
 }
 
-/** Returns the STARTED notifications for hosts that are back, unless our clock would misdate them. */
+/**
+ * Returns the steps that tell Masakari of hosts that are back (the event STARTED). Returns none
+ * unless our clock is known to agree with Masakari's, because they would be misdated.
+ */
 export const notifyOfReturnSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
 		? pendingStartedNotifications(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];
 
 /**
- * Returns the steps that follow the recoveries of hosts that are back. Masakari continues such a
- * recovery, and Nova may then refuse it.
+ * Returns the steps that read the progress of recoveries whose hosts are back. Masakari continues
+ * such a recovery, and Nova may then refuse to evacuate the VMs.
  */
 export const returnedHostSteps = (world: World): Step[] =>
 	followedRecoveries(world).flatMap(({ host, key, record: { uuid } }) =>

@@ -1,7 +1,7 @@
 /**
  * Detects a Consul watch that has stopped running its handler. Each cycle computes a fingerprint of
- * the data that each watch covers. If the fingerprint changes and the handler does
- * not complete a run in time, the watch is reported as dead. Times are seconds since boot.
+ * the data that each watch covers. If the fingerprint changes and the handler does not complete a
+ * run in time, the watch is reported as dead.
  */
 
 import type { HandlerRuns, Snapshot } from '../model/kv.ts';
@@ -38,8 +38,9 @@ const maxReportSeconds = 3600;
 const detectionLagSeconds = 35;
 
 /**
- * Whether the handler has run since a check detected the change, or ran shortly before that and had
- * the same fingerprint.
+ * Whether no change is waiting for the watch's handler. A change is handled if the handler has run
+ * since a check detected it. The handler is often faster than the check, so a run shortly before
+ * also counts if it saw the same fingerprint.
  */
 function isHandled(watch: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
 	const { fingerprint, pendingSince } = watch;
@@ -61,7 +62,8 @@ function ownHandlerRuns({ stored, self, bootId }: World): HandlerRuns['ran'] {
 export function decideWatches(world: World): View['watches'] {
 	const { settings, reads, snapshots, stored, uptime } = world;
 	const storedWatches = ownView(world)?.watches ?? {};
-	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
+	// A time in the future was stored before a restart: a restarted container keeps its host's boot
+	// id, but its uptime starts again at 0.
 	const isFromEarlierBoot = Object.values(storedWatches).some(
 		({ pendingSince }) => pendingSince !== null && pendingSince > uptime,
 	);
@@ -72,11 +74,11 @@ export function decideWatches(world: World): View['watches'] {
 		return [snapshotWatch(network), snapshot ? networkFingerprint(snapshot) : null];
 	});
 	fingerprints.push([aggregateWatch, latestSnapshotIndex(stored)]);
-	const next: Record<string, WatchState> = {};
+	const watches: Record<string, WatchState> = {};
 	for (const [watch, fingerprint] of fingerprints) {
 		const before = previous[watch];
 		if (before === undefined) {
-			if (fingerprint !== null) next[watch] = { fingerprint, pendingSince: null };
+			if (fingerprint !== null) watches[watch] = { fingerprint, pendingSince: null };
 			continue;
 		}
 		const isPending =
@@ -90,9 +92,9 @@ export function decideWatches(world: World): View['watches'] {
 			!isPending &&
 			updated.fingerprint !== before.fingerprint &&
 			!isHandled(newlyChanged, lastRuns[watch]);
-		next[watch] = isNewChange ? newlyChanged : updated;
+		watches[watch] = isNewChange ? newlyChanged : updated;
 	}
-	return next;
+	return watches;
 }
 
 /** Returns the watches whose handler has not completed a run in time after a change. */

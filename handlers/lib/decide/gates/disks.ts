@@ -9,7 +9,10 @@ import type { HostFacts, World } from '../../model/world.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { graceStartOf, isHeldByStormGates } from '../host/state.ts';
 
-/** Nova is queried for at most this many hosts per cycle. The others are held until fewer wait. */
+/**
+ * A cycle asks Nova for the VMs of at most this many hosts. The gate holds the other failed hosts,
+ * because their disks are unknown, until their turn comes.
+ */
 export const maxQueriedHosts = 16;
 
 /**
@@ -20,9 +23,12 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
 	masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
 
 /**
- * Returns the failed hosts whose VMs must be read from Nova. If they are too many, the newest failures
- * are taken. Hosts without a state follow, since their grace period has yet to begin. Those in a storm or
- * in a planned outage come last, because they are held anyway.
+ * Returns the failed hosts whose VMs must be read from Nova, at most `maxQueriedHosts` of them.
+ * They are chosen in this order, and the newest failures first within each group:
+ *
+ * 1. Hosts that an earlier cycle has seen, and that belong to neither of the following groups.
+ * 2. Hosts without a state from an earlier cycle, because their grace period has yet to begin.
+ * 3. Hosts that are in a planned outage, or that a gate against mass evacuations holds anyway.
  */
 export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
 	const rank = (facts: HostFacts) => {

@@ -40,23 +40,28 @@ interface Gate {
 	/** Returns why the gate holds a failed host, or null if it is open. */
 	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
 	/**
-	 * A controller on which the gate is closed votes against the recovery, because it may have
-	 * observed what the others missed.
+	 * If this gate is closed on a controller, that controller votes against the recovery, because it
+	 * may have observed what the other controllers missed.
 	 */
 	readonly votesNo: boolean;
 	/**
-	 * The gate also forbids a power-off after the notification (`decide/refence.ts`), and nothing
-	 * opens it there. The others only ask whether the host has failed, or can be reported.
+	 * The gate also forbids a refence, which is the power-off of a reported host that runs again
+	 * during its evacuation (`decide/refence.ts`). None of the `isOpenedBy…` flags applies to a
+	 * refence. Gates without this flag only ask whether the host has failed, or can be reported.
 	 */
 	readonly forbidsRefence: boolean;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
 	/**
-	 * A committed power-off opens the gate for the steps that complete the recovery: readings, the
-	 * force-down and the notification. It never does for a power-off.
+	 * Once we have sent the host a power-off or blocked it (`hasStoppedItsVms`), the gate is open for
+	 * the steps that complete the recovery: BMC readings, the force-down and the notification. This
+	 * flag never opens the gate for a power-off.
 	 */
 	readonly isOpenedByPowerOff?: true;
-	/** The gate is open for a host that `storm.recover_after` or `fencing.block_after` has released (I20). */
+	/**
+	 * The gate opens when the time of `storm.recover_after` or `fencing.block_after` is over for the
+	 * host, and all conditions of `storm-hold-end.ts` are met (I20).
+	 */
 	readonly isOpenedByTime?: true;
 	/**
 	 * An operator asked for this hold, so the host's finding is only a warning, unless we
@@ -64,8 +69,9 @@ interface Gate {
 	 */
 	readonly isIntentional?: true;
 	/**
-	 * Masakari's lists are still read while this gate is closed. Any closed gate without this flag
-	 * makes them unnecessary for that host.
+	 * Masakari's lists of hosts and notifications are still read while this gate is closed. If a gate
+	 * without this flag is closed, the host is held whatever those lists say, so they are not read
+	 * for its sake.
 	 */
 	readonly keepsReadingMasakari?: true;
 }
@@ -115,7 +121,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
-	// The BMC's readings are contradicted (`doubt` describes how), so it may be another host's BMC.
+	// The configured BMC may be another host's: its readings were contradicted (`doubt` says how), or
+	// the fencing check has found that it belongs to another host.
 	power: {
 		check: ({ host, incident }, { settings, stored, self, shared }) => {
 			if (settings.fencing.mode === 'none') return null;
@@ -140,7 +147,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByPowerOff: true,
 		isOpenedByTime: true,
 	},
-	// The host failed while this controller could not observe whether others did, too (I6).
+	// The host failed while this controller could not observe whether other hosts failed, too (I6).
 	gap: {
 		check: gapHold,
 		votesNo: true,
@@ -175,7 +182,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByPowerOff: true,
 		keepsReadingMasakari: true,
 	},
-	// No more controllers vote for the recovery than against it (I1).
+	// The recovery lacks a majority: it has no more votes for it than against it (I1). A host that is
+	// proven off in a storm needs no such vote, because that proof has a majority of its own.
 	outvoted: {
 		check: ({ host }, context) => {
 			const controllers = isProvenOffInStorm(host, context)
@@ -246,8 +254,9 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 };
 
 /**
- * Whether we have stopped the host's VMs, so that the recovery must be completed. A power-off that
- * was never sent has not, and neither has one that failed while a block may follow.
+ * Whether we have stopped the host's VMs, by a block in Ceph or by a power-off, so that the
+ * recovery must be completed. A power-off does not count if it was never sent, or if it has failed
+ * and a block in Ceph may follow.
  */
 const hasStoppedItsVms = (facts: HostFacts, world: World): boolean =>
 	hasConfirmedBlock(facts, world.stored) ||
@@ -267,15 +276,16 @@ export function evaluateGates(
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const isReleased = actionAfterStormHold(facts.host, context) !== null;
+	const hasStormHoldEnded = actionAfterStormHold(facts.host, context) !== null;
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
-		if (gate.isOpenedByTime && isReleased) continue;
-		// Operators see one cause for each code.
+		if (gate.isOpenedByTime && hasStormHoldEnded) continue;
+		// Some gates share a finding code. Only the first closed gate of each code is returned, so that
+		// operators see one cause for each code.
 		if (closedGates.some((hold) => codeOfGate(hold.gate) === codeOfGate(name))) continue;
 		const cause = gate.check(facts, context);
 		if (cause !== null) closedGates.push({ gate: name, ...cause });
@@ -308,7 +318,8 @@ function unreadableKeyHold(
 export const votesOnRecovery = (host: string, world: World): Votes =>
 	collectVotes(world, ({ hosts }) => {
 		const state = hosts.get(host);
-		// A controller that last saw the host alive keeps voting no while it cannot evaluate it.
+		// A controller that cannot evaluate the host now abstains, unless it last saw the host alive.
+		// In that case it keeps voting no.
 		if (state && phaseOf(state) === 'unknown' && !isSeenAlive(state)) return 'abstain';
 		if (state === undefined || !isLastKnownFailed(state)) return 'no';
 		return state.holds.some(({ gate }) => gates[gate].votesNo) ? 'no' : 'yes';

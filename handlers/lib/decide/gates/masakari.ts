@@ -1,4 +1,7 @@
-/** The gate `masakari`: would Masakari accept a notification, and does it have one already (I2)? */
+/**
+ * The gate `masakari`. It holds a failed host if Masakari cannot be read, would refuse or ignore a
+ * notification about the host, or already has one for this outage (I2).
+ */
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
@@ -29,20 +32,23 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 	if (!segmentHost.segment_enabled) return { kind: 'segment-disabled', segment };
 
 	// Masakari must get only one notification for each outage (I2).
-	if (ownNotification(context, host)) return { kind: 'told-already' };
+	if (ourNotification(context, host)) return { kind: 'told-already' };
 	const rows = shared.stoppedNotifications().get(segmentHost.uuid) ?? [];
+	// A STOPPED notification that none of our incidents explains is another monitor's, or one whose
+	// record we have lost. It holds the host until an operator runs `recover`.
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
 		: rows.find((row) => !isAccountedFor(stored, host, row));
-	// In a what-if (`what-if.ts`) the first argument describes an imagined failure, so `isReachable`
-	// and `isHealthy` evaluate the real host.
+	// `status` also calls this gate with the facts of an imagined failure (`what-if.ts`). So
+	// `isReachable` and `isHealthy` do not use the first argument, but evaluate the real host.
 	if (foreignRow) {
 		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
 		const { uuid, generated_time } = foreignRow;
 		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
 	}
 	if (segmentHost.on_maintenance) {
-		// The command `return` accepts only a host whose verdict is `none`.
+		// The message may advise the command `return`, which accepts only a host whose verdict is
+		// `none`.
 		const isHealthy = evaluateHost(host, context).verdict === 'none';
 		const last = lastClosedIncident(host, stored)?.record;
 		const isOurs = last?.state === 'notified' && awaitsReturnToService(last);
@@ -55,6 +61,7 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 		};
 	}
 
+	// Masakari refuses a notification that is dated too close to an earlier one of the same host.
 	const duplicateWindowEnds = rows.map(
 		(row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000,
 	);
@@ -71,7 +78,7 @@ export function stoppedNotifications({ masakari }: Pick<World, 'masakari'>, host
 	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
 }
 
-/** The same for all hosts, by their uuids in Masakari. */
+/** Returns Masakari's STOPPED notifications of all hosts, by each host's uuid in Masakari. */
 export function stoppedNotificationsByHost({ masakari }: Pick<World, 'masakari'>) {
 	const byHost = new Map<string, NotificationRow[]>();
 	for (const row of masakari?.ok ? masakari.rows : []) {
@@ -84,7 +91,7 @@ export function stoppedNotificationsByHost({ masakari }: Pick<World, 'masakari'>
 /**
  * Returns the notification that the open incident created in Masakari, even if its answer was lost.
  */
-export function ownNotification(
+export function ourNotification(
 	world: Pick<World, 'stored' | 'masakari'>,
 	host: string,
 ): NotificationRow | undefined {

@@ -1,4 +1,8 @@
-/** The two gates that rest on Nova's list of compute services, and when a cycle reads that list. */
+/**
+ * The gates `heartbeat` and `nova`, which both depend on Nova's list of compute services. This file
+ * also decides in which cycles that list is read. A heartbeat is the periodic report of a host's
+ * nova-compute to Nova.
+ */
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
@@ -20,8 +24,11 @@ import { isHeldBy, phaseOf } from '../host/state.ts';
 import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 import { isFailedDestination } from '../recovery/destinations.ts';
 
-/** Whether a host is down on purpose, and it does not matter to any VM whether it still runs. */
-const isKnownToBeDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
+/**
+ * Whether a host is down on purpose, so that its heartbeats do not matter: it was shut down
+ * cleanly, or it is in maintenance and none of its VMs is known to be down.
+ */
+const isHarmlesslyDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
 	isPlannedOutage(facts) && (facts.left.length > 0 || downVmsOn(facts.host, stored).length === 0);
 
 /** Returns the hosts that Consul has up on no network, and whose heartbeats matter. */
@@ -30,14 +37,15 @@ export const unreachableHosts = (
 	world: Pick<World, 'stored'>,
 ): string[] =>
 	[...hosts.values()].flatMap((facts) =>
-		isUpNowhere(facts.vector) && !isKnownToBeDown(facts, world) ? [facts.host] : [],
+		isUpNowhere(facts.vector) && !isHarmlesslyDown(facts, world) ? [facts.host] : [],
 	);
 
 /** Whether any decision about these hosts depends on Nova's services. */
 export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: World): boolean {
 	return [...hosts.values()].some((facts) => {
 		const { host, verdict, vector, incident } = facts;
-		// The check `masakari` watches the heartbeats of a host that stays down after its evacuation.
+		// After the evacuation, a cycle needs Nova only if the host may be back, or was forced down a
+		// moment ago. The check `masakari` watches the heartbeats of a host that stays down.
 		if (incident && isEvacuationOver(incident))
 			return (
 				!isUpNowhere(vector) ||
@@ -45,10 +53,11 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 				phaseOf(facts.last) !== 'failed'
 			);
 		if (incident || hasRecoverOverride(world, host)) return true;
-		// Otherwise that hold would outlast the heartbeats during a maintenance.
+		// The gate `heartbeat` opens only on a new reading. Without this rule, a host in maintenance
+		// would stay held by that gate after its heartbeats have ended.
 		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
-		return isFailed && (!isKnownToBeDown(facts, world) || isEvacuated(host, world.stored));
+		return isFailed && (!isHarmlesslyDown(facts, world) || isEvacuated(host, world.stored));
 	});
 }
 
@@ -61,11 +70,18 @@ export const heartbeatHold = (facts: HostFacts, world: World): Cause | null =>
 		? { kind: 'sends-heartbeats' }
 		: null;
 
-/** Whether Consul has the host up on no network, while its heartbeats show that it and its VMs run. */
+/**
+ * Whether Consul has the host up on no network, while its heartbeats show that the host and its VMs
+ * run.
+ */
 export const runsUnseenByConsul = (facts: HostFacts, world: World): boolean =>
 	!facts.incident && heartbeatHold(facts, world) !== null;
 
-/** A Nova that is too slow for this cycle still answers the readers that wait for it (`refreshHeartbeats`). */
+/**
+ * Whether the host's missed heartbeats are being counted, so that it makes sense to wait for them.
+ * That is also the case if Nova is too slow for this cycle, because other processes wait longer for
+ * Nova and store the heartbeats in KV (`refreshHeartbeats`).
+ */
 function areHeartbeatsCounted(host: string, world: SharedWorld): boolean {
 	const { services, heartbeats, shared } = world;
 	if (services?.ok) return heartbeats.has(host);
@@ -74,8 +90,9 @@ function areHeartbeatsCounted(host: string, world: SharedWorld): boolean {
 }
 
 /**
- * Whether it is too early to know that the gate `heartbeat` stays open. It takes two intervals,
- * because after an outage of Nova's message bus the hosts reconnect one by one.
+ * Whether the recovery must wait until the host has missed two heartbeats. Before that, a heartbeat
+ * may still arrive and close the gate `heartbeat`. One missed heartbeat is not enough, because
+ * after an outage of Nova's message bus the hosts reconnect one by one.
  */
 export const awaitsMissedHeartbeats = (facts: HostFacts, world: SharedWorld): boolean =>
 	areHeartbeatsCounted(facts.host, world) &&
@@ -83,14 +100,19 @@ export const awaitsMissedHeartbeats = (facts: HostFacts, world: SharedWorld): bo
 	!hasMissedHeartbeats(facts.host, world, 2);
 
 /**
- * The gate `nova`. Masakari gives up after one retry, so a notification is wasted while Nova can move
- * no VM. A Nova that is only slow, refuses our credentials or has never answered holds no host. One
- * that was away stays so until it answers, if only to the patient check `masakari`.
+ * The gate `nova`. Masakari gives up after one retry, so a notification is wasted while Nova can
+ * move no VM. The gate is closed if Nova no longer lists the host, has no other host up, or is
+ * away.
+ *
+ * Nova does not count as away if it is only slow, refuses our credentials, or has never answered.
+ * But once this controller has found Nova away, a timeout does not change that. Nova must answer
+ * again, at least to the check `masakari`, which waits longer than a cycle.
  */
 export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null {
 	const { services, stored, shared } = world;
 	if (services === null) return null;
-	// Without its service, the gate `heartbeat` cannot protect the host either.
+	// Nova has listed this host before, and omits it now, as it does while a cell is down. The gate
+	// `heartbeat` then cannot protect the host either.
 	if (
 		services.ok &&
 		!services.byHost.has(host) &&
@@ -101,12 +123,18 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 		return hasNoOtherHostUp(host, services.byHost, shared.nova())
 			? { kind: 'nova-has-no-host' }
 			: null;
+	// Heartbeats are stored in KV once Nova has answered for the first time.
 	const isAway =
 		shared.controllersWithoutNova().includes(world.self) && storedHeartbeats(stored) !== undefined;
 	return isAway ? { kind: 'nova-away', error: services.error } : null;
 }
 
-/** The gate `nova` also holds a fenced host of a storm while the fencing of another one fails (I20). */
+/**
+ * The gate `nova` also holds a host that was fenced at the timed end of a storm's hold, for as long
+ * as Nova could send its VMs to another failed host, for example because that host's fencing has
+ * failed (I20). A host that is itself such a destination is not held, so that its own recovery can
+ * take it out of Nova's scheduling.
+ */
 export function destinationsHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const { incident } = facts;
 	const { staying: names } = context.stormHoldEnds.failedDestinations;

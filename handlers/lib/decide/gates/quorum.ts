@@ -1,4 +1,8 @@
-/** The gate `quorum`: no host is powered off if the hub needs its Consul server (I11). */
+/**
+ * The gate `quorum`. The hub is the Consul cluster that stores hostmonitor's state. A host that
+ * runs one of the hub's servers is not powered off if the hub would lose its quorum without it
+ * (I11).
+ */
 
 import type { Reading } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
@@ -18,13 +22,18 @@ export function quorumHold(
 	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
 		return { kind: 'quorum-unknown', network: hub };
 	if (vector[hub] !== 'up') return null;
-	// Gossip takes seconds to detect a power-off.
+	// A server whose power-off is committed counts as lost already, because gossip takes seconds to
+	// detect a power-off.
 	const isGoingOff = (voter: string) => isPowerOffCommitted(stored.incidents[voter]?.value);
 	const loss = quorumLossWithout(host, reads[hub], isGoingOff);
 	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
 }
 
-/** Returns how many servers of a network would remain without this host, if that is no quorum. */
+/**
+ * If a network's Consul cluster would have no quorum without this host, returns how many of its
+ * servers would remain, and how many it has. Returns null if the quorum is safe, or if the network
+ * could not be read.
+ */
 export function quorumLossWithout(
 	host: string,
 	reading: Reading | undefined,

@@ -1,15 +1,18 @@
 /**
- * Ends the hold of hosts that failed together, after a time that the operator has chosen (I20). Silence
- * cannot tell a rack without power from one behind a dead switch, but fencing makes both safe to
- * evacuate. So the gates against mass evacuations open, unless there is a sign that a host still serves,
- * or that its VMs could not run elsewhere.
+ * Decides when hosts that failed together (a "storm") stop being held, if the operator has set a
+ * time limit for that hold (I20). A rack without power and a rack behind a dead switch look the
+ * same from outside, but fencing makes both safe to evacuate. So after that time the gates against
+ * mass evacuations open, unless there is an objection: a sign that a host still serves its VMs, or
+ * that its VMs could not run elsewhere.
  *
- * `storm.recover_after` powers a host off, or blocks it in Ceph if its BMC is silent.
- * `fencing.block_after` only blocks. What needs Ceph or the forecast is stored by `act/storm-survey.ts`.
+ * - `storm.recover_after` powers a host off, or blocks it in Ceph if its BMC does not answer.
+ * - `fencing.block_after` only blocks.
  *
- * Times are seconds since boot.
+ * Some objections need an answer from Ceph or from the capacity forecast. `act/storm-survey.ts`
+ * collects those, and stores them in KV as the "survey".
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { isFencedInStorm, wasPowerOffSent } from '../../model/incident.ts';
@@ -34,6 +37,7 @@ import { addressObjection, isDownForBlock } from '../recovery/block-address.ts';
 import { isFailedDestination, nameInNova } from '../recovery/destinations.ts';
 import { isInStorm } from './witnesses.ts';
 
+/** The survey is stored under the name of a network: that of Ceph, or else that of the hub. */
 export const surveyKeyOf = ({ settings }: World): string => settings.fencing.block ?? settings.hub;
 
 export const surveyOf = (world: World) =>
@@ -50,7 +54,8 @@ const bmcAnswers = (host: string, world: World) =>
 export const hasAnsweringBmc = (host: string, world: World): boolean =>
 	bmcAnswers(host, world).some((answer) => answer !== 'nothing');
 
-function bmcAnsweredAt(host: string, world: World): number {
+/** Returns when the host's BMC last answered according to the survey, or else a time long ago. */
+function bmcAnsweredAt(host: string, world: World): UptimeSeconds {
 	const answeredAtMs = zeroIfFarAhead(surveyOf(world)?.answered_at?.[host] ?? 0, world.now);
 	return world.uptime - (world.now - answeredAtMs) / 1000;
 }
@@ -61,34 +66,44 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 	const { fencing, storm } = context.settings;
 	const state = context.states.get(host);
 	if (verdict !== 'recovery' || !state || !isLastKnownFailed(state) || state.isPlanned) return null;
-	// A host that we have tried to power off as a single one is recovered as that.
+	// Neither setting applies to a host that is already reported, or whose power-off began outside a
+	// storm. Such a host continues its ordinary recovery.
 	if (incident?.state === 'notified' || (incident?.fencing?.offs && !isFencedInStorm(incident)))
 		return null;
 	const since = Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0);
-	// The hourly limit stays for single hosts, because a VM may be crashing one after the other.
+	// `recover_after` applies only in a storm. It must not end the hourly limit for a host that
+	// failed alone, because a VM may be crashing one host after the other.
 	const recoverAfterMs =
 		storm.recoverAfterMs && isInStorm(host, context) ? storm.recoverAfterMs : Infinity;
 
 	const { block, blockAfterMs = Infinity } = fencing;
-	const isDark = !!block && isDownForBlock(facts, context) && !hasAnsweringBmc(host, context);
-	const holdMs = Math.min(recoverAfterMs, isDark ? blockAfterMs : Infinity);
+	const canOnlyBeBlocked =
+		!!block && isDownForBlock(facts, context) && !hasAnsweringBmc(host, context);
+	const holdMs = Math.min(recoverAfterMs, canOnlyBeBlocked ? blockAfterMs : Infinity);
 	if (holdMs === Infinity) return null;
 	const setting = holdMs === recoverAfterMs ? 'storm.recover_after' : 'fencing.block_after';
-	if (isDark) {
+	if (canOnlyBeBlocked) {
 		const silentSince = Math.max(since, bmcAnsweredAt(host, context));
 		return { setting, action: 'block', at: silentSince + holdMs / 1000 };
 	}
-	// Its power may return at any moment, and it may then boot. If not, its readings become a proof.
-	const isUntouched = !wasPowerOffSent(incident);
-	if (isUntouched && bmcAnswers(host, context).includes('off')) return null;
-	const mayBoot = isUpNowhere(vector) && isUntouched && state.power?.answer === 'on';
+	// The BMC says "off" although we have sent no power-off, so the host may boot as soon as the rack
+	// has power again. Leave it alone: if it stays off for five minutes, that proves the failure.
+	const hasGotNoPowerOff = !wasPowerOffSent(incident);
+	if (hasGotNoPowerOff && bmcAnswers(host, context).includes('off')) return null;
+	// If the BMC has only just begun to say "on", the power may have returned and the host may be
+	// booting. It gets `timers.stormBoot` to come back.
+	const mayBoot = isUpNowhere(vector) && hasGotNoPowerOff && state.power?.answer === 'on';
 	const bootEnd = mayBoot ? state.power.firstAt + timers.stormBoot : 0;
 	return { setting, action: 'power-off', at: Math.max(since + holdMs / 1000, bootEnd) };
 }
 
 // Why a host stays held
 
-/** If more hosts are down, the controllers may be the ones that are cut off. */
+/**
+ * Returns an objection if more than a third of all hosts are down, because it may then be the
+ * controllers that are cut off. A host counts as up only if it is up on the hub and, with
+ * `fencing.block`, on Ceph's network.
+ */
 export function tooManyHostsDown({ settings, snapshots }: World): string | null {
 	const { up = {}, down, left, vanished, unknown } = snapshots[settings.hub] ?? {};
 	const withCeph = snapshots[settings.fencing.block ?? settings.hub]?.up ?? {};
@@ -97,26 +112,33 @@ export function tooManyHostsDown({ settings, snapshots }: World): string | null 
 	return 3 * downCount > total ? reasons.tooManyHostsDown(downCount, total) : null;
 }
 
-/** Returns the objections that can be known before the time has ended. */
+/** Returns an objection that can be known before the hold's time is over, or null. */
 function earlyObjection(facts: HostFacts, { action }: Schedule, world: SharedWorld): string | null {
 	const { host, vector } = facts;
 	const { block } = world.settings.fencing;
 	const tooMany = world.shared.tooManyHostsDown();
 	if (tooMany !== null) return tooMany;
+	// The VMs may still work unless the host is down on Ceph's network. Without `fencing.block` we do
+	// not know which network has the disks, so the host must be up on none.
 	const mayHaveDisks = block === undefined ? !isUpNowhere(vector) : vector[block] !== 'down';
 	if (mayHaveDisks) return reasons.mayReachItsDisks;
 	if (action === 'power-off' && bmcAnswers(host, world).length > 0 && !hasAnsweringBmc(host, world))
 		return reasons.bmcSilent;
-	// The loss of a session means something only if Ceph has seen the host at this address.
+	// The survey takes the lack of a session in Ceph as a sign that the VMs have lost their disks.
+	// That is valid only if Ceph has seen this host's VMs at this address before.
 	return block === undefined ? null : addressObjection(host, world);
 }
 
-/** Nova must work, and have the host down, unless Consul shows that it runs. */
+/**
+ * Returns an objection unless Nova works and has hosts up. If Consul has the host up on no network,
+ * Nova must have it down, too. A host that is up on some network may go on sending heartbeats.
+ */
 function novaObjection({ host, vector }: HostFacts, world: SharedWorld): string | null {
 	const { services, heartbeats, shared, self } = world;
 	const mustBeSilent = isUpNowhere(vector);
 	if (!services?.ok) {
-		// The readers that wait for a slow Nova store what they have found.
+		// If Nova is only too slow for this cycle, the heartbeats in KV decide. Other processes wait
+		// longer for Nova, and store them.
 		const isOnlySlow =
 			services?.reason === 'slow' && !shared.controllersWithoutNova().includes(self);
 		const beats = heartbeats.get(host);
@@ -129,6 +151,9 @@ function novaObjection({ host, vector }: HostFacts, world: SharedWorld): string 
 	return mustBeSilent && isUp ? reasons.notDownInNova : null;
 }
 
+/**
+ * Returns the survey's objection. A survey that is outdated or lacks the host is an objection, too.
+ */
 function surveyObjection(host: string, world: World): string | null {
 	const survey = surveyOf(world);
 	const isFresh = survey && Math.abs(world.now - survey.at) <= timersMs.stormSurveyLifetime;
@@ -136,13 +161,16 @@ function surveyObjection(host: string, world: World): string | null {
 	return objection === undefined ? reasons.cephNotQueried : objection;
 }
 
-/** Returns those that only count once the time has ended. */
+/** Returns an objection that is checked only once the hold's time is over, or null. */
 const finalObjection = (facts: HostFacts, world: SharedWorld): string | null =>
 	novaObjection(facts, world) ??
 	surveyObjection(facts.host, world) ??
 	(bmcAnswers(facts.host, world).length === 0 ? reasons.bmcNotRead : null);
 
-/** Whether a host has just returned from an outage that was as long as that of a switch. */
+/**
+ * Whether any host has just come back from a long failure. The ports of a repaired switch come back
+ * one by one, so the hosts that are still down may be about to follow.
+ */
 const arePortsReturning = ({ ledger, uptime }: PlanContext): boolean =>
 	[...ledger.values()].some(({ outages }) =>
 		outages.some(
@@ -153,8 +181,12 @@ const arePortsReturning = ({ ledger, uptime }: PlanContext): boolean =>
 
 // All hosts together
 
-/** Hosts that failed at the same moment get the same time, so that they are fenced together. */
-function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, StormHoldEnd> {
+/**
+ * Returns the end of each host's hold, with its objection. A host's time is put off to the latest
+ * time of any host that follows within `timers.detectionSkew`, so that hosts that failed at the
+ * same moment are fenced together.
+ */
+function holdEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, StormHoldEnd> {
 	const scheduled = hosts.flatMap((facts) => {
 		const schedule = scheduleOf(facts, context);
 		return schedule ? [{ facts, schedule }] : [];
@@ -173,38 +205,58 @@ function releasesOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 	);
 }
 
-/** Returns when this rule begins to take a host out of Nova's choice, as far as the last cycle has shown. */
-function leavesAt({ last, incident }: HostFacts, release: StormHoldEnd | undefined): number {
+/**
+ * Returns from when we fence a failed host, so that Nova will stop sending VMs to it. That is 0 if
+ * its power-off has been sent and has not failed. It is Infinity if no fencing is in sight: in the
+ * last cycle another gate held the host, its power-off has failed, or its hold has no end or has an
+ * objection.
+ */
+function stopsGettingVmsAt(
+	{ last, incident }: HostFacts,
+	holdEnd: StormHoldEnd | undefined,
+): UptimeSeconds {
 	if (last?.holds.some(({ gate }) => gate !== 'together' && gate !== 'outvoted')) return Infinity;
 	if (wasPowerOffSent(incident)) return incident?.fencing?.failures === 0 ? 0 : Infinity;
-	return release?.objection === null ? release.at : Infinity;
+	return holdEnd?.objection === null ? holdEnd.at : Infinity;
 }
 
-/** No host is fenced while its VMs could be sent to a failed host that stays in Nova's choice. */
+/**
+ * Returns when and how the hold of each host ends, and which failed hosts could still get VMs.
+ *
+ * A host that has lost only its storage still sends heartbeats, so Nova could evacuate VMs to it,
+ * where they would end in `ERROR`. Such a host is a "failed destination". No hold ends before all
+ * failed destinations can be fenced, too. One that will never be fenced is an objection for all
+ * hosts.
+ */
 export function decideStormHoldEnds(
 	allHosts: ReadonlyMap<string, HostFacts>,
 	context: PlanContext,
 ): StormHoldEnds {
 	if (longestStormHoldMs(context.settings) === 0) return noStormHoldEnds;
 	const hosts = [...allHosts.values()];
-	const byHost = releasesOf(hosts, context);
+	const byHost = holdEndsOf(hosts, context);
 	const destinations = hosts
 		.filter((facts) => isFailedDestination(facts, context))
 		.map((facts) => ({
 			name: nameInNova(facts, context),
-			at: leavesAt(facts, byHost.get(facts.host)),
+			at: stopsGettingVmsAt(facts, byHost.get(facts.host)),
 		}));
-	const namesThatLeave = (when: (at: number) => boolean) =>
+	const namesThatLeave = (when: (at: UptimeSeconds) => boolean) =>
 		destinations.flatMap(({ name, at }) => (when(at) ? [name] : []));
-	// A cycle without Nova's list cannot see that they are disabled. The notification still waits for that.
+	// A cycle without Nova's list cannot see whether an operator has disabled those hosts, so it
+	// raises no objection. The notification still waits until they can get no VMs.
 	const never = context.services?.ok ? namesThatLeave((at) => at === Infinity) : [];
 	const obstacle = never.length > 0 ? reasons.failedDestinations(never) : null;
-	const lastLeavesAt = Math.max(0, ...destinations.map(({ at }) => at).filter(Number.isFinite));
-	for (const [host, release] of byHost) {
-		// A fencing that has begun goes on, or two hosts whose power-offs failed would hold each other.
+	const lastDestinationGoneAt = Math.max(
+		0,
+		...destinations.map(({ at }) => at).filter(Number.isFinite),
+	);
+	for (const [host, holdEnd] of byHost) {
+		// A host whose fencing has begun does not wait for failed destinations. Otherwise two hosts
+		// whose power-offs have failed would hold each other for good.
 		if (isFencedInStorm(allHosts.get(host)?.incident)) continue;
-		const at = Math.max(release.at, lastLeavesAt);
-		byHost.set(host, { ...release, at, objection: release.objection ?? obstacle });
+		const at = Math.max(holdEnd.at, lastDestinationGoneAt);
+		byHost.set(host, { ...holdEnd, at, objection: holdEnd.objection ?? obstacle });
 	}
 	const leaving = namesThatLeave((at) => at <= context.uptime);
 	const staying = namesThatLeave((at) => at > context.uptime);

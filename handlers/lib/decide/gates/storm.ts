@@ -3,18 +3,18 @@
  * hosts, and evacuating them would restart VMs that still run. So a failed host is held by:
  *
  * - `together`, the storm gate, if at least `storm.at_once` other hosts failed at about the same
- *   time (`witnesses.ts`). That is a storm. The hold ends once the others have been back for
- *   `stormCooldown`, the host is proven off (`isProvenOffInStorm`), or its time is over
- *   (`gates/storm-hold-end.ts`).
- * - `gap`, if it failed while this controller could not observe whether others did, too. The hold
- *   ends `stormCooldown` after the gap.
+ *   time (`witnesses.ts`). That is called a storm. The hold ends once the other hosts have been
+ *   back for `timers.stormCooldown`, once the host's BMC proves it off (`isProvenOffInStorm`), or
+ *   after a time that the operator has configured (`storm-hold-end.ts`).
+ * - `gap`, if the host failed in or near an observation gap: a period in which this controller
+ *   could not observe whether other hosts failed, too. The hold ends `timers.stormCooldown` after
+ *   the gap.
  * - `hourly-limit`, if `storm.per_hour` other hosts were recovered within the last hour.
  *
- * The last two do not apply in a storm, so that a rack without power is recovered as a whole.
- *
- * Times are seconds since this controller booted. Only `now` and those in incidents are wall ms.
+ * The last two gates do not apply in a storm, so that a rack without power is recovered as a whole.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import {
@@ -33,7 +33,7 @@ import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { correlatedHosts, isInStorm, outagesOfFailedHost } from './witnesses.ts';
 
-/** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
+/** A hold names up to this many hosts of the storm, even if fewer are enough to close the gate. */
 const namedHostCount = 4;
 
 // The gate `together`
@@ -59,14 +59,18 @@ export function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
 	if (incident || isInStorm(host, context)) return null;
 	const { networks } = context.settings;
 	const starts = outagesOfFailedHost(host, context).map(({ start }) => start);
-	const own = { first: Math.min(...starts), latest: Math.max(...starts) };
-	// A later gap has hidden nothing (I18). The neighbours of a reachable host are masked at first.
+	const failedAt = { first: Math.min(...starts), latest: Math.max(...starts) };
+	// A gap that began well after the host's failure has hidden nothing, because the other hosts'
+	// failures would have been detected by then (I18). For a host that is still up on some network,
+	// that takes longer: the other hosts' reach checks go on passing for a while, and hide their
+	// failures. A gap that includes this controller's boot has no known start, so it always counts as
+	// early enough.
 	const skew = isUpNowhere(vector) ? timers.detectionSkew : timers.reachCheckTrustedAfter;
 	const isLostInGap = (network: string) =>
 		observationGapsOn(network, context).some(
 			(gap) =>
-				(includesBoot(gap) || gap.began <= own.latest + skew) &&
-				own.first - (gap.ended ?? context.uptime) <= timers.stormWindow,
+				(includesBoot(gap) || gap.began <= failedAt.latest + skew) &&
+				failedAt.first - (gap.ended ?? context.uptime) <= timers.stormWindow,
 		);
 	if (isUpNowhere(vector))
 		return networks.every(isLostInGap) ? { kind: 'after-total-outage' } : null;
@@ -98,12 +102,14 @@ export function hostsCountedInRateLimit({ stored, now }: World): string[] {
 	return [...new Set(counted.map(([name]) => name))];
 }
 
-/** Whether the notification, the block or the power-off was within the period. Times are wall ms. */
-function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, now: number) {
-	// A power-off counts from its commit. After a failure of fencing it counts only once the BMC
-	// reports off, or if it was contradicted (`doubt`): it may then have cut another host's power.
+/** Whether the incident's notification, block or power-off was within the last hour. */
+function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, now: EpochMs) {
+	// A power-off counts from the moment in which it is committed to KV. If fencing has failed since,
+	// the power-off counts only if the BMC reports off, if the host was blocked instead, or if the
+	// BMC was contradicted (`doubt`), because we may then have cut another host's power.
 	const hasPowerOffFailed =
 		fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt && !isBlocked;
+	// A power-off that is not sent yet has no `off_at`. The end of its lease stands in for that time.
 	const isUnderWay = fencing?.offs && (isBlocked || fencing.last_result === undefined);
 	const offAt = fencing?.off_at ?? (isUnderWay ? fencing.next_try : undefined);
 	const at = notified_at ?? (hasPowerOffFailed ? undefined : offAt);
@@ -112,16 +118,21 @@ function isInRatePeriod({ notified_at, fencing }: Incident, isBlocked: boolean, 
 }
 
 /**
- * Whether a host that was found off is exempt from the rate limit.
+ * Whether an incident is exempt from `storm.per_hour` because we found its host off, and did not
+ * have to power it off.
  *
  * - Hosts that lost their power together are exempt. Otherwise a power outage would use up the
  *   limit, and the next host to crash would not be recovered.
- * - A single host is not, because a VM may be switching off every host that it is moved to. A
- *   host counts as single if no other has an incident from that time, or if it was read as off
- *   within `stormWindow` of its failure. A proof in a storm takes longer (`stormPowerOffProof`).
- * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
- * - A host that runs its crash kernel is never exempt: a VM may be crashing one host after the
- *   other. Neither is a blocked host, except by `block_after`, which tries no power-off first.
+ * - A single host is not exempt, because a VM may be switching off every host that it is moved to.
+ *   A host counts as single if no other host has an incident from that time, or if its proof was
+ *   read within `stormWindow` of its failure. In a storm, a proof takes longer than that
+ *   (`stormPowerOffProof`).
+ * - In fencing mode `verify` these two cases are not told apart, and every host that is proven off
+ *   is exempt.
+ * - A host that runs its crash kernel is never exempt, because a VM may be crashing one host after
+ *   the other.
+ * - A host that is blocked in Ceph is exempt only if no power-off was tried first, as with
+ *   `fencing.block_after`.
  */
 function isExemptPowerLoss(incident: Incident, records: readonly Incident[]): boolean {
 	const { fencing, failed_at = -Infinity } = incident;

@@ -1,14 +1,20 @@
 /**
- * Finds the witnesses of a switch: other hosts that have failed at about the same time as a failed
- * host, and may have done so for the same reason (I6). All dates are from this controller's ledger.
+ * Decides whether a failed host has failed alone, or together with other hosts (I6). If several
+ * hosts fail together (a "storm"), the cause may be a switch, and their VMs may still run.
  *
- * A "neighbour" is any other host: the gates use no topology. It is "masked" if Consul has it down,
- * and only its reach checks keep it from failing. Those are its own TCP checks of the controllers
- * (`host/reach-checks.ts`), which can still pass for some seconds after its link has failed.
+ * - The "candidate" is the failed host whose recovery is in question.
+ * - A "neighbour" is any other host, because the gates know no topology.
+ * - A "witness" is a neighbour that failed at about the same time, perhaps for the same reason. The
+ *   candidate is in a storm if it has at least `storm.at_once` witnesses.
+ * - A neighbour is "masked" if Consul has it down on a network, and only its reach checks keep it
+ *   from counting as failed. Reach checks are a host's TCP checks of the controllers
+ *   (`host/reach-checks.ts`). They can still pass for some seconds after its link has failed.
  *
- * Times are seconds since this controller booted. Those in incidents are wall ms.
+ * The times of all outages come from the ledger, which is this controller's record of when each
+ * host failed and came back. `model/ledger.ts` explains the kinds of outage.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { nonPowerProofOf } from '../../model/incident.ts';
 import {
@@ -31,18 +37,24 @@ import { hasLongRunWithoutNetwork, isLastKnownFailed, phaseOf } from '../host/st
 /** The host whose recovery is in question. */
 interface Candidate {
 	readonly outages: readonly Outage[];
-	/** When its current outage began. */
-	readonly start: number;
-	/** It lost all networks, and none of them long before the others. */
+	/** When the candidate's current outage began. */
+	readonly start: UptimeSeconds;
+	/** The candidate has lost all networks, and none of them long before the others. */
 	readonly hasLostAllNetworks: boolean;
-	/** When a masked neighbour counts as failed. `while-stale`: for `timers.reachCheckLag`. */
+	/**
+	 * When a masked neighbour counts as failed. `while-stale` means only for the first
+	 * `timers.reachCheckLag` of its outage, in which its passing reach checks may be outdated.
+	 */
 	readonly maskedNeighboursCount: 'always' | 'while-stale' | 'never';
 }
 
 /** One outage of the candidate, and one of a neighbour. */
-type Pair = readonly [own: Outage, theirs: Outage];
+type Pair = readonly [ofCandidate: Outage, ofNeighbour: Outage];
 
-/** Returns the host's current and recent outages. That of an imagined failure begins now. */
+/**
+ * Returns the host's current and recent outages from the ledger. If the host has no current outage
+ * there, as when `status` asks what would happen if it failed, returns one that begins now.
+ */
 export function outagesOfFailedHost(host: string, context: PlanContext): readonly Outage[] {
 	const [state, entry] = [context.states.get(host), context.ledger.get(host)];
 	const isDated = state && isLastKnownFailed(state) && currentOutagesOf(entry).length > 0;
@@ -54,7 +66,10 @@ export function isInStorm(host: string, context: PlanContext): boolean {
 	return correlatedHosts(host, atOnce, context).length >= atOnce;
 }
 
-/** Returns up to `limit` hosts that failed with this one. If the ledger is full, any of them may have. */
+/**
+ * Returns up to `limit` hosts that failed together with this host. If the ledger is too large for
+ * KV, the times of some failures are lost, so every other host in the ledger counts.
+ */
 export function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
 	return context.isLedgerFull
 		? firstOthers(host, limit, context.ledger.keys())
@@ -67,7 +82,10 @@ function firstOthers(host: string, limit: number, hosts: Iterable<string>): stri
 	return others;
 }
 
-/** Returns up to `limit` witnesses of a switch behind which `host` may still run. */
+/**
+ * Returns up to `limit` witnesses: neighbours whose outages suggest that a switch has failed, and
+ * that `host` still runs behind it.
+ */
 export function witnessesOf(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const [witnesses, earlier]: [string[], string[]] = [[], []];
@@ -75,27 +93,37 @@ export function witnessesOf(host: string, limit: number, context: PlanContext): 
 		if (name === host) continue;
 		const pairs = correlatedOutages(candidate, name, entry, context);
 		if (pairs.some(areConcurrent)) witnesses.push(name);
-		else if (pairs.some(([own]) => own.end === undefined)) earlier.push(name);
+		else if (pairs.some(([ofCandidate]) => ofCandidate.end === undefined)) earlier.push(name);
 		if (witnesses.length === limit) return witnesses;
 	}
-	// Several hosts that were back before this one failed show a switch that is unstable. One does not.
+	// `earlier` has the neighbours that were back before this host failed. Two or more of them
+	// suggest an unstable switch, so they count as witnesses. A single one is taken for a
+	// coincidence.
 	return [...witnesses, ...(earlier.length > 1 ? earlier : [])].slice(0, limit);
 }
 
+/** Returns the number of the period, each `timers.stormWindow` long, in which an outage began. */
 const periodOf = ({ start }: Outage): number => Math.floor(start / timers.stormWindow);
 
-/** Lists each entry under the periods of its outages, and their neighbours. A shutdown is no evidence. */
+/**
+ * Indexes the ledger by time, so that a search for witnesses need not read all of it. A host is
+ * listed under the period in which each of its outages began, and under the periods just before and
+ * after. Clean shutdowns are left out, because they never make a host a witness.
+ */
 export function indexLedger(ledger: Ledger): LedgerIndex {
 	const index = new Map<number, Map<string, LedgerEntry>>();
 	for (const [host, entry] of ledger) {
 		const periods = entry.outages.filter(({ kind }) => kind !== 'shutdown').map(periodOf);
-		for (const period of periods.flatMap((own) => [own - 1, own, own + 1]))
+		for (const period of periods.flatMap((middle) => [middle - 1, middle, middle + 1]))
 			index.set(period, (index.get(period) ?? new Map()).set(host, entry));
 	}
 	return index;
 }
 
-/** Returns a part of the ledger that has all witnesses of the candidate, in the ledger's order. */
+/**
+ * Returns a part of the ledger that contains all witnesses of the candidate, in the ledger's order.
+ * That is the whole ledger unless all outages of the candidate began in the same period.
+ */
 function entriesNear({ outages }: Candidate, { ledger, ledgerIndex }: PlanContext): Ledger {
 	const [period, ...others] = new Set(outages.map(periodOf));
 	return period === undefined || others.length > 0
@@ -114,12 +142,14 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 			(n) => hasCatalogOutageOn(n, state) && !hasLongRunWithoutNetwork(state, n, uptime),
 		);
 	const candidate = { outages, start: Math.min(...starts), hasLostAllNetworks };
-	// If the candidate has a live agent but no reach checks, one fault can fail it and only mask its
-	// neighbours. They then count as down without a time limit.
+	// If the candidate has a live agent but no reach checks, the same fault can make the candidate
+	// fail while it only masks the neighbours that have such checks. So masked neighbours then count
+	// as failed without a time limit.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, maskedNeighboursCount: 'always' };
-	// After `detectionSkew`, masked neighbours no longer count. Otherwise a neighbour whose agent has a
-	// new address, and so keeps failing in gossip, would delay this recovery each time.
+	// Once the candidate has been without any network for `detectionSkew`, masked neighbours no
+	// longer count. Otherwise a neighbour whose agent has a new address, and so keeps failing in
+	// gossip, would delay this recovery with each of those failures.
 	if (hasLostAllNetworks && uptime >= Math.max(...starts) + timers.detectionSkew)
 		return { ...candidate, maskedNeighboursCount: 'never' };
 	return { ...candidate, maskedNeighboursCount: 'while-stale' };
@@ -132,13 +162,15 @@ function correlatedOutages(
 	entry: LedgerEntry,
 	context: PlanContext,
 ): Pair[] {
-	const near = candidate.outages.flatMap((own) =>
-		entry.outages.flatMap((theirs): Pair[] =>
-			Math.abs(own.start - theirs.start) <= timers.stormWindow ? [[own, theirs]] : [],
+	const near = candidate.outages.flatMap((ofCandidate) =>
+		entry.outages.flatMap((ofNeighbour): Pair[] =>
+			Math.abs(ofCandidate.start - ofNeighbour.start) <= timers.stormWindow
+				? [[ofCandidate, ofNeighbour]]
+				: [],
 		),
 	);
 	const pairs = near.filter((pair) => isEvidence(pair, candidate, neighbour, context));
-	if (pairs.length === 0 || hasHeldLongEnough(candidate, neighbour, entry, context)) return [];
+	if (pairs.length === 0 || hasStoppedCounting(candidate, neighbour, entry, context)) return [];
 	// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 	// all. The exception is a simultaneous failure: one switch may carry all networks of the
 	// candidate, and only some of the neighbour's.
@@ -147,7 +179,10 @@ function correlatedOutages(
 	return mayBeOtherFault && stayedUpOnSomeNetwork(neighbour, entry, context) ? [] : pairs;
 }
 
-/** Whether an outage of a neighbour counts, by its kind. */
+/**
+ * Whether the neighbour's outage in this pair suggests a common cause. That depends on its kind: an
+ * unplanned failure always does, and a clean shutdown never does.
+ */
 function isEvidence(
 	pair: Pair,
 	{ maskedNeighboursCount }: Candidate,
@@ -157,23 +192,31 @@ function isEvidence(
 	const [, { kind, start }] = pair;
 	if (kind === 'failure') return true;
 	if (kind === 'shutdown') return false;
-	// Hosts are reset during a repair, but hardly in the moment in which another one fails (I18).
+	// The neighbour is in maintenance or out of service. Such a host is often reset during its
+	// repair, but hardly in the very moment in which another host fails (I18).
 	if (kind === 'planned') return areSimultaneous(pair);
+	// The remaining kinds are unconfirmed. Consul has lost the neighbour, but its reach checks have
+	// gone on passing (`masked`), or a confirmation is missing or may be stale (`suspected`).
 	if (maskedNeighboursCount === 'always')
 		return areSimultaneous(pair) || !isPlannedOutage(evaluateHost(neighbour, context));
 	if (kind === 'masked') return false;
 	if (phaseOf(context.states.get(neighbour)) !== 'unknown')
 		return maskedNeighboursCount === 'while-stale' && context.uptime - start < timers.reachCheckLag;
-	// A server that has just restarted may be unable to confirm that a running host has lost a network.
+	// This controller cannot evaluate the neighbour now. A Consul server that has just restarted may
+	// be unable to confirm that a running host has lost a network. So the suspicion counts if it
+	// began together with the candidate's outage, and the neighbour is still up on some network.
 	return areSimultaneous(pair) && !isUpNowhere(evaluateHost(neighbour, context).vector);
 }
 
 /**
- * A neighbour that was proven off and reported before the candidate failed cannot come back to end
- * the hold. So it counts for as long as one that was back at that moment. If a VM crashes one host
- * after the other, the hourly limit stops that.
+ * Whether a neighbour no longer counts as a witness, although it is still down. A witness normally
+ * stops counting `timers.stormCooldown` after it has come back. A neighbour that was proven off and
+ * reported before the candidate failed will not come back by itself, and would hold the candidate
+ * for good. So it stops counting `timers.stormCooldown` after the candidate's failure.
+ *
+ * If a VM crashes one host after the other, the gate `hourly-limit` stops those recoveries.
  */
-function hasHeldLongEnough(
+function hasStoppedCounting(
 	{ start }: Candidate,
 	neighbour: string,
 	{ outages, lost }: LedgerEntry,
@@ -184,6 +227,7 @@ function hasHeldLongEnough(
 		return false;
 	const reportedAt = sinceBoot(incident.notified_at, context);
 	if (nonPowerProofOf(incident) !== null || reportedAt > start) return false;
+	// A neighbour that has come back or failed again since its notification has not stayed off.
 	const wasSeenSince =
 		outages.some((outage) => (outage.end ?? outage.start) > reportedAt) ||
 		Object.values(lost).includes('regained');
@@ -205,13 +249,18 @@ function stayedUpOnSomeNetwork(host: string, { lost }: LedgerEntry, context: Pla
 const areSimultaneous = ([a, b]: Pair): boolean =>
 	Math.abs(a.start - b.start) <= timers.detectionSkew;
 
-/** Whether both hosts were down at some moment. Gossip may detect one only when the other is back. */
+/**
+ * Whether both hosts were down at the same time. Outages that began almost together count even if
+ * they do not overlap, because gossip may detect one failure only when the other host is back.
+ */
 const areConcurrent = ([a, b]: Pair): boolean =>
 	areSimultaneous([a, b]) || (a.start <= (b.end ?? Infinity) && b.start <= (a.end ?? Infinity));
 
 /**
- * A flapping port can fail in the same moment by chance. So an outage that is over counts only if it
- * was as long as the restart of a switch, and the neighbour's first.
+ * Whether two outages that began together look like the failure of one switch. A flapping port can
+ * fail in the same moment by chance. So an outage that is over counts only if it lasted as long as
+ * the restart of a switch. If the neighbour's outage is over, it must also be the neighbour's first
+ * in the ledger.
  */
 const looksLikeOneSwitch = (pair: Pair, { outages: [first] }: LedgerEntry): boolean =>
 	areSimultaneous(pair) &&

@@ -1,4 +1,8 @@
-/** Decides when annotations, the further facts about a host in KV, are written and deleted. */
+/**
+ * An annotation is a further fact, usually about one host, in a KV value of its own.
+ * `model/annotations.ts` describes each kind. This file decides when the annotation `in-repair` is
+ * written, and when annotations are deleted.
+ */
 
 import type { AnnotationId, AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
@@ -27,8 +31,9 @@ export function mayBeInRepair(
 	const maintenance = stored.maintenance[host]?.value;
 	if (maintenance?.until === undefined) return false;
 	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
-	// Gossip detects a failure late, so the host may have gone down before its recorded failure.
-	// While the hub has no leader, no failure is recorded at all.
+	// Gossip detects a failure late, so the host may have gone down up to `detectionSkew` before its
+	// recorded failure. A failure that has no recorded time, as while Consul had no leader, is dated
+	// now.
 	return (
 		isAnnotated || isInForce(maintenance, (failedAtMs(state) ?? now) - timers.detectionSkew * 1000)
 	);
@@ -36,8 +41,9 @@ export function mayBeInRepair(
 
 /**
  * Returns the `in-repair` annotation that has to be written for a host, or null if none is needed.
- * An unreachable host counts as down while its verdict is undecided, because the verdict may become
- * `recovery` only after the maintenance has ended.
+ * The annotation records that the host was down during its maintenance, which a controller would
+ * otherwise forget when it reboots. An unreachable host counts as down while its verdict is
+ * undecided, because the verdict may become `recovery` only after the maintenance has ended.
  */
 export function missingRepairAnnotation(
 	{ host, vector, verdict }: HostFacts,
@@ -51,10 +57,16 @@ export function missingRepairAnnotation(
 	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
 }
 
-/** A forgotten host that is still in its segment after this time counts as lost again. */
+/**
+ * The command `forget` marks a host as retired for this long. If the host is still in its Masakari
+ * segment after that, it counts as lost again.
+ */
 const forgottenRetentionMs = 30 * 86_400_000;
 
-/** Returns the annotations that can be deleted. */
+/**
+ * Returns the annotations that can be deleted. Each callback below says whether an annotation is
+ * still needed, so `true` keeps it.
+ */
 export function outdatedAnnotations(world: World): AnnotationId[] {
 	const { stored, now } = world;
 	const outdatedOfKind = <Kind extends AnnotationKind>(
@@ -74,19 +86,25 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			if (stored.maintenance[host]?.value.until !== until) return false;
 			return awaitsNotification(world, host) || evaluateHost(host, world).verdict !== 'none';
 		}),
+		// The host's state in Nova before its recovery is needed until the host has returned to
+		// service.
 		...outdatedOfKind('before', ({ at }, host) => {
 			if (host in stored.incidents || now - at < timersMs.followAfterReturn) return true;
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
-		// A block that no incident has set is forgotten once Ceph has lost it.
+		// The record of a block that no incident has set (`opened_at` is 0) is deleted once Ceph no
+		// longer lists that block. All other records are deleted when their block is lifted.
 		...outdatedOfKind('blocked', ({ opened_at, listed }) => opened_at > 0 || listed !== false),
 		...outdatedOfKind(
 			'crash-kernel',
 			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,
 		),
+		// What Ceph and the capacity forecast have shown about hosts that failed together.
 		...outdatedOfKind('dark-hosts', ({ at }) => Math.abs(now - at) < surveyLifetimeMs),
-		// An event that sums up the recovery may still follow, and names its power-offs.
+		// The record of a fenced host that booted too early is kept for a while after its incident,
+		// because the event that sums up the recovery may still follow, and names the power-offs in
+		// this record.
 		...outdatedOfKind('early-return', ({ opened_at }, host) => {
 			const closed = lastClosedIncident(host, stored)?.record;
 			const isRecent =

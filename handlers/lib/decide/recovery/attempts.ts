@@ -1,9 +1,13 @@
 /**
- * Decides when a STOPPED notification may be sent to Masakari, and records the outcome of each
- * attempt. Masakari must accept exactly one notification per outage (I2). So a POST whose answer
- * was lost is repeated only after two look-ups in Masakari's list have not found it.
+ * Decides when a STOPPED notification, which reports a failed host, may be sent to Masakari. It
+ * also records the outcome of each attempt in the host's incident.
+ *
+ * Masakari must accept exactly one notification per outage (I2). So if the answer to a POST is
+ * lost, we search Masakari's list of notifications for ours, which is called a look-up. The POST is
+ * repeated only after two look-ups have not found it.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { isOwnNotification } from '../../model/openstack.ts';
@@ -19,8 +23,8 @@ export type AttemptOutcome =
 			readonly error: string;
 			readonly waitMs: number;
 	  }
-	/** A look-up that began at `observedAt` (wall ms) found no notification of this incident. */
-	| { readonly kind: 'nothing-there'; readonly observedAt: number };
+	/** A look-up that began at `observedAt` found no notification of this incident. */
+	| { readonly kind: 'nothing-there'; readonly observedAt: EpochMs };
 
 /**
  * Returns a capped exponential back-off. `random` (0 to 1) adds jitter, so that controllers do not
@@ -45,10 +49,11 @@ export function decideAttemptOutcome(
 	if (answer.kind === 'unsent') return { ...answer, waitMs: 0 };
 	const waitMs = backOffMs(incident.attempt.number, random);
 	const { error } = answer;
+	// A conflict (HTTP 409) may have been caused by our own earlier POST. Only a look-up can tell.
 	const isUnknown = answer.kind === 'ambiguous' || (rows === null && answer.kind === 'conflict');
 	if (isUnknown) return { kind: 'ambiguous', error, waitMs };
-	const ownRow = rows?.find((row) => isOwnNotification(row, incident));
-	if (ownRow) return { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status };
+	const ourRow = rows?.find((row) => isOwnNotification(row, incident));
+	if (ourRow) return { kind: 'accepted', uuid: ourRow.uuid, status: ourRow.status };
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
 	const sharedWaitMs = answer.isPermanent ? timersMs.maxRetry : waitMs;
 	return {
@@ -56,6 +61,7 @@ export function decideAttemptOutcome(
 		// `generated_time`.
 		kind: rows === null ? 'unsent' : 'refused',
 		error,
+		// If only this controller was refused, the other controllers need not wait.
 		waitMs: answer.scope === 'controller' ? 0 : sharedWaitMs,
 	};
 }
@@ -68,7 +74,7 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 	incident: T,
 	attemptNumber: number,
 	outcome: AttemptOutcome,
-	now: number,
+	now: EpochMs,
 ): T {
 	if (incident.state === 'notified') return incident;
 	const { attempt } = incident;
@@ -133,26 +139,27 @@ export function isAttemptUnresolved({
 	return state === 'notifying' && (outcome === undefined || outcome === 'ambiguous');
 }
 
-/**
- * Returns when an unresolved attempt is looked up next (wall ms), or null after two empty look-ups.
- */
-export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): number | null {
+/** Returns when an unresolved attempt is looked up next, or null after two empty look-ups. */
+export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): EpochMs | null {
 	if (attempt.look_ups.length >= 2) return null;
 	const from = attempt.look_ups.at(-1) ?? attempt.committed_at;
 	return from + timersMs.lookUpDelay + timersMs.clockSkew;
 }
 
-/** Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt. */
-export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
+/**
+ * Whether the last attempt is unresolved, and a look-up that begins `now` is late enough to count.
+ * An earlier look-up could miss a POST that Masakari is still processing.
+ */
+export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: EpochMs): boolean {
 	const at = isAttemptUnresolved(incident) ? nextLookUpAt(incident) : null;
 	return at !== null && zeroIfFarAhead(at, now) <= now;
 }
 
 /**
- * Returns the earliest time (wall ms) at which the incident allows a new attempt. Returns null if
- * Masakari is already notified, or if a look-up has to come first.
+ * Returns the earliest time at which the incident allows a new attempt. Returns null if Masakari is
+ * already notified, or if a look-up has to come first.
  */
-export function nextAttemptAt(incident: Incident | undefined): number | null {
+export function nextAttemptAt(incident: Incident | undefined): EpochMs | null {
 	if (incident === undefined) return 0;
 	if (incident.state === 'notified') return null;
 	if (!isAttemptUnresolved(incident)) return incident.next_try;

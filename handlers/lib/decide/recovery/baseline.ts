@@ -1,8 +1,11 @@
 /**
- * The baseline is what Nova reported of a failed host before its recovery: whether an operator had
- * disabled it. Masakari overwrites that, so it is saved first, in the annotation `before`.
+ * The baseline is what Nova reported of a failed host before its recovery, above all whether an
+ * operator had disabled its compute service, and why. Masakari disables the service and overwrites
+ * that reason. So the baseline is saved first, in the KV key `before/<host>/`, and the host's
+ * return to service can respect the operator's decision.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { Baseline } from '../../model/annotations.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -12,8 +15,8 @@ import type { World } from '../../model/world.ts';
 /** The reason with which Masakari disables a host (`[host_failure] service_disable_reason`). */
 const masakariReasonPattern = /^Masakari /;
 /**
- * The default of that option. Before a recovery only this text is attributed to an earlier
- * recovery, because an operator's own reason may begin with "Masakari" too.
+ * The default text of Masakari's `service_disable_reason`. When a baseline is taken, only this text
+ * is attributed to an earlier recovery, because an operator's reason may begin with "Masakari" too.
  */
 const defaultReasonPattern = /^Masakari detected host fail/;
 
@@ -21,7 +24,8 @@ const defaultReasonPattern = /^Masakari detected host fail/;
  * nova-compute disables itself with such a reason when it loses libvirt, often just before its host
  * fails. It would enable itself again, but not once Masakari has overwritten the reason.
  */
-const isNovasOwnReason = (reason: string | null): boolean => reason?.startsWith('AUTO: ') === true;
+const isSetByNovaCompute = (reason: string | null): boolean =>
+	reason?.startsWith('AUTO: ') === true;
 
 /**
  * Returns `{ reason }` if an operator has disabled the host, or else undefined. If Masakari has
@@ -33,7 +37,7 @@ export function disabledByOperator(
 ): Baseline['disabled'] {
 	if (isEnabled) return undefined;
 	const disabled = masakariReasonPattern.test(reason ?? '') ? baseline?.disabled : { reason };
-	return disabled && isNovasOwnReason(disabled.reason) ? undefined : disabled;
+	return disabled && isSetByNovaCompute(disabled.reason) ? undefined : disabled;
 }
 
 /**
@@ -52,12 +56,13 @@ export function decideBaseline(
 	service: ComputeService,
 	list: VmList | undefined,
 	previous: Baseline | undefined,
-	at: number,
+	at: EpochMs,
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator =
-		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isNovasOwnReason(reason);
+		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isSetByNovaCompute(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
+	// Compat 0.5.0: that release reads the running VMs from the baseline, so they are copied into it.
 	const running = list && !awaitsListing(list) && list.vms?.filter(mustRun).map(({ id }) => id);
 	return {
 		version: 1,

@@ -1,9 +1,12 @@
 /**
- * Decides whether a block of a host's address would stop its VMs. Ceph accepts any address. If it
- * sees the host at another one, behind NAT or on a second interface, the block is a false proof.
+ * Decides whether putting a host's address on Ceph's blocklist would stop the writes of its VMs.
+ * Ceph accepts any address. If Ceph sees the host at another address, behind NAT or on a second
+ * interface, the block succeeds while the VMs go on writing.
  *
- * So a VM must be connected to Ceph from the host's own address, and no VM may be connected from an
- * address that belongs to no monitored host.
+ * So a block counts only if a VM has been connected to Ceph from the address of the host's Consul
+ * agent, and no VM is connected from an address that belongs to no monitored host. Ceph forgets the
+ * clients of a dead host within minutes, so the fencing check records them in KV (`CephClients`)
+ * while the hosts are up.
  */
 
 import { reasons } from '../../messages/reasons.ts';
@@ -27,7 +30,11 @@ export function hostIpIn(snapshot: Snapshot | undefined, host: string): string |
 	return agentAddress ? ipOf(agentAddress) : null;
 }
 
-/** Only the network of the block must have the host down (I18). The hub may have forgotten it. */
+/**
+ * Whether the host is down enough to be blocked. It must be up on no network, and down on Ceph's
+ * network. On the hub, the Consul cluster that stores our state, it must be down or no longer
+ * listed. Any other network may be unreadable, because the block does not depend on it (I18).
+ */
 export function isDownForBlock(
 	{ host, vector }: HostFacts,
 	{ settings, snapshots }: World,
@@ -49,7 +56,10 @@ export function unknownClients(
 	return clients.filter((address) => !known.has(address)).sort();
 }
 
-/** Returns each host that is up and has a VM that may not add to the blocklist, with its Ceph user. */
+/**
+ * Returns each host that is up and has a VM whose Ceph user lacks the right to add to the
+ * blocklist, together with that user.
+ */
 export function hostsThatCannotBlocklist(sessions: readonly CephSession[], snapshot: Snapshot) {
 	const unable = sessionsWithRight(sessions, 'no').sort((a, b) => (a.user < b.user ? -1 : 1));
 	const userAt = new Map(unable.map(({ address, user }) => [address, user]));
@@ -60,10 +70,17 @@ export function hostsThatCannotBlocklist(sessions: readonly CephSession[], snaps
 }
 
 /**
- * Returns the record with Ceph's current clients. A host that is not up keeps its last entry. The
- * `hub` decides that too, because a network without a leader still has a failed host up. If it has
- * no session, an unknown client may be its own. That doubt has to outlast the client's session,
- * which Ceph ends five minutes after the host was cut off.
+ * Returns the record `before`, updated with Ceph's current clients. `snapshot` is that of Ceph's
+ * network.
+ *
+ * - `seen` gets each host that is up and has a client at its own address, unless there is an
+ *   unknown client: one at an address of no monitored host.
+ * - `doubted` gets each host to which an unknown client may belong: all hosts that are up, and
+ *   those that were seen before, are not up now, and have no client at their own address.
+ *
+ * A host that is not up keeps its last entries. So a doubt outlasts the unknown client's session,
+ * which Ceph ends five minutes after the host was cut off. For this purpose a host is up only if
+ * `hub` has it up too, because a network without a Consul leader still shows a failed host as up.
  */
 export function withCephClients(
 	before: CephClients,
@@ -111,7 +128,11 @@ export function addressObjection(
 	return isSeen ? null : reasons.noCephClient;
 }
 
-/** Returns why a running host would not be blocked, by the last checks, or null if it would. */
+/**
+ * Returns why a running host could not be blocked if it failed now, or null if it could. This uses
+ * what the last fencing checks have stored. Ceph counts as unreadable only if no live controller
+ * can query it.
+ */
 export function reasonNotBlockable(host: string, world: World): string | null {
 	const { block: network = '' } = world.settings.fencing;
 	const { errors } = world.stored.annotations['ceph-clients'][network]?.value ?? noCephClients;

@@ -1,12 +1,17 @@
 /**
- * Decides when a host is put on Ceph's blocklist, and when that block is lifted. A block ends no VM:
- * it only keeps the old ones from writing. So it is the last resort, for a host that is down on all
- * networks and whose BMC answers no reading, or one that runs during its evacuation and cannot be
- * powered off (`decide/refence.ts`). `block-address.ts` decides whether the address is the right one.
+ * Decides when a host is put on Ceph's blocklist, and when that block is lifted. A block stops no
+ * VM: it only keeps the VMs on that host from writing to their disks. So it is the last resort, for
+ * two cases:
  *
- * The annotation `blocked` exists whenever Ceph may have the block. All times are wall ms.
+ * - The host is down on all networks, and its BMC answers no reading.
+ * - The host runs during its evacuation, and cannot be powered off (`decide/refence.ts`).
+ *
+ * `block-address.ts` decides whether the host's address is the one that Ceph sees. The record of a
+ * block is the KV key `blocked/<host>/`. It is written before Ceph is asked, so it exists whenever
+ * Ceph may have the block.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { Block } from '../../model/annotations.ts';
 import {
@@ -30,7 +35,7 @@ import { hasMissedHeartbeats } from '../host/heartbeats.ts';
 import { hostIpIn, isDownForBlock } from './block-address.ts';
 import { isDownWithBmcUnanswered } from './fencing.ts';
 
-export const isBeingLifted = ({ lifting_at }: Block, now: number): boolean =>
+export const isBeingLifted = ({ lifting_at }: Block, now: EpochMs): boolean =>
 	lifting_at !== undefined && Math.abs(now - lifting_at) < timersMs.blockLifting;
 
 type HostWithIncident = Pick<HostFacts, 'host' | 'incident'>;
@@ -45,24 +50,36 @@ function blockOfIncident({ host, incident }: HostWithIncident, { annotations }: 
 export const hasConfirmedBlock = (facts: HostWithIncident, stored: Stored): boolean =>
 	blockOfIncident(facts, stored)?.confirmed_at !== undefined;
 
-/** Whether Ceph may have it: a controller can be killed before it stores Ceph's answer. */
+/**
+ * Whether Ceph may have a block for the host's open incident. An unconfirmed block counts unless
+ * Ceph was seen without it, because a controller can be killed before it stores Ceph's answer.
+ */
 export function mayBeBlocked(facts: HostWithIncident, stored: Stored): boolean {
 	const block = blockOfIncident(facts, stored);
 	return block !== undefined && (block.confirmed_at !== undefined || block.listed !== false);
 }
 
-/** Whether we may have stopped the host's VMs, which no hold by an operator may hide (I16). */
+/**
+ * Whether we may have stopped the host's VMs, by a power-off or a block. Operators must be alerted
+ * to such a host even during a pause or a maintenance (I16).
+ */
 export const mayBeFenced = (facts: HostWithIncident, stored: Stored): boolean =>
 	wasPowerOffSent(facts.incident) || mayBeBlocked(facts, stored);
 
-/** Whether fencing has failed, so that a block may be next, and Ceph has confirmed none. */
+/**
+ * Whether fencing through the BMC has failed so that a block may follow, and Ceph has not confirmed
+ * a block yet.
+ */
 export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: World): boolean {
 	const { incident } = facts;
 	if (settings.fencing.block === undefined || incident === undefined) return false;
 	return isDownWithBmcUnanswered(facts, incident, now) && !hasConfirmedBlock(facts, stored);
 }
 
-/** Whether the host may be blocked, or its block be confirmed, as far as Consul and its BMC show. */
+/**
+ * Whether the host may be blocked, or its block be confirmed again, as far as Consul and the host's
+ * BMC show.
+ */
 function isBlockCandidate(facts: HostFacts, world: PlanContext): boolean {
 	if (actionAfterStormHold(facts.host, world) === 'block') return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
@@ -72,8 +89,9 @@ function isBlockCandidate(facts: HostFacts, world: PlanContext): boolean {
 }
 
 /**
- * Returns the address that may be blocked now, or null. A block that Ceph has confirmed is renewed
- * whatever the heartbeats show: the VMs have lost their disks, and only an evacuation helps them.
+ * Returns the address that may be blocked now, or null. If Nova shows the host's heartbeats, the
+ * host must first have missed one. But a block that Ceph has already confirmed is renewed whatever
+ * the heartbeats show, because the VMs have lost their disks, and only an evacuation helps them.
  */
 export function addressToBlock(facts: HostFacts, world: PlanContext): string | null {
 	const { stored, heartbeats } = world;
@@ -84,7 +102,10 @@ export function addressToBlock(facts: HostFacts, world: PlanContext): string | n
 	return blockableAddress(host, world);
 }
 
-/** Returns the host's address on the network of the block, or null if a block of it is unsafe. */
+/**
+ * Returns the host's address on Ceph's network (`fencing.block`), or null if it is unsafe to block
+ * that address: it may be another host's, or it conflicts with the host's last block.
+ */
 export function blockableAddress(host: string, world: SharedWorld): string | null {
 	const { settings, snapshots, stored, now } = world;
 	const address = hostIpIn(snapshots[settings.fencing.block ?? ''], host);
@@ -98,10 +119,10 @@ export function blockableAddress(host: string, world: SharedWorld): string | nul
 }
 
 /**
- * Whether a block is next because the BMC has just answered no reading. It need not wait for the
- * back-off, which only limits the load on the BMC. Each round clears that result, so while
- * both fail, rounds alternate between the BMC and Ceph. A BMC that answers, and only fails to power
- * the host off, is tried again.
+ * Whether a block is next because the BMC has just answered no reading. The block need not wait for
+ * the back-off of fencing, which only limits the load on the BMC. Each new attempt clears the
+ * result `unanswered`, so while both fail, attempts alternate between the BMC and Ceph. A BMC that
+ * answers, and only fails to power the host off, is tried again and leads to no block.
  */
 export function isNewBlockDue(facts: HostFacts, world: PlanContext): boolean {
 	const { last_result, next_try = 0 } = facts.incident?.fencing ?? {};
@@ -110,13 +131,19 @@ export function isNewBlockDue(facts: HostFacts, world: PlanContext): boolean {
 	return last_result?.kind === 'unanswered' && isRecent && addressToBlock(facts, world) !== null;
 }
 
-/** Whether the next round of fencing is one in Ceph: a new block, or one that is no longer fresh. */
+/**
+ * Whether the next attempt at fencing uses Ceph and not the BMC. It either sets a new block, or
+ * confirms again a block whose last confirmation is too old to be a proof.
+ */
 export function isBlockNext(facts: HostFacts, world: PlanContext): boolean {
 	const wasProof = nonPowerProofOf(facts.incident ?? {}) === 'block';
 	return wasProof ? addressToBlock(facts, world) !== null : isNewBlockDue(facts, world);
 }
 
-/** Whether the host's block is a proof: Ceph has just listed it, and the host is still down. */
+/**
+ * Whether the host's block proves that its VMs cannot write: Ceph has just listed the block, and
+ * the host is still down.
+ */
 export function hasBlockProof(facts: HostFacts, world: World): boolean {
 	const confirmedAt = blockOfIncident(facts, world.stored)?.confirmed_at ?? -Infinity;
 	return (
@@ -139,8 +166,9 @@ export const isLostFromBlocklist = ({ confirmed_at, listed }: Block): boolean =>
 	confirmed_at !== undefined && listed === false;
 
 /**
- * Returns a record for each monitored host that is on Ceph's blocklist without one, as after a loss of
- * KV. It belongs to no incident, so only an operator's `return` lifts that block.
+ * Returns a new record for each monitored host that is on Ceph's blocklist but has no record in KV,
+ * as after a loss of KV. Such a record belongs to no incident (`opened_at` is 0), so only an
+ * operator's `return` lifts that block.
  */
 export function unrecordedBlocks(
 	blocklist: readonly string[],
@@ -171,11 +199,15 @@ export function wasMasakariNeverNotified(host: string, block: Block, stored: Sto
 	const open = stored.incidents[host]?.value;
 	const closed = incidentsUnderBlock(host, block, stored).map(([, record]) => record);
 	const records = open ? [...closed, open] : closed;
+	// If the incident that set the block is no longer in KV, we cannot be certain.
 	const hasFirst = records.some(({ opened_at }) => opened_at === block.since);
 	return hasFirst && records.every(({ state }) => state !== 'notified');
 }
 
-/** Whether the block of a host that is back ends with its incident, or with one that has just closed. */
+/**
+ * Whether the block of a host that is back will soon be lifted automatically. That is so if
+ * Masakari was not notified, and the incident is still open or has only just been closed.
+ */
 export function isAboutToBeLifted(host: string, block: Block, { stored, now }: World): boolean {
 	const open = stored.incidents[host]?.value;
 	if (open) return open.state !== 'notified';
@@ -200,8 +232,9 @@ export function hostsToUnblock(world: World): string[] {
 }
 
 /**
- * Returns why the block of a host that is back must stay, or null. An old copy of an evacuated VM
- * would write again. `oldCopies` is their number in Nova, or null if Nova is not used.
+ * Returns why the block of a host that is back must stay, or null if it may be lifted. An "old
+ * copy" is what is left of an evacuated VM on this host. It may still run, and would write to the
+ * VM's disks again. `oldCopies` is their number according to Nova, or null if Nova is not used.
  */
 export function liftingObjection(
 	host: string,
@@ -220,8 +253,10 @@ export function liftingObjection(
 }
 
 /**
- * Whether Nova shows for each VM that ran on the host that it has no old copy there: the VM is still
- * the host's, or its copy was removed. A deleted VM shows nothing, because its evacuations go with it.
+ * Whether Nova shows that none of the VMs that ran on the host has an old copy there. Each VM must
+ * either still belong to this host, or have an evacuation that is `completed`, which means that its
+ * copy was removed. A deleted VM is not accounted for, because Nova no longer lists its
+ * evacuations.
  */
 export function isEachVmAccountedFor(
 	host: string,
@@ -230,7 +265,8 @@ export function isEachVmAccountedFor(
 	inNova: { readonly vms: readonly Vm[]; readonly evacuations: readonly Evacuation[] },
 ): boolean {
 	const [first, ...later] = incidentsUnderBlock(host, block, stored);
-	// The baseline is only that of the latest incident.
+	// The list of the VMs that were running is kept only for the latest incident. So if the block has
+	// covered several incidents, some VMs are unknown.
 	const isOnlyIncident = first?.[1].opened_at === block.since && later.length === 0;
 	const running = isOnlyIncident ? vmsRunningBefore(host, first[1], stored) : undefined;
 	const isAccountedFor = (id: string) =>
@@ -240,9 +276,10 @@ export function isEachVmAccountedFor(
 }
 
 /**
- * Whether an old copy on the host would have a session in Ceph. A blocked client keeps its session,
- * but one without a link loses it after `mon_session_timeout`, and writes again when the link is back.
- * A custom matrix lets such a host count as back.
+ * Whether Ceph's list of sessions would show an old copy that runs on the host. That needs the host
+ * to be up on Ceph's network. A blocked client keeps its session, but a client without a link loses
+ * it after `mon_session_timeout`, and writes again when the link is back. With a custom matrix, a
+ * host can count as back although that link is still down.
  */
 export const wouldCephShowClients = (host: string, { snapshots }: Stored, { fencing }: Settings) =>
 	snapshots[fencing.block ?? '']?.value.up[host] !== undefined;

@@ -3,6 +3,7 @@
  * notification that reports the host's return to Masakari, and the deletion of old records.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { describeHold } from '../../messages/hold-causes.ts';
 import {
 	type ClosedIncident,
@@ -30,15 +31,19 @@ import { stillSendsHeartbeats } from './compute-service.ts';
 import { keepsIncidentOpen } from './early-return.ts';
 
 /**
- * The limits of the history. They apply to closed incidents and to held outages separately. Every
- * cycle reads and parses all of KV, so each record costs time in every cycle until it is deleted.
+ * The limits of the history. They apply separately to closed incidents and to held outages, which
+ * are outages in which gates held the host until it came back. Every cycle reads and parses all of
+ * KV, so each record costs time in every cycle until it is deleted.
  */
 export const historyLimits = {
 	/** The newest records are kept, however old they are. */
 	minCount: 200,
 	/** Further records are kept over a weekend, as far as they fit into `maxCount`. */
 	retentionMs: 3 * 86_400_000,
-	/** One network failure can hold every host of a cloud. Such a record is also much smaller. */
+	/**
+	 * More held outages are kept, because one network failure can hold every host of a cloud, and
+	 * because their records are much smaller.
+	 */
 	maxCount: { incidents: 300, heldOutages: 1000 },
 };
 /**
@@ -54,9 +59,12 @@ const sameReturnWindowMs = 120_000;
 
 /**
  * Returns why an open incident may be closed now, or null if it must stay open. A host has returned
- * once its verdict has been `none` for `confirm` on this controller, and a majority, counting this
- * one, agrees. Closed incidents are not looked up in Masakari, so one with pending look-ups stays
- * open. So does that of a fenced host until its evacuation is over.
+ * once it has not been failed (the verdict `none`) for `confirm` on this controller, and a majority
+ * of the controllers, counting this one, agrees.
+ *
+ * The incident stays open while we still have to search Masakari for a notification whose answer
+ * was lost, because that is not done for closed incidents. The incident of a fenced host also stays
+ * open until its evacuation is over.
  */
 export function reasonToClose(
 	incident: Incident,
@@ -66,7 +74,9 @@ export function reasonToClose(
 ): ClosedIncident['reason'] | null {
 	const { host, verdict } = facts;
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
-	// A host that gets VMs is monitored again, even if Consul has not seen it. Its heartbeats hold it (I17).
+	// Nova gives this evacuated host VMs again, although Consul has it up on no network. The incident
+	// is closed, so that a new failure of the host can be recovered. Until then, the gate `heartbeat`
+	// keeps the host from being reported again (I17).
 	const isEvacuated = hasMovedAllVms(incident) && !stillSendsHeartbeats(incident);
 	if (isEvacuated && shouldBeSilent(facts, world) && isInServiceInNova(host, world))
 		return 'returned';
@@ -112,7 +122,10 @@ export const recordedReturns = ({ stored, now }: World): ReadonlySet<string> =>
 		),
 	);
 
-/** Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED. */
+/**
+ * Schedules the STARTED notification if the host has returned, and Masakari had accepted the
+ * STOPPED notification of its failure.
+ */
 function withStartedPending(closed: ClosedIncident, generatedTime: string): ClosedIncident {
 	if (closed.reason !== 'returned' || closed.state !== 'notified') return closed;
 	return { ...closed, started: { state: 'pending', generated_time: generatedTime, tries: 0 } };
@@ -122,7 +135,7 @@ function withStartedPending(closed: ClosedIncident, generatedTime: string): Clos
 export function closedIncident(
 	incident: Incident,
 	reason: ClosedIncident['reason'],
-	now: number,
+	now: EpochMs,
 ): ClosedIncident {
 	return withStartedPending({ ...incident, closed_at: now, reason }, generatedTimeAt(now));
 }
@@ -135,11 +148,11 @@ export function withLateOutcome(
 	closed: ClosedIncident,
 	attemptNumber: number,
 	outcome: AttemptOutcome,
-	now: number,
+	now: EpochMs,
 ): ClosedIncident {
-	const next = withOutcome(closed, attemptNumber, outcome, now);
-	const isNewlyNotified = next.state === 'notified' && closed.state !== 'notified';
-	return isNewlyNotified ? withStartedPending(next, generatedTimeAt(now)) : next;
+	const updated = withOutcome(closed, attemptNumber, outcome, now);
+	const isNewlyNotified = updated.state === 'notified' && closed.state !== 'notified';
+	return isNewlyNotified ? withStartedPending(updated, generatedTimeAt(now)) : updated;
 }
 
 /** STARTED is sent at most this many times per incident, by all controllers together. */
@@ -183,13 +196,14 @@ export function withStartedAnswer(closed: ClosedIncident, answer: PostAnswer): C
 }
 
 /**
- * Returns the keys beyond `historyLimits`. If there are too many recent ones, the hosts with the most
- * lose their oldest, so that a flapping rack does not displace the outages of other hosts.
+ * Returns the keys of the records that exceed `historyLimits`. If there are too many recent
+ * records, the hosts with the most records lose their oldest, so that a flapping rack does not
+ * displace the outages of other hosts.
  */
 function keysBeyondLimits(
 	records: Stored['history'] | Stored['heldOutages'],
 	maxCount: number,
-	now: number,
+	now: EpochMs,
 ): string[] {
 	const { minCount, retentionMs } = historyLimits;
 	const newestFirst = Object.keys(records).sort().reverse();
@@ -205,6 +219,8 @@ function keysBeyondLimits(
 		if (isNeeded || now - closed_at <= retentionMs) kept.push({ key, rank: isNeeded ? 0 : count });
 		else expired.push(key);
 	}
+	// A record of rank 0 is never deleted. Any other rank is the record's position among those of its
+	// host, newest first.
 	const displaced = kept
 		.sort((a, b) => a.rank - b.rank)
 		.slice(maxCount)
@@ -215,7 +231,7 @@ function keysBeyondLimits(
 /** Returns the keys of the history records that can be deleted, oldest first. */
 export const outdatedHistoryKeys = (
 	{ history, heldOutages }: Pick<Stored, 'history' | 'heldOutages'>,
-	now: number,
+	now: EpochMs,
 ): string[] => [
 	...keysBeyondLimits(history, historyLimits.maxCount.incidents, now),
 	...keysBeyondLimits(heldOutages, historyLimits.maxCount.heldOutages, now),

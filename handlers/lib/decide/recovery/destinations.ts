@@ -1,6 +1,7 @@
 /**
- * Nova's scheduler knows nothing of storage. It sends VMs to every host that is enabled and sends
- * heartbeats, and they end in `ERROR` on one that cannot reach their disks.
+ * Finds the failed hosts that Nova could still choose as the destination of an evacuation. Nova's
+ * scheduler does not consider storage. It sends VMs to every host that is enabled and sends
+ * heartbeats, and the VMs end in `ERROR` on a host that cannot reach their disks.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
@@ -15,12 +16,16 @@ export function isFailedDestination(facts: HostFacts, { settings, services, now 
 	const { host, verdict, vector, incident } = facts;
 	if (verdict !== 'recovery' && vector[settings.fencing.block ?? 'storage'] !== 'down')
 		return false;
-	// If Nova keeps such a host up, only its agents have failed.
+	// A host that Consul has up on no network is either dead, so that Nova will mark it down by
+	// itself, or only its Consul agents have failed, so that it can run VMs. It counts only once we
+	// have begun to recover it.
 	if (isUpNowhere(vector) && !incident) return false;
+	// We have forced the host down, or have notified Masakari, which disables it.
 	if (incident?.nova?.down_at !== undefined || incident?.state === 'notified') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (services?.ok) return !!service?.isUp && service.isEnabled;
-	// Without Nova's list, that is assumed of every host whose heartbeats may not have timed out.
+	// Without Nova's list, we assume that Nova has the host up unless its heartbeats must have timed
+	// out: it had lost the network that carries them, or it was proven off long enough ago.
 	const hadHeartbeats = (incident?.vector ?? vector)[settings.heartbeatNetwork ?? ''] !== 'down';
 	return hadHeartbeats && now - (incident?.fencing?.proven_at ?? now) < timersMs.forceDownTimeout;
 }

@@ -1,13 +1,15 @@
 /**
- * A proof that a host is off has to hold until its evacuation is over (I12). Nova evacuates a host
- * that is forced down even if it runs again, so the VMs of a host that boots early can run twice.
- * This file detects such an early return, and records what is done about it in the annotation
- * `early-return`. `decide/refence.ts` decides whether the host may be powered off again.
+ * A host that was proven off has to stay off until its evacuation is over (I12). Nova evacuates a
+ * host that is forced down even if it runs again, so the VMs of a host that boots early can run
+ * twice. This file detects such an "early return", and records what is done about it in the KV key
+ * `early-return/<host>/`. `decide/refence.ts` decides whether the host may be powered off again,
+ * which is called a refence.
  *
- * Clearing `forced_down` is no alternative to that power-off. Nova refuses it once a VM has moved,
- * and before that it makes the evacuation fail for good. All times are wall ms.
+ * Clearing `forced_down` is no alternative to that power-off. Nova refuses to clear it once a VM
+ * has moved, and before that, clearing it makes the evacuation fail for good.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
@@ -27,11 +29,11 @@ import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
 import { unreturnedIncident } from './return-to-service.ts';
 
-/** Whether the host was proven off, and Masakari may still move its VMs. That has no time limit. */
+/** Whether the host was proven off, and Masakari may still move its VMs. This has no time limit. */
 export function mustStayOff(incident: Incident): boolean {
 	const { state, fencing, forgotten, vms } = incident;
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
-	// A block holds while the host runs.
+	// A host that is blocked in Ceph need not stay off, because its VMs cannot write even if it runs.
 	if (nonPowerProofOf(incident) === 'block') return false;
 	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
 	return !isEvacuationOver(incident) && !hasMovedAll;
@@ -56,7 +58,7 @@ export function earlyReturnOf(
 	return earlyReturn?.opened_at === opened_at ? earlyReturn : undefined;
 }
 
-export const newEarlyReturn = ({ opened_at }: Incident, now: number): EarlyReturn => ({
+export const newEarlyReturn = ({ opened_at }: Incident, now: EpochMs): EarlyReturn => ({
 	version: 1,
 	opened_at,
 	at: now,
@@ -66,18 +68,19 @@ export const newEarlyReturn = ({ opened_at }: Incident, now: number): EarlyRetur
 });
 
 /**
- * Whether the incident must stay open although its host is up. It does while the proof is needed,
- * unless an operator has taken over, and until the networks have detected another power-off.
+ * Whether the incident must stay open although its host is up. It stays open while the host must
+ * stay off, unless an operator has acknowledged the problem. It also stays open just after a
+ * refence, because the networks have yet to detect that power-off.
  */
-export function keepsIncidentOpen(host: string, incident: Incident, stored: Stored, now: number) {
+export function keepsIncidentOpen(host: string, incident: Incident, stored: Stored, now: EpochMs) {
 	const { off_at = -Infinity, acknowledged } = earlyReturnOf(host, incident, stored) ?? {};
 	if (Math.abs(now - off_at) < timersMs.powerOffDetection) return true;
 	return mustStayOff(incident) && !acknowledged && !incident.acknowledged;
 }
 
 /**
- * Returns the early returns with their incidents. That may be a closed one, because the old copies
- * of the VMs may run until the host has returned to service.
+ * Returns the early returns with their incidents. The incident may be a closed one, because old
+ * copies of the evacuated VMs may run on the host until it has returned to service.
  */
 export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 	return Object.keys(stored.annotations['early-return']).flatMap((host) => {
@@ -87,15 +90,22 @@ export function currentEarlyReturns({ stored }: Pick<World, 'stored'>) {
 	});
 }
 
-/** Whether the host was off again before any VM began to move, so that none can have run twice. */
+/**
+ * Whether the early return was harmless: the host was off again before any VM began to move
+ * (`unmoved_at`), and Nova has shown no old copies on it (`copies_at`). So no VM can have run
+ * twice.
+ */
 const wasHarmless = ({ unmoved_at, off_at = 0, copies_at }: EarlyReturn): boolean =>
 	unmoved_at !== undefined && unmoved_at >= off_at && copies_at === undefined;
 
 export const needsAlert = (earlyReturn: EarlyReturn): boolean =>
 	!earlyReturn.acknowledged && !wasHarmless(earlyReturn);
 
-/** Returns the early return of a host that runs. If its last run was harmless, this one counts anew. */
-export const withFurtherRun = ({ unmoved_at, ...rest }: EarlyReturn, now: number): EarlyReturn =>
+/**
+ * Returns the early return of a host that is found running. If the host was off again before any VM
+ * moved (`unmoved_at`), this is a new run, so the record loses that mark and is dated now.
+ */
+export const withFurtherRun = ({ unmoved_at, ...rest }: EarlyReturn, now: EpochMs): EarlyReturn =>
 	unmoved_at === undefined ? rest : { ...rest, at: now };
 
 /** Returns the early returns that may do harm, and that no operator has acknowledged. */
@@ -104,9 +114,14 @@ export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored'>) =>
 
 /**
  * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
- * Either is null if it could not be read. The evacuation must be unfinished, and Nova must give
- * the host no VMs, which the power-off would kill.
- * Without Nova's answer that is assumed only if Masakari has begun, and we did not force it down.
+ * `status` and `service` are null if they could not be read.
+ *
+ * The evacuation must be unfinished. And Nova must not be giving the host new VMs, because the
+ * power-off would kill them. If Nova does not answer, the power-off is allowed only if Masakari has
+ * begun the recovery, and we did not force the host down.
+ *
+ * `wasLeftOn` means that an earlier objection has left the host running, so that it may have got
+ * VMs meanwhile.
  */
 export function powerOffObjection(
 	{ nova }: Incident,
@@ -116,26 +131,35 @@ export function powerOffObjection(
 ): string | null {
 	if (status === null) return reasons.evacuationUnknown;
 	if (finalStatuses.includes(status)) return reasons.evacuationOver;
+	// We have forced the host down. If Nova no longer shows that, someone has returned it to service.
 	if (nova?.down_at !== undefined) {
 		if (service === null) return reasons.serviceUnknown;
 		return service.isForcedDown ? null : reasons.inServiceAgain;
 	}
 	// Masakari disables the host as soon as it takes up the notification.
 	if (service === null) return status === 'new' ? reasons.serviceUnknown : null;
-	// Until then, a host that has just booted and is still down in Nova has got no VMs either.
+	// A host that is disabled or forced down gets no VMs. Any other host may be powered off only if
+	// Masakari has yet to begin, Nova still has the host down, and no earlier objection has left it
+	// running.
 	const mayHaveVms = service.isEnabled && (service.isUp || status !== 'new' || wasLeftOn);
 	return mayHaveVms && !service.isForcedDown ? reasons.inServiceAgain : null;
 }
 
-/** Whether `powerOffObjection` is expected to allow nothing without Nova's answer. */
+/**
+ * Whether a power-off needs Nova's answer about the host's service, judged by the last known status
+ * in Masakari.
+ */
 export const needsServiceForPowerOff = (incident: Incident): boolean =>
 	powerOffObjection(incident, incident.masakari_status ?? 'new', null) !== null;
 
-/** Returns the early return to commit before a fence agent runs. It blocks others for `leaseMs`. */
+/**
+ * Returns the early return to commit before a fence agent runs. No other controller begins an
+ * attempt for `leaseMs`.
+ */
 export function withRefenceBegun(
 	earlyReturn: EarlyReturn,
 	action: FenceAction,
-	now: number,
+	now: EpochMs,
 	leaseMs: number,
 ): EarlyReturn {
 	// A reading of `on` allows only one power-off.
@@ -165,24 +189,29 @@ export function withoutSignsOfReturn(incident: Incident): Incident {
 export const withRefenceObjection = (
 	earlyReturn: EarlyReturn,
 	objection: string,
-	now: number,
+	now: EpochMs,
 ): EarlyReturn => ({ ...earlyReturn, objection, next_try: now + timersMs.firstRetry });
 
-/** Returns the early return with the reason why this attempt failed, and a pause before the next. */
-const withRefenceError = (earlyReturn: EarlyReturn, error: string, now: number): EarlyReturn => ({
+/**
+ * Returns the early return with the reason why this attempt failed, and a pause before the next
+ * attempt.
+ */
+const withRefenceError = (earlyReturn: EarlyReturn, error: string, now: EpochMs): EarlyReturn => ({
 	...earlyReturn,
 	error: shorten(error, 300),
 	next_try: now + timersMs.firstRetry,
 });
 
 /**
- * Returns the early return with a reading of the BMC. The host may just have lost its power. Only
- * if it still seems to run once the networks would have detected that, the BMC is another host's (I15).
+ * Returns the early return with a reading of the BMC, taken while the host seems to run. A reading
+ * of `on` allows the power-off. A reading of `off` may mean that the host has just lost its power.
+ * But if the BMC keeps reporting off for as long as the networks need to detect that, it must be
+ * another host's BMC. It is then marked with `doubt`, and not used again (I15).
  */
 export function withRefenceReading(
 	earlyReturn: EarlyReturn,
 	reading: PowerReading,
-	now: number,
+	now: EpochMs,
 ): EarlyReturn {
 	if (reading.kind === 'error')
 		return withRefenceError(earlyReturn, reasons.bmcUnreadable(reading.error), now);
@@ -195,11 +224,14 @@ export function withRefenceReading(
 		: { ...rest, read_off: { first, last: now }, next_try: now + timersMs.firstRetry };
 }
 
-/** Returns the early return with the result of a round in Ceph. `error` is null if it is blocked. */
+/**
+ * Returns the early return with the result of an attempt to block the host in Ceph. `error` is null
+ * if the host is blocked.
+ */
 export function withBlockResult(
 	earlyReturn: EarlyReturn,
 	error: string | null,
-	now: number,
+	now: EpochMs,
 ): EarlyReturn {
 	const { block_error: _, ...rest } = { ...earlyReturn, next_try: now + timersMs.firstRetry };
 	return error === null ? rest : { ...rest, block_error: shorten(error, 300) };
@@ -209,7 +241,7 @@ export function withBlockResult(
 export function withRefenceResult(
 	earlyReturn: EarlyReturn,
 	result: PowerOffResult,
-	now: number,
+	now: EpochMs,
 ): EarlyReturn {
 	const { error: _, ...rest } = { ...earlyReturn, off_at: now };
 	return result.ok

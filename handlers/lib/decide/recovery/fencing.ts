@@ -1,13 +1,18 @@
 /**
  * Decides how a failed host is fenced through its BMC, so that none of its VMs can run twice (I10).
- * In mode `power-off` the host is powered off first; in mode `verify` its BMC is only read. This
- * proof is `fencing.readings` consecutive readings of `off`. `proof.ts` lists the other proofs.
+ * In fencing mode `power-off` the host is powered off first. In fencing mode `verify` its BMC is
+ * only read. In both modes, the host is proven off by `fencing.readings` consecutive readings of
+ * `off`. `proof.ts` lists the other proofs.
  *
- * Fencing proceeds in rounds. A round is committed to KV, and then one controller runs the fence
- * agent. Hosts that the storm gate holds are not powered off: see `power-loss.ts`. All times are
- * wall ms.
+ * Fencing proceeds in rounds. A round is first committed to the host's incident in KV, and then one
+ * controller runs the fence agent. While the agent runs, the round keeps `next_try` in the future.
+ * That is its "lease", which stops other controllers from beginning a round.
+ *
+ * Hosts that are held because they failed together are not powered off. `power-loss.ts` decides
+ * what the readings of their BMCs prove.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { FenceAction } from '../../model/fencing-job.ts';
 import {
@@ -41,10 +46,13 @@ export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'fail
 	failures: 0,
 };
 
-const hasRecentReading = (fencing: Pick<Fencing, 'last_result'>, now: number): boolean =>
+const hasRecentReading = (fencing: Pick<Fencing, 'last_result'>, now: EpochMs): boolean =>
 	Math.abs(now - (lastReadingAt(fencing) ?? -Infinity)) <= timersMs.fencingProofLifetime;
 
-/** Removes a `last_result` that is no reading, and the proof that rested on it. */
+/**
+ * Returns the fencing state without a `last_result` that is not a reading of the BMC. If that
+ * result was a proof by a crash kernel or by a block in Ceph, `proven_at` is removed with it.
+ */
 function withoutNonReadingResult(fencing: Fencing | undefined): typeof initialFencing {
 	if (fencing === undefined) return initialFencing;
 	const { last_result, ...withoutResult } = fencing;
@@ -68,15 +76,18 @@ export function isFencingInProgress({ incidents }: Pick<Stored, 'incidents'>): b
 
 /**
  * Returns the next step for a host that has to be proven off, or null if it has to wait for the
- * networks to detect the power-off. In mode `power-off` the host is powered off first, and again if
- * its BMC still reports on. Readings are no proof while any network has the host up, or once they
- * are older than `timers.fencingProofLifetime`.
+ * networks to detect the power-off. In fencing mode `power-off` the host is powered off first, and
+ * again if its BMC still reports on. Readings are no proof while any network has the host up, or
+ * once they are older than `timers.fencingProofLifetime`.
+ *
+ * `mayBeOutdated` tells whether a network's "up" may be stale, because this controller could not
+ * observe that network until a moment ago.
  */
 export function nextFencingStep(
 	host: Pick<HostFacts, 'vector'>,
 	incident: Incident | undefined,
 	fencingSettings: EnabledFencing,
-	now: number,
+	now: EpochMs,
 	mayBeOutdated: (network: string) => boolean = () => false,
 ): 'power-off' | 'read' | 'proven' | null {
 	const { fencing } = incident ?? {};
@@ -85,7 +96,9 @@ export function nextFencingStep(
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
 			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
-		// Before that, a reading of `off` would put the BMC in doubt for good (I15).
+		// If the BMC reports off while a network has the host up, it is taken for another host's BMC,
+		// and only an operator can continue. So the BMC is not read until the networks have had time to
+		// detect the power-off, and at least one "up" is known to be current (I15).
 		return isDetectionOver && !networksUp(host).every(mayBeOutdated) ? 'read' : null;
 	}
 	const isProven = provesPowerOff(
@@ -122,7 +135,10 @@ export function newFencingIncident(
 	};
 }
 
-/** Returns the incident to commit before a fence agent runs. Opens one if the host has none. */
+/**
+ * Returns the incident to commit before a fence agent runs. Opens an incident if the host has none.
+ * `isInStorm` records that the timed end of a storm's hold has allowed this round.
+ */
 export function withNewRound(
 	previous: Incident | undefined,
 	host: HostFacts,
@@ -195,7 +211,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 export function isDownWithBmcUnanswered(
 	host: HostFacts,
 	{ fencing }: Incident,
-	now: number,
+	now: EpochMs,
 ): boolean {
 	return !!fencing?.failures && !hasRecentReading(fencing, now) && networksUp(host).length === 0;
 }
@@ -207,7 +223,7 @@ export function isDownWithBmcUnanswered(
 export interface RoundProgress {
 	readonly round: number;
 	readonly continues: boolean;
-	readonly now: number;
+	readonly now: EpochMs;
 	readonly random: number;
 }
 
@@ -229,23 +245,28 @@ function updateRound(
 /** Whether this round is the last that was committed for this incident, and is still needed. */
 export const isCurrentRound = (
 	incident: Incident | undefined,
-	{ openedAt, round }: { readonly openedAt: number; readonly round: number },
+	{ openedAt, round }: { readonly openedAt: EpochMs; readonly round: number },
 ): boolean =>
 	incident?.opened_at === openedAt &&
 	incident.fencing?.round === round &&
 	incident.state !== 'notified';
 
-/** Returns the incident with a renewed lease, which keeps other controllers from beginning a round. */
+/**
+ * Returns the incident with a renewed lease, which keeps other controllers from beginning a round.
+ */
 export const withRenewedLease = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, (fencing) => fencing);
 
 /**
- * Renews the lease of a round whose agent is switching the power off, and moves `off_at` to now. The
- * power may be cut at any moment of that call, so only later heartbeats contradict the power-off.
+ * Renews the lease of a round whose agent is switching the power off, and moves `off_at` to now.
+ * The power may be cut at any moment while the agent runs, so only heartbeats after that contradict
+ * the power-off.
  */
 export const withPowerOffUnderWay = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, (fencing) => {
-		// The failures before a storm's first power-off are mostly rounds that Ceph has withdrawn.
+		// The first power-off of a host in a storm clears its earlier failures. Most of those are no
+		// failures of the BMC, but rounds that were given up because Ceph's answer forbade the
+		// power-off.
 		const { error: _, ...unfailed } = { ...fencing, failures: 0 };
 		const isFirstInStorm = fencing.in_storm && fencing.off_at === undefined;
 		return { ...(isFirstInStorm ? unfailed : fencing), off_at: progress.now };
@@ -259,7 +280,8 @@ const maxVerifyPauseMs = 60_000;
  */
 function withFailure(fencing: Fencing, error: string, { now, random }: RoundProgress): Fencing {
 	const failures = fencing.failures + 1;
-	// Such a BMC works, and an operator who has been paged may cut the power at any moment.
+	// In fencing mode `verify`, a BMC that reports on is working, and an operator who has been paged
+	// may cut the power at any moment. So the pause is kept short, to notice that soon.
 	const awaitsOperator = fencing.mode === 'verify' && error === reasons.bmcOn;
 	return {
 		...fencing,
@@ -272,8 +294,8 @@ function withFailure(fencing: Fencing, error: string, { now, random }: RoundProg
 }
 
 /**
- * Returns the incident with the result of a power-off, or with the failure of a block. A command that
- * failed may still have worked: the next reading will show that.
+ * Returns the incident with the result of a power-off, or with the failure of a block. A command
+ * that failed may still have worked: the next reading will show that.
  */
 export function withRoundResult(
 	incident: Incident,
@@ -285,10 +307,10 @@ export function withRoundResult(
 	);
 }
 
-/** Returns the incident without the time of this round's power-off, which was never sent. */
+/** Restores the `off_at` from before this round, because this round's power-off was never sent. */
 export const withPowerOffUnsent = (
 	incident: Incident,
-	earlierOffAt: number | undefined,
+	earlierOffAt: EpochMs | undefined,
 	progress: RoundProgress,
 ): Incident =>
 	updateRound(incident, progress, ({ off_at: _, ...fencing }) =>
@@ -296,8 +318,9 @@ export const withPowerOffUnsent = (
 	);
 
 /**
- * Returns the incident after a round in which the BMC answered no reading. Only that allows a block
- * in Ceph, and only if the BMC has answered none within `timers.fencingProofLifetime` either.
+ * Records that the BMC answered no reading in this round, which is what allows a block in Ceph.
+ * Records nothing without `fencing.block`, or if the BMC has answered a reading within
+ * `timers.fencingProofLifetime`.
  */
 export function withUnansweredBmc(
 	incident: Incident,
@@ -311,10 +334,10 @@ export function withUnansweredBmc(
 }
 
 /**
- * Withdraws the proof after the reading just before the notification has found the host on. This
- * counts as a failure, but `power: 'on'` is not stored: that short reading may have come from a
- * fallback PDU, whose outlet stays on while the host is off. The next round reads the BMC again,
- * or in mode `power-off` powers the host off if that has not been done yet.
+ * Withdraws the proof, because the last reading just before the notification has found the host on.
+ * This counts as a failure, but `power: 'on'` is not stored: that quick reading may have come from
+ * a fallback PDU, whose outlet stays on while the host is off. The next round reads the BMC again.
+ * In fencing mode `power-off` it powers the host off instead, if that has not been done yet.
  */
 export const withProofWithdrawn = (incident: Incident, progress: RoundProgress): Incident =>
 	updateRound(incident, progress, ({ proven_at: _, ...fencing }) =>
@@ -322,9 +345,11 @@ export const withProofWithdrawn = (incident: Incident, progress: RoundProgress):
 	);
 
 /**
- * Returns why a BMC reading cannot be trusted, or null if it can. A host that was off and is on
- * again was switched on by someone, or the BMC belongs to another host. Only an operator's `recover` then
- * allows another power-off.
+ * Returns why a BMC reading cannot be trusted, or null if it can. If the BMC reports off while a
+ * network has the host up, it may be another host's BMC. If it reports on after it has reported
+ * off, someone has switched the host on, or again the BMC is another host's. If we have sent a
+ * power-off, the caller stores the contradiction as `doubt`, and only an operator's `recover`
+ * allows another.
  */
 function contradictionOf(
 	previous: Fencing,
@@ -355,15 +380,17 @@ export function withBmcReading(
 		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, last_result };
 		const contradiction = contradictionOf(fencing, reading.kind, networksUp(host));
 		if (contradiction !== null || reading.kind === 'on') {
-			const next = withFailure(afterReading, contradiction ?? reasons.bmcOn, progress);
+			const failed = withFailure(afterReading, contradiction ?? reasons.bmcOn, progress);
 			return contradiction !== null && wasPowerOffSent({ fencing })
-				? { ...next, doubt: contradiction }
-				: next;
+				? { ...failed, doubt: contradiction }
+				: failed;
 		}
 		const readings = hasRecentReading(fencing, now) ? fencing.readings + 1 : 1;
 		if (readings < fencingSettings.readings) return { ...afterReading, readings };
 		return { ...afterReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
+	// A device that was busy with another login has not failed, so that error allows no block in
+	// Ceph.
 	const isUnanswered = reading.kind === 'error' && !reading.isDeviceBusy;
 	return isUnanswered ? withUnansweredBmc(updated, progress, fencingSettings) : updated;
 }

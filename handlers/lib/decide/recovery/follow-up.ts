@@ -1,5 +1,9 @@
-/** Decides which recoveries are followed in Masakari and Nova, and for how long. */
+/**
+ * Decides for which recoveries we keep reading the progress from Masakari and Nova (the
+ * "follow-up"), and for how long.
+ */
 
+import type { EpochMs } from '../../base/time.ts';
 import {
 	finalStatuses,
 	hostOfRecord,
@@ -24,7 +28,7 @@ const firstFollowDelayMs = 4000;
  */
 export function needsFollowUp(
 	incident: Incident,
-	now: number,
+	now: EpochMs,
 	runningBefore: readonly string[] = [],
 ): boolean {
 	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
@@ -37,7 +41,7 @@ export function needsFollowUp(
 	return hasPendingVms && now - status_at < timersMs.followAfterEnd;
 }
 
-/** Returns the recoveries of the hosts that came back recently. */
+/** Returns the closed incidents of hosts that were reported to Masakari, and came back recently. */
 export const recentRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 	Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, closed_at } = record;
@@ -54,21 +58,24 @@ export const isCurrent = ({ host, key, record }: Recovery, stored: Stored): bool
 	!isEvacuationOver(record) ||
 	(!stored.incidents[host] && lastClosedIncident(host, stored)?.key === key);
 
-/** Returns those of them that are still followed. Once Masakari has ended one, only its VMs are. */
+/**
+ * Returns the recoveries of hosts that are back, if Masakari's status must still be read. Once
+ * Masakari has ended such a recovery, only the host's VMs are followed (`decide/vms/`).
+ */
 export const followedRecoveries = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 	recentRecoveries({ stored, now }).filter(
 		({ record }) => !isEvacuationOver(record) && needsFollowUp(record, now),
 	);
 
 /**
- * Returns the incident with a new status from Masakari. A final status clears an acknowledgement,
- * which was given for a stalled recovery and not for its result. It is kept if the host still sends
- * heartbeats.
+ * Returns the incident with a new status from Masakari. A final status clears an operator's
+ * acknowledgement, which was given for a stalled recovery and not for its result. The
+ * acknowledgement is kept if the host has sent heartbeats although it was proven off.
  */
 export function withMasakariStatus(
 	incident: Incident,
 	status: NotificationStatus,
-	now: number,
+	now: EpochMs,
 ): Incident {
 	const { acknowledged: _, ...unacknowledged } = incident;
 	const needsNewAcknowledgement = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);

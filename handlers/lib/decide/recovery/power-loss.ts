@@ -2,13 +2,16 @@
  * Detects hosts that lost their power by themselves. Their BMCs are only read, and no host is
  * powered off. There are two cases:
  *
- * 1. In a storm, a host is released from the storm gate once its BMC has long reported off. On the
- *    same evidence, a host that restarted Consul servers have never seen counts as down.
+ * 1. Hosts that fail together (a "storm") are held, because a switch may be the cause. That hold
+ *    ends for a host once its BMC has reported off for `timers.stormPowerOffProof`. On the same
+ *    evidence, a host that restarted Consul servers have never seen counts as down.
  * 2. A single host whose BMC reports off does not have to wait for its full grace period.
  *
- * The readings are a series in the controller's state of the host. Times are seconds since boot.
+ * Each controller keeps its readings in its own state of the host, as a "series": consecutive
+ * readings with the same answer, of which only the first and the last time are stored.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { PowerReading } from '../../model/power.ts';
 import { timers } from '../../model/timers.ts';
@@ -26,8 +29,9 @@ export const isFailedOrUnknown = (state: HostState): boolean =>
 	['failed', 'unknown'].includes(phaseOf(state));
 
 /**
- * A pass reads all hosts on one device once. Two readings of a host may be this many passes apart,
- * because other controllers use the device too, and `checks/pipeline` does not read continuously.
+ * A device, such as a PDU, can serve several hosts, and a "pass" reads each of them once. Two
+ * readings of a host may be this many passes apart, because other controllers use the device too,
+ * and `checks/pipeline` does not read continuously.
  */
 const passesPerGap = 4;
 
@@ -39,28 +43,32 @@ const passesPerGap = 4;
 export function withStormPowerReading(
 	state: HostState,
 	reading: PowerReading | null | undefined,
-	{ from, to }: { readonly from: number; readonly to: number },
+	{ from, to }: { readonly from: UptimeSeconds; readonly to: UptimeSeconds },
 	hostsOnDevice = 1,
 ): HostState {
 	const passSeconds = hostsOnDevice > 1 ? hostsOnDevice * (to - from) : 0;
-	const maxGap = Math.min(
+	const maxGapSeconds = Math.min(
 		timers.maxPowerReadingGap,
 		Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds),
 	);
-	const last = state.power && from - state.power.lastAt <= maxGap ? state.power : null;
+	const last = state.power && from - state.power.lastAt <= maxGapSeconds ? state.power : null;
 	// One missed answer does not replace a recent reading.
 	const isMissedAnswer = reading?.kind === 'error' && last !== null && last.answer !== 'nothing';
 	if (!reading || isMissedAnswer) return state;
 	const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
-	// A series starts at the end of its first reading and lasts to the start of its latest, so
-	// that its length is never overestimated.
-	// A series of `on` proves nothing, and outlasts a gap: a new one would look like a boot.
+	// A series starts at the end of its first reading and lasts to the start of its latest, so that
+	// its length is never overestimated. A series of `on` continues even after a long gap. That is
+	// safe, because it proves nothing, whereas a new series would look as if the host had just been
+	// switched on.
 	const series = answer === 'on' ? state.power : last;
 	const firstAt = series?.answer === answer ? series.firstAt : to;
 	return { ...state, power: { answer, firstAt, lastAt: from } };
 }
 
-/** Returns a controller's vote on whether a host is off, or null if it has no reading. */
+/**
+ * Returns a controller's vote on whether a host has been off for long enough. Returns null, an
+ * abstention, if the host is not alive for that controller and it has no answer from the BMC.
+ */
 function votesOff(state: HostState | undefined): boolean | null {
 	// The host is alive for this controller.
 	if (state === undefined || !isFailedOrUnknown(state)) return false;
@@ -71,11 +79,13 @@ function votesOff(state: HostState | undefined): boolean | null {
 
 /**
  * Whether a majority of the controllers that vote has read the host as off for
- * `timers.stormPowerOffProof`. Only hosts in a storm, or that Consul has forgotten, are read for so
- * long. If a network has the host up, that BMC is another machine's (I10).
+ * `timers.stormPowerOffProof`. Only hosts in a storm, and hosts that Consul has forgotten, are read
+ * for so long. If a network has the host up, the BMC must be another host's, and proves nothing
+ * (I10).
  *
- * Always false on a controller that reads the host as on, so that another one recovers it. This one
- * would take the lock in every cycle, read `on` again just before the notification, and give up.
+ * This is always false on a controller that reads the host as on, so that another controller
+ * recovers the host. Otherwise this controller would take the lock in every cycle, read `on` again
+ * just before the notification, and give up.
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
 	if (context.states.get(host)?.power?.answer === 'on') return false;

@@ -1,5 +1,13 @@
-/** Decides when the BMCs of failed hosts are read. `power-loss.ts` decides what the readings prove. */
+/**
+ * Decides when the BMCs of failed hosts are read. `power-loss.ts` decides what the readings prove.
+ *
+ * Each controller keeps a "series" for each such host: its consecutive readings with the same
+ * answer. Hosts that failed together (a "storm") are polled, because a series of `off` that lasts
+ * for `timers.stormPowerOffProof` proves that a host has lost its power. A host that failed alone
+ * is read only briefly, during its grace period.
+ */
 
+import type { Seconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
 import { timers } from '../../model/timers.ts';
@@ -21,7 +29,11 @@ import { hasVanished } from '../network/snapshot.ts';
 import { hasConfirmedBlock } from './block.ts';
 import { isFailedOrUnknown } from './power-loss.ts';
 
-/** Whether a vanished host is nowhere up or left, and has no incident and no maintenance. */
+/**
+ * Whether a Consul cluster no longer lists the host, as after a restart of its servers, and nothing
+ * else explains that: no network has it up or gracefully left, and it has no incident and no
+ * maintenance.
+ */
 const isVanishedAndUnhandled = (host: string, world: World): boolean =>
 	hasVanished(host, world) &&
 	!world.stored.incidents[host] &&
@@ -29,18 +41,21 @@ const isVanishedAndUnhandled = (host: string, world: World): boolean =>
 	Object.values(world.snapshots).every(({ up, left }) => !(host in up || host in left));
 
 /**
- * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or held
- * until they were proven off, and those that have vanished from Consul. Hosts whose series of
- * `off` readings needs its next one come first, because a gap restarts the wait for
- * `timers.stormPowerOffProof`. The others follow, oldest reading first. Each controller starts at
- * a different position in the list, so that all hosts on one PDU are read soon.
+ * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or
+ * held until they were proven off, and those that Consul no longer lists.
+ *
+ * Hosts whose series of `off` is due for another reading come first, because a gap in the series
+ * restarts the wait for `timers.stormPowerOffProof`. The other hosts follow, oldest reading first.
+ * Each controller starts at a different position in the list, so that all hosts on one PDU are read
+ * soon.
  */
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = [...hosts].filter(([host, state]) => {
-		// Polling goes on after the storm gate has opened. Nothing records that it held the host, so that
-		// is inferred: a reading that is still stored this late cannot be from the grace period.
+		// Polling must go on after the readings have opened the storm gate, or the proof would expire.
+		// Nothing records that the gate held this host, so that is inferred: a reading that is still
+		// stored so long after the failure cannot be from the grace period.
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
@@ -71,20 +86,27 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		.map(([host]) => host);
 }
 
-/** Whether nothing waits for the next reading of an unreachable host, as long as it is the same. */
+/**
+ * Whether an unreachable host's BMC may be read less often, because another reading with the same
+ * answer would change nothing. A series of `off` is settled once it is a proof, and the host is
+ * held by a gate that the proof does not open. Any other series is settled after
+ * `timers.stormWindow`.
+ */
 function isSettled(power: PowerSeries, state: HostState, { settings }: World): boolean {
 	if (power.answer === 'off') {
 		const isHeldOtherwise = state.holds.some(({ gate }) => gate !== 'outvoted');
 		return hasLongBeenOff(power) && isHeldOtherwise && !isHeldByStormGates(state);
 	}
-	// A block at the end of the hold needs a recent reading that has failed.
+	// If the storm's hold has a time limit, a BMC that does not answer may lead to a block in Ceph.
+	// That needs a recent reading that has failed.
 	if (power.answer === 'nothing' && longestStormHoldMs(settings) > 0) return false;
 	return power.lastAt - power.firstAt >= timers.stormWindow;
 }
 
 /**
- * Whether a held host's BMC has been read recently enough. Each reading costs a login and several writes
- * to Raft. Readings that lead to a proof are never put off.
+ * Whether a held host's BMC has been read recently enough that the next reading can wait. Each
+ * reading costs a login and several writes to Consul. Readings that lead to a proof are never put
+ * off.
  */
 export function isReadingPutOff(
 	host: string,
@@ -95,27 +117,32 @@ export function isReadingPutOff(
 	if (!state?.power) return false;
 	const { power } = state;
 	const ageSeconds = world.uptime - power.lastAt;
-	// A network would show a power loss, and the readings then go on at once. For
-	// `storm.recover_after` they must not expire.
-	const runningHostInterval = world.settings.storm.recoverAfterMs
+	// A host that is up on some network is read rarely: if it lost its power, that network would show
+	// it, and the readings would resume at once. With `storm.recover_after` it is read more often,
+	// because the power-off needs a reading that has not expired.
+	const runningHostIntervalSeconds = world.settings.storm.recoverAfterMs
 		? timers.settledReadingInterval
 		: timers.runningHostReadingInterval;
-	if (power.answer !== 'off' && isUpInCatalog(host, world)) return ageSeconds < runningHostInterval;
+	if (power.answer !== 'off' && isUpInCatalog(host, world))
+		return ageSeconds < runningHostIntervalSeconds;
 	return ageSeconds < timers.settledReadingInterval && isSettled(power, state, world);
 }
 
 /** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
-const secondsOff = (power: PowerSeries | null | undefined): number =>
+const secondsOff = (power: PowerSeries | null | undefined): Seconds =>
 	power?.answer === 'off' ? Math.max(0, power.lastAt - power.firstAt) : -1;
 
 /**
- * Whether this controller leaves out a reading of a host in a storm, to keep its device free. The
- * device takes one login at a time, and a series breaks if its readings are too far apart.
+ * Whether this controller leaves out a reading of a host in a storm, to keep the host's device (its
+ * BMC or PDU) free. The device takes one login at a time, and a series breaks if its readings are
+ * too far apart.
  *
- * If `isDeviceShared` with other failed hosts, only the controller with the longest series goes on.
- * The others read once, when that series is 60 to 120 s long, and continue only if they read `on`.
- * If the BMC does not answer this controller and another has read it as off, this one stops
- * reading, because each unanswered try occupies the BMC until the timeout.
+ * - If other failed hosts share the device, only the controller with the longest series of `off`
+ *   goes on reading. The other controllers read once, when that series is 60 to 120 s long, and
+ *   continue only if they read `on`.
+ * - If the device is not shared, this controller stops reading only if the BMC does not answer it,
+ *   and another controller has read the host as off. Each unanswered try would occupy the BMC until
+ *   the timeout.
  */
 export function skipsStormReading(
 	host: string,
@@ -123,26 +150,26 @@ export function skipsStormReading(
 	{ hosts }: Pick<View, 'hosts'>,
 	world: World,
 ): boolean {
-	const own = hosts.get(host)?.power ?? null;
+	const ownSeries = hosts.get(host)?.power ?? null;
 	// For a vanished host each controller needs a proof of its own.
-	if (own?.answer === 'on' || isVanishedAndUnhandled(host, world)) return false;
+	if (ownSeries?.answer === 'on' || isVanishedAndUnhandled(host, world)) return false;
 	const longerSeries = otherViews(world).flatMap(([, view]) => {
 		const seconds = secondsOff(view.hosts.get(host)?.power);
-		return seconds > secondsOff(own) ? [seconds] : [];
+		return seconds > secondsOff(ownSeries) ? [seconds] : [];
 	});
-	if (!isDeviceShared) return longerSeries.length > 0 && own?.answer === 'nothing';
+	if (!isDeviceShared) return longerSeries.length > 0 && ownSeries?.answer === 'nothing';
 	if (longerSeries.length > 0) {
 		// Confirm in the middle of the series. Earlier the device is busy with each host's first
 		// reading, and later with the readings that complete the proofs.
 		const longestSeconds = Math.max(...longerSeries);
 		const isTimeToConfirm = longestSeconds >= 60 && longestSeconds < 120;
-		return own !== null || !isTimeToConfirm;
+		return ownSeries !== null || !isTimeToConfirm;
 	}
-	if (own?.answer !== 'off') return false;
+	if (ownSeries?.answer !== 'off') return false;
 	// Until the proof is due, readings only have to keep the series from breaking.
 	const completesProof =
-		!hasLongBeenOff(own) && world.uptime - own.firstAt >= timers.stormPowerOffProof;
-	return !completesProof && world.uptime - own.lastAt < timers.sharedDeviceReadingInterval;
+		!hasLongBeenOff(ownSeries) && world.uptime - ownSeries.firstAt >= timers.stormPowerOffProof;
+	return !completesProof && world.uptime - ownSeries.lastAt < timers.sharedDeviceReadingInterval;
 }
 
 /**
@@ -175,9 +202,10 @@ export function bmcsToReadEarly(
 /**
  * Decides whether a process reads a BMC after it has waited for another process to read it.
  *
- * - `is-off`: this controller has read the host as off since it failed.
- * - `needless`: it has another result, the host is not failed, or Masakari is already notified.
- * - `now`: this controller reads too, so that it can take over if the other one cannot notify.
+ * - `is-off`: no, because this controller has read the host as off since it failed.
+ * - `needless`: no, because this controller has got another answer since the failure, the host is
+ *   not failed, or Masakari is already notified.
+ * - `now`: yes, so that this controller can take over if the other controller cannot notify.
  */
 export function decideReadingAfterWait(
 	host: string,

@@ -1,3 +1,9 @@
+/**
+ * Decides whether a recovery needs an operator: it has failed or stalled, or we have fenced a host
+ * whose VMs were never evacuated. The findings, the metrics and the commands use these answers.
+ */
+
+import type { EpochMs } from '../../base/time.ts';
 import {
 	failureTimeMs,
 	hasMovedAllVms,
@@ -16,21 +22,28 @@ import { lostAtOf, maxNoProgressMs } from '../vms/masakari-activity.ts';
 import { isCurrent, recentRecoveries } from './follow-up.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
-/** How long a notification may stay `new`, and how long VMs may take to start after it has finished. */
+/**
+ * How long a notification may keep the status `new`, and how long VMs may take to start after
+ * Masakari has finished.
+ */
 const [maxStatusNewMs, maxVmStartMs] = [300_000, 60_000];
 
-/** Returns when the host's recovery counts as lost by a restart of Masakari's engine, if its VMs can show that. */
+/**
+ * Returns from when the host's recovery counts as lost, unless another VM moves before then. A
+ * Masakari engine that is restarted drops its work, but leaves the notification `running`. Only the
+ * VMs can show that, so this returns Infinity for a host without counted VMs.
+ */
 export function lostAtMs(
 	host: string,
 	{ stored, settings }: Pick<World, 'stored' | 'settings'>,
-): number {
+): EpochMs {
 	const incident = stored.incidents[host]?.value;
 	return incident?.vms?.total ? lostAtOf(incident, vmListOf(host, stored), settings) : Infinity;
 }
 
 /**
- * Whether all VMs run without Masakari's having finished: they never left the host, or the last has
- * started after Masakari gave up (I17).
+ * Whether all VMs run, although that is not Masakari's work: some never left the host, which is
+ * back, or the last VM started only after Masakari had given up (I17).
  */
 export function isFinishedByHand({
 	masakari_status,
@@ -52,12 +65,13 @@ export function isMovedWithoutMasakari(host: string, incident: Incident, world: 
 
 /**
  * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
- * has ended it and will not retry. `stalled` means that it makes no progress.
+ * has ended the recovery and will not retry, while VMs are not known to run. `stalled` means that
+ * the recovery makes no progress. `lostAt` is the result of `lostAtMs`.
  */
 export function recoveryProblem(
 	incident: Incident,
-	now: number,
-	lostAt = Infinity,
+	now: EpochMs,
+	lostAt: EpochMs = Infinity,
 ): 'failed' | 'stalled' | null {
 	const {
 		state,
@@ -72,11 +86,14 @@ export function recoveryProblem(
 	if (status === 'finished' && vms) {
 		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
 	}
-	// An engine that was restarted leaves the status at `running` for a day, also if all VMs run.
+	// All VMs run, so the status does not matter. A Masakari engine that was restarted leaves it at
+	// `running` for a day.
 	if (vms?.total && vms.running === vms.total) return null;
-	// A controller whose clock was ahead may have dated the last move.
+	// `lostAt` decides, unless it is unknown (Infinity) or implausibly far ahead. The latter happens
+	// if a controller whose clock was ahead has dated the last move of a VM.
 	if (lostAt - now <= maxNoProgressMs) return now >= lostAt ? 'stalled' : null;
-	// Masakari's first attempt at a full host may have taken all of that time.
+	// The status `error` means that Masakari will retry. The wait starts again then, because the
+	// first attempt at a host with many VMs may have used up all of `maxNoProgressMs`.
 	const erredAt = status === 'error' ? status_at : 0;
 	const idleMs =
 		now -
@@ -90,8 +107,10 @@ export function recoveryProblem(
 const maxMoveMs = 90_000;
 
 /**
- * Whether Masakari's wait may have taken most of the time until the first VM ran, although it was not
- * needed. Without `forced_down` it is: it must outlast Nova's `service_down_time`, which no API shows.
+ * Whether Masakari's `wait_period_after_service_update` may have caused most of the delay until the
+ * first VM ran again, although we had forced the host down, which makes that wait unnecessary.
+ * Without `forced_down` the wait is needed: it must outlast Nova's `service_down_time`, which no
+ * API shows.
  */
 export function hasMasakariWaitedNeedlessly(incident: Incident): boolean {
 	const { notified_at, vms, nova } = incident;
@@ -102,8 +121,9 @@ export function hasMasakariWaitedNeedlessly(incident: Incident): boolean {
 }
 
 /**
- * Whether an evacuation has ended, and the VMs that count as down are all ACTIVE on their host. If that
- * is back, they may have run all along, which Nova shows within minutes.
+ * Whether the VMs that count as down may in fact still run on this host: the evacuation has ended,
+ * and Nova has all of them ACTIVE there. If the host is back, Nova shows within minutes whether
+ * they really run.
  */
 export function mayAllVmsRunOn(host: string, incident: Incident, stored: World['stored']): boolean {
 	const down = downVmsOf(vmListOf(host, stored));
@@ -117,8 +137,10 @@ export function mayAllVmsRunOn(host: string, incident: Incident, stored: World['
 type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
 
 /**
- * Whether the finding about a returned host's VMs stands for the problem of its recovery. Masakari
- * has to fail once the host is back, and that would be a second page for the same VMs.
+ * Whether the problem of a returned host's recovery gets no finding of its own, because the finding
+ * about the host's VMs covers it. Masakari's recovery is bound to fail once the host is back, and
+ * reporting that too would page the operator twice for the same VMs. A problem from before the
+ * host's return keeps its finding for as long as VMs are really down.
  */
 function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored']): boolean {
 	const list = vmListOf(host, stored);
@@ -128,22 +150,31 @@ function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored
 	return !hadProblem || downVmsOf(list).length === 0 || mayAllVmsRunOn(host, record, stored);
 }
 
-/** Returns the recoveries of hosts that are back, if they have a problem that is not acknowledged. */
+/**
+ * Returns the recoveries of hosts that are back, if they have a problem that no operator has
+ * acknowledged.
+ */
 export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 'now'>) =>
 	recentRecoveries({ stored, now }).filter(
-		(one) =>
-			!one.record.acknowledged &&
-			recoveryProblem(one.record, now) &&
-			!stored.incidents[one.host] &&
-			isCurrent(one, stored) &&
-			!isLeftToVmFinding(one, stored),
+		(recovery) =>
+			!recovery.record.acknowledged &&
+			recoveryProblem(recovery.record, now) &&
+			!stored.incidents[recovery.host] &&
+			isCurrent(recovery, stored) &&
+			!isLeftToVmFinding(recovery, stored),
 	);
 
 /**
- * Returns the hosts that we powered off or blocked, and that came back before Masakari was notified.
- * A power-off is left out if the host's list shows what became of its VMs. A block never is, because
- * Nova shows a VM as running even if it was cut off from its disks. `needsOperator` is true until that
- * is acknowledged, unless no VM was running there or the incident was closed by `forget`.
+ * Returns the hosts that we powered off or blocked, and whose incident was closed before Masakari
+ * was notified, usually because the host came back. Their VMs may be down, and nobody evacuates
+ * them.
+ *
+ * A power-off is left out if we have a list of the host's VMs, because that list shows what became
+ * of them. A block is not left out for that reason, because Nova shows a VM as running even if it
+ * was cut off from its disks.
+ *
+ * `needsOperator` is true until an operator acknowledges the incident, unless no VM was running on
+ * the host or the incident was closed by `forget`.
  */
 export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
@@ -152,14 +183,18 @@ export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'store
 		const wasFenced = fencing?.proven_at !== undefined && (wasPowerOffSent(record) || wasBlocked);
 		if (state === 'notified' || !wasFenced || now - closed_at > timersMs.followAfterReturn)
 			return [];
+		// hostmonitor has acknowledged the incident itself, because the VMs are ACTIVE in Nova.
 		if (acknowledged && !isByOperator(acknowledged)) return [];
 		const host = hostOfRecord(key, record);
 		const later = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
+		// A later recovery of the same host has counted its VMs, and its findings cover them.
 		if (later?.state === 'notified' && later.vms) return [];
 		const listed = vmsRunningBefore(host, record, stored);
 		if (listed && !wasBlocked) return [];
 		const baseline = baselineOf(host, record, stored);
-		// A baseline taken after the power-off may list the VMs as stopped.
+		// The baseline is what Nova showed of the host before its recovery. It shows that the host was
+		// empty only if it was taken before the power-off, because a later one may list the VMs as
+		// stopped.
 		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? Infinity);
 		return [
 			{ host, key, record, needsOperator: reason === 'returned' && !acknowledged && !wasEmpty },

@@ -23,17 +23,20 @@ const hasFreshOffReadings: Source = (facts, context) => {
 	return state !== undefined && hasFreshPowerLossProof(facts, state, context);
 };
 
-/** For each source, whether it provides a proof now. The first that does is recorded. */
+/** For each source, whether it provides a proof now. The first source that does is recorded. */
 const sources: Readonly<Record<Proof, Source>> = {
-	// Its BMC reports it off, and no power-off was ever committed (`offs`).
+	// The host has lost its power by itself: its BMC reports off, and we have committed no power-off.
 	'power-loss': (facts, context) =>
 		!facts.incident?.fencing?.offs &&
 		(hasFreshOffReadings(facts, context) || isProvenOffInStorm(facts.host, context)),
+	// The host has crashed and runs its kdump kernel, in which no VM runs.
 	'crash-kernel': runsCrashKernel,
-	// `recover --is-off`
+	// An operator has declared the host off, with `recover --is-off`.
 	operator: isDeclaredOff,
+	// Ceph has the host's address on its blocklist, so the VMs cannot write.
 	block: hasBlockProof,
-	// Rounds of fencing have read its BMC as off, in mode `power-off` after a power-off.
+	// Our fencing has read the BMC as off. In fencing mode `power-off`, we have powered the host off
+	// first.
 	'fencing-round': (facts, { settings: { fencing }, now }) =>
 		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'proven',
 };
@@ -80,7 +83,8 @@ export function withProof(
 	start: AttemptStart,
 ): Incident {
 	const { fencing } = world.settings;
-	// An incident cannot store the mode `none`. It gets `verify`, which powers nothing off either.
+	// An incident cannot store the fencing mode `none`. It stores `verify` instead, which powers
+	// nothing off either.
 	if (isNonPowerProof(proof))
 		return withNonPowerProof(
 			incident,

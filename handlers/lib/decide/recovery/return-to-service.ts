@@ -1,11 +1,15 @@
-/** Finds the recovery that has taken a host out of service. The check `masakari` returns the host. */
+/**
+ * A recovery leaves its host out of service: disabled or forced down in Nova, and on maintenance in
+ * Masakari. This file finds the incident of that recovery. The return to service itself is done by
+ * the command `return`, or by the check `masakari`.
+ */
 
 import { type ClosedIncident, closedIncidentsOf, type Incident } from '../../model/incident.ts';
 import type { Stored } from '../../model/world.ts';
 
 /**
- * Whether a recovery took the host out of service, and it has not been returned since
- * (`served_at`).
+ * Whether the host of this closed incident is up again (the reason `returned`), but is still out of
+ * service after its recovery. `served_at` is set when it returns to service.
  */
 export const awaitsReturnToService = ({
 	reason,
@@ -23,7 +27,10 @@ export function lastClosedIncident(host: string, stored: Stored) {
 	return last ? { key: last[0], record: last[1] } : null;
 }
 
-/** Returns the incident that has taken the host out of service, unless it has returned since. */
+/**
+ * Returns the host's open incident, or else its last closed one if the host has yet to return to
+ * service after it.
+ */
 export function unreturnedIncident(host: string, stored: Stored): Incident | undefined {
 	const closed = lastClosedIncident(host, stored)?.record;
 	return (
