@@ -429,7 +429,7 @@
 
 - name: refused-is-dead
   breaks: "A host whose kernel answers, and whose agent is dead, is recovered."
-  find: "probe === 'refused' && !hasFailed"
+  find: "probe === 'refused' && !ignoresRefusals"
   replace: "false"
   test: "a host whose storage is down is not failed if the probe result is refused"
 

@@ -31,7 +31,10 @@ export const name = { ...nonEmpty, maxLength: maxNameLength, description: 'a nam
 export const text = { ...string, maxLength: maxTextLength };
 export const count = { ...integer, minimum: 0 };
 
-/** The maximum excludes Infinity (`1e999`) and anything that a Date cannot hold. */
+/**
+ * A time or a duration. The maximum excludes Infinity (`1e999`) and anything that a Date cannot
+ * hold. Use one of the typed forms below, except for a time by another program's clock.
+ */
 export const time = { ...number, minimum: 0, maximum: 8.64e15 };
 export const epochMs: Shape<EpochMs> = time;
 export const uptimeSeconds: Shape<UptimeSeconds> = time;

@@ -44,7 +44,11 @@ export const unknownFieldsOf = (stored: object, { properties }: ObjectShape<unkn
 
 const unknownFields = Symbol('the fields of a later release');
 
-/** Attaches stored fields to a new plain value, which has no place for them. A spread keeps them. */
+/**
+ * Attaches stored fields to a plain value that has no place for them, so that a later release's
+ * fields survive when this release writes the value back. They are kept under a symbol, which a
+ * spread copies.
+ */
 export const keeping = <Plain extends object>(fields: object, plain: Plain): Plain =>
 	Object.keys(fields).length > 0 ? Object.assign(plain, { [unknownFields]: fields }) : plain;
 

@@ -11,8 +11,9 @@ export type StoredHolds = Readonly<Record<string, string>>;
 export type StoredGates = Readonly<Record<string, string>>;
 
 /**
- * Compat 0.5.0: that release knows these gates only under the name of one that it treats alike, and so
- * do the readers of `status --json`. A state with such a hold has its gate in the field `gates`.
+ * Compat 0.5.0: that release, and the readers of `status --json`, do not have these gates. Each is
+ * stored under the name of an older gate that they treat alike. The state of a host with such a
+ * hold has the real gate in its field `gates`.
  */
 const storedNames: Readonly<Record<string, GateName>> = {
 	overdue: 'leaving',
@@ -24,7 +25,10 @@ const storedNames: Readonly<Record<string, GateName>> = {
 	nova: 'masakari',
 } satisfies Partial<Record<GateName, GateName>>;
 
-/** Compat 0.5.0: that release writes no `gates`. These are its messages, whatever ours say. */
+/**
+ * Compat 0.5.0: that release writes no field `gates`, so the real gate is recognised by its
+ * message. These are the messages of that release, and must not follow changes to ours.
+ */
 const releasedMessages: readonly (readonly [GateName, RegExp])[] = [
 	['overdue', /^it was still down/],
 	['gap', /^(the whole|no host could)/],
@@ -38,7 +42,10 @@ const releasedMessages: readonly (readonly [GateName, RegExp])[] = [
 export const storedNameOf = (name: string): string =>
 	(Object.hasOwn(storedNames, name) && storedNames[name]) || name;
 
-/** A hold that is not recognised is one of the gate of its stored name, which decides the same. */
+/**
+ * Returns the real gate of a stored hold. If it is not recognised, the gate of the stored name is
+ * returned, which leads to the same decisions.
+ */
 function gateOf(name: GateName, text: string, gates: StoredGates | undefined): GateName {
 	const named = gates
 		? [gates[name]]

@@ -71,6 +71,7 @@ const incidentShape = shape.kvValue({
 			since: shape.epochMs,
 			down_at: optionalEpochMs,
 			error: optionalText,
+			// This time is by Nova's clock, so it is no `EpochMs` that could be compared with ours.
 			heard_at: shape.optional(shape.time),
 			reports: shape.optional(shape.count),
 		}),

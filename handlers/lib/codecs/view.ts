@@ -212,7 +212,7 @@ export const viewText = (view: View): string => JSON.stringify(viewCodec.encode(
 export const storedBytesOfState = (host: string, state: HostState): number =>
 	Buffer.byteLength(JSON.stringify({ [host]: encodeState(state) }));
 
-/** The same for a flapping host. Null if its name is too long to be stored. */
+/** Returns how much of a KV value a flapping host takes, or null if its name is too long. */
 export function storedBytesOfFlaps(host: string, series: FlapSeries): number | null {
 	const entry = flapsEntry(host, series);
 	return entry[0].length > shape.name.maxLength ? null : Buffer.byteLength(JSON.stringify(entry));

@@ -5,7 +5,10 @@ import type { HeldOutage } from '../model/incident.ts';
 import { causesText } from './hold-causes.ts';
 import { networksText } from './text.ts';
 
-/** One change of a host's state or of a network's readability. `released`: no gate holds it now. */
+/**
+ * One change of a host's state or of a network's readability. The kind `released` says that no gate
+ * holds the host any longer.
+ */
 export type Change = { readonly level: 'info' | 'warn' } & (
 	| { readonly kind: 'dead'; readonly host: string; readonly networks: readonly string[] }
 	| { readonly kind: 'held'; readonly host: string; readonly holds: readonly ShownHold[] }

@@ -99,9 +99,9 @@ export const clockOffsetText = (seconds: Seconds): string =>
 	`${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
 
 /** Formats a time as Masakari does: ISO 8601 in UTC, in whole seconds. */
-export function timeText(ms: EpochMs): string {
-	return Number.isFinite(ms) && Math.abs(ms) <= 8.64e15
-		? new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
+export function timeText(at: EpochMs): string {
+	return Number.isFinite(at) && Math.abs(at) <= 8.64e15
+		? new Date(at).toISOString().replace(/\.\d+Z$/, 'Z')
 		: 'never';
 }
 

@@ -1,6 +1,7 @@
 /**
- * Annotations are further facts about a host, each in a KV value of its own. They are stored as they
- * are, so their keys cannot be renamed.
+ * Annotations are further facts, each in a KV value of its own. Most are about one host, and some
+ * about a controller, a network or the whole cloud. They are stored exactly as they are declared
+ * here, so their fields cannot be renamed.
  */
 
 import * as shape from '../base/shape.ts';
@@ -16,7 +17,7 @@ import { vmListShape, vmSweepShape } from './vm-list.ts';
 export type Baseline = shape.TypeOf<typeof baselineShape>;
 
 export const baselineShape = shape.kvValue({
-	/** When Nova was read, in wall ms. */
+	/** When Nova was read. */
 	at: shape.epochMs,
 	/** Present if an operator had disabled the host's compute service. */
 	disabled: shape.optional(shape.object({ reason: shape.orNull(shape.string) })),
@@ -30,16 +31,22 @@ export type Heartbeats = shape.TypeOf<typeof heartbeatsShape>;
 
 const heartbeatsShape = shape.object({
 	...serviceReadingShape.properties,
-	/** When we last proved it off, or powered it off again; 0 if we have not. */
+	/** When we last proved the host off, or powered it off again; 0 if we have not. */
 	after: shape.epochMs,
-	/** The hub had it down at the last reading. */
+	/** The hub (the Consul cluster with our KV) had the host down at the last reading. */
 	is_lost: shape.optional(shape.boolean),
 	is_forced_down: shape.optional(shape.boolean),
-	/** The heartbeats that were seen after that, and in this outage. It is 0 again once they have ended for good. */
+	/**
+	 * How many heartbeats were seen in this outage, and later than `after`. It returns to 0 once the
+	 * host has long been silent, and Nova reports it down.
+	 */
 	received: shape.count,
-	/** The heartbeats that it has missed since its last. */
+	/** How many heartbeats the host has missed since its last one. */
 	missed: shape.count,
-	/** Other hosts, with the number of heartbeats that each has sent since this host's last. */
+	/**
+	 * A few other hosts, by whose heartbeats this host's silence is measured. `since` is no time: it
+	 * counts the heartbeats that each has sent since this host's last one.
+	 */
 	witnesses: shape.recordOf(
 		shape.object({ ...serviceReadingShape.properties, since: shape.count }),
 	),
@@ -51,7 +58,7 @@ export type VmWatch = shape.TypeOf<typeof vmWatchShape>;
 const vmWatchShape = shape.kvValue({
 	/** The host's name in Nova. */
 	name: shape.name,
-	/** When the VMs were listed, in wall ms. It identifies the outage. */
+	/** When the VMs were listed. This time also identifies the outage. */
 	at: shape.epochMs,
 	/** The ids of the VMs that were running then, and are still watched. */
 	running: shape.listOf(shape.name),
@@ -59,12 +66,12 @@ const vmWatchShape = shape.kvValue({
 	stopped: shape.listOf(shape.name),
 	/** When they were last compared; absent until the host is back. */
 	checked_at: shape.optional(shape.epochMs),
-	/** Its compute service at that check. */
+	/** The host's compute service at that comparison. */
 	service: shape.optional(serviceReadingShape),
-	/** The first such check at which nova-compute had a heartbeat. */
+	/** The first comparison at which nova-compute had sent a heartbeat. */
 	heard_at: shape.optional(shape.epochMs),
 	acknowledged: shape.optional(commandRecordShape),
-	/** It is derived from `must-run`. */
+	/** This value is only a copy of the annotation `must-run`, for the previous release. */
 	is_copy: shape.optional(shape.boolean),
 });
 
@@ -72,13 +79,16 @@ const vmWatchShape = shape.kvValue({
 export type EarlyReturn = shape.TypeOf<typeof earlyReturnShape>;
 
 const earlyReturnShape = shape.kvValue({
-	/** The `opened_at` of its incident. All times are wall ms. */
+	/** The `opened_at` of the host's incident. */
 	opened_at: shape.epochMs,
 	/** When the host was first seen running again. */
 	at: shape.epochMs,
 	/** Counts the runs of its fence agent, each of which is committed first. */
 	round: shape.count,
-	/** The power-offs since then, each counted right before it is sent. `off_at` dates the last try. */
+	/**
+	 * How many power-offs were sent since the host's return. Each is counted right before it is sent.
+	 * `off_at` is the time of the last try.
+	 */
 	offs: shape.count,
 	off_at: shape.optional(shape.epochMs),
 	/** When its BMC reported on; absent if another round has begun since. */
@@ -87,18 +97,26 @@ const earlyReturnShape = shape.kvValue({
 	next_try: shape.epochMs,
 	/** Why the last attempt failed. */
 	error: shape.optional(shape.text),
-	/** When Nova showed that it has old copies, although it had been powered off again. */
+	/**
+	 * When Nova showed that the host has old copies of evacuated VMs, although it had been powered
+	 * off again.
+	 */
 	copies_at: shape.optional(shape.epochMs),
-	/** When it was off again, and Nova had begun to move no VM. Absent if it has run since. */
+	/**
+	 * When the host was found off again before Nova had begun to move any VM. Absent if the host has
+	 * run since.
+	 */
 	unmoved_at: shape.optional(shape.epochMs),
-	/** The last round that was one in Ceph, and why it set no block. */
+	/** The last round that tried to block the host in Ceph, and why that round set no block. */
 	block_round: shape.optional(shape.count),
 	block_error: shape.optional(shape.text),
 	/** Why Masakari's or Nova's answer forbade the power-off; absent once one is committed. */
 	objection: shape.optional(shape.text),
-	/** When the first and the last of consecutive readings of off were taken while it seemed to run. */
+	/** The first and last of the BMC's consecutive readings of "off" while the host seemed to run. */
 	read_off: shape.optional(shape.object({ first: shape.epochMs, last: shape.epochMs })),
-	/** It went on running long after its BMC had reported off, so that BMC is not used again. */
+	/**
+	 * The host went on running long after its BMC had reported "off", so that BMC is not used again.
+	 */
 	doubt: shape.optional(shape.boolean),
 	acknowledged: shape.optional(commandRecordShape),
 });
@@ -107,11 +125,14 @@ const earlyReturnShape = shape.kvValue({
 export type CrashKernelMessage = shape.TypeOf<typeof crashKernelShape>;
 
 const crashKernelShape = shape.kvValue({
-	/** When it arrived, in wall ms. */
+	/** When the message arrived. */
 	at: shape.epochMs,
 	/** The network of the address that it came from. */
 	network: shape.name,
-	/** The outage that had begun before it: by network, the catalog index of `serfHealth`. */
+	/**
+	 * Identifies the outage that had begun before the message: by network, the catalog index of the
+	 * host's `serfHealth` check.
+	 */
 	outage: shape.recordOf(shape.count),
 });
 
@@ -121,12 +142,18 @@ export type Block = shape.TypeOf<typeof blockShape>;
 const blockShape = shape.kvValue({
 	/** The IP address. */
 	address: shape.name,
-	/** The `opened_at` of the first and of the latest incident that needed it. Times are wall ms. */
+	/** The `opened_at` of the first and of the latest incident that needed this block. */
 	since: shape.epochMs,
 	opened_at: shape.epochMs,
-	/** When a round of fencing last found it in Ceph. Absent until then, and while it is being lifted. */
+	/**
+	 * When a round of fencing last found the block in Ceph. Absent until then, and while the block is
+	 * being lifted.
+	 */
 	confirmed_at: shape.optional(shape.epochMs),
-	/** Whether Ceph had it at the last fencing check, or after a failed attempt. It is no proof. */
+	/**
+	 * Whether Ceph listed the block at the last fencing check, or after a failed attempt. Unlike
+	 * `confirmed_at`, this never proves that the host is fenced.
+	 */
 	listed: shape.optional(shape.boolean),
 	/** Once its nova-compute is back: whether Nova shows all old copies removed. Only alerts use it. */
 	is_cleaned_up: shape.optional(shape.boolean),
@@ -141,9 +168,12 @@ const blockShape = shape.kvValue({
 export type CephClients = shape.TypeOf<typeof cephClientsShape>;
 
 const cephClientsShape = shape.kvValue({
-	/** By host, its own address, at which Ceph had a client of a VM. */
+	/** By host, the host's address, if Ceph had a VM's client at that address. */
 	seen: shape.recordOf(shape.name),
-	/** By host, an address of no host at which Ceph had such a client. It may be this host's. */
+	/**
+	 * By host, an address at which Ceph had a VM's client, and which is no host's known address. This
+	 * host may reach Ceph from there, and a block of its known address would then stop nothing.
+	 */
 	doubted: shape.recordOf(shape.name),
 	/** By host, the Ceph user of a VM on it that may not add to the blocklist. Absent if none has one. */
 	cannot_blocklist: shape.optional(shape.recordOf(shape.name)),
@@ -167,13 +197,19 @@ export type ServiceName = shape.TypeOf<typeof serviceNameShape>;
 const serviceNameShape = shape.object({
 	/** Its name in the segment. */
 	listed: shape.name,
-	/** The service of that name was seen up. It is the host's, whatever Consul calls the host. */
+	/**
+	 * The service of that name was seen up. It is this host's service, whatever Consul calls the
+	 * host.
+	 */
 	is_own: shape.optional(shape.boolean),
-	/** Masakari would miss its VMs: they belong to this service, or with null to none that Nova lists. */
+	/**
+	 * Present if Masakari would miss the host's VMs. It names the service to which they belong, or is
+	 * null if Nova lists no service for the host.
+	 */
 	other: shape.optional(shape.orNull(shape.name)),
-	/** Its services of other names that are down, and were seen without VMs. */
+	/** The host's services of other names that are down, and were seen without VMs. */
 	retired: shape.optional(shape.listOf(shape.name)),
-	/** The VMs of such a service have not been listed yet. */
+	/** The VMs of a service of another name that is down have not been listed yet. */
 	is_unread: shape.optional(shape.boolean),
 });
 
@@ -210,14 +246,20 @@ export const annotationShapes = {
 	blocked: blockShape,
 	'bmcs-read': bmcProgressShape,
 	'ceph-clients': cephClientsShape,
-	/** KV `clock/<controller>/`: its boot by Masakari's clock, as found `uptime` seconds later. */
+	/**
+	 * KV `clock/<controller>/`: when that controller booted, by Masakari's clock. `uptime` is when
+	 * the controller made that comparison.
+	 */
 	clock: shape.kvValue({
 		boot_id: shape.name,
 		booted_at: shape.epochMs,
 		uptime: wholeUptimeSeconds,
 	}),
 	'crash-kernel': crashKernelShape,
-	/** KV `dark-hosts/<network>/`: by host, why Ceph or the forecast forbid the end of its hold, if they do. */
+	/**
+	 * KV `dark-hosts/<network>/`: about hosts that failed together, and whose hold may end by time.
+	 * `objections` has, by host, why Ceph or the capacity forecast forbids that, or else null.
+	 */
 	'dark-hosts': shape.kvValue({
 		at: shape.epochMs,
 		objections: shape.recordOf(shape.orNull(shape.text)),
@@ -225,7 +267,10 @@ export const annotationShapes = {
 		answered_at: shape.optional(shape.recordOf(shape.epochMs)),
 	}),
 	'early-return': earlyReturnShape,
-	/** KV `findings/<controller>/`: by check, what needs an event and follows from no other key. */
+	/**
+	 * KV `findings/<controller>/`: by check, the findings that need an event, and that the check
+	 * `events` cannot derive from any other key.
+	 */
 	findings: shape.kvValue({
 		checks: shape.recordOf(
 			shape.object({ at: shape.epochMs, findings: shape.listOf(publishedFindingShape) }),
@@ -240,7 +285,7 @@ export const annotationShapes = {
 		hosts: shape.recordOf(heartbeatsShape),
 		/** The controllers that last found Nova away, or without a host that could take VMs. */
 		away_for: shape.optional(shape.listOf(shape.name)),
-		/** When this value was written anew after a loss of KV, in wall ms. */
+		/** When this value was written anew after a loss of KV. */
 		kv_lost_at: shape.optional(shape.epochMs),
 	}),
 	links: linkReportShape,
@@ -249,10 +294,16 @@ export const annotationShapes = {
 	listed: shape.kvValue({ hashes: shape.string }),
 	/** KV `no-spare/masakari/`: the failover segments whose reserved hosts are used up. */
 	'no-spare': shape.kvValue({ segments: shape.listOf(shape.string) }),
-	/** KV `old-copies/<host>/`: it runs despite an evacuation of which KV has no incident. */
+	/**
+	 * KV `old-copies/<host>/`: the host is running although it was evacuated, so it may have old
+	 * copies of its VMs, and KV has no incident for that evacuation.
+	 */
 	'old-copies': shape.kvValue({ name: shape.name, at: shape.epochMs }),
 	outages: ledgerShape,
-	/** KV `service-names/nova/`: only the hosts that have another service than their segment's. */
+	/**
+	 * KV `service-names/nova/`: the hosts for which Nova does not have exactly one service, of the
+	 * name that their segment lists.
+	 */
 	'service-names': shape.kvValue({ hosts: shape.recordOf(serviceNameShape) }),
 	'vm-sweep': vmSweepShape,
 	'vm-watch': vmWatchShape,

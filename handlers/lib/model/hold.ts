@@ -41,7 +41,7 @@ export const codeOfGate = <Name extends string>(gate: Name) =>
 
 export const gateCodes: readonly GateCode[] = [...new Set(gateNames.map(codeOfGate))];
 
-/** The facts of each kind of cause. `said` is always the override that an operator has set. */
+/** The facts of each kind of cause. `said` is always an operator's pause or maintenance. */
 export interface Causes {
 	/** KV holds only the message of this cause, in a view or as an incident's `doubt`. */
 	stored: { text: string };
@@ -100,14 +100,17 @@ export interface Causes {
 	/** Masakari already has our notification, and the incident has yet to record that. */
 	'told-already': unknown;
 	/**
-	 * Masakari has a notification that none of our records accounts for. `well`: the host is up on at
-	 * least one network. That is its observed health, also if the gates are evaluated for an imagined
-	 * failure (`what-if.ts`).
+	 * Masakari has a notification that none of our records accounts for. `well` says that the host is
+	 * up on at least one network. That is its observed health, even if the gates are evaluated for an
+	 * imagined failure (`what-if.ts`).
 	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
-	/** The host is `on_maintenance` in Masakari. `alive`: as observed, it needs no recovery. */
+	/**
+	 * The host is `on_maintenance` in Masakari. `alive` says that the host, as it is really observed,
+	 * needs no recovery.
+	 */
 	'out-of-service': { name: string; segment: string; alive: boolean; by_recovery?: true };
-	/** Masakari would refuse the notification as a duplicate before `until`, in wall ms. */
+	/** Masakari would refuse the notification as a duplicate before `until`. */
 	'too-soon': { until: EpochMs };
 	/** This controller runs with `mode: observe`. */
 	observing: unknown;

@@ -1,6 +1,7 @@
 /**
- * Compares what a BMC reports about its machine with the `identity` of each host in the fencing file.
- * A wrong match stops a recovery, so a value counts only if it can belong to one machine.
+ * Compares the UUID and serial numbers that a BMC reports with the `identity` of each host in the
+ * fencing file, to find an entry that names another host's BMC. A wrong match stops a recovery, so
+ * a value counts only if it can belong to just one host.
  */
 
 /** A host's system UUID and serial number, as its firmware has them. */
@@ -75,18 +76,21 @@ export const hasSameSerial = ({ serials }: ReportedIdentity, { serial }: Identit
 	serial !== undefined && serials.some((text) => normalize(text) === serial);
 
 /**
- * Returns the host that the BMC of `host` belongs to, or null if it is nobody's. The UUID decides
- * first. Another host's serial number counts only if `host` has one too: they may share a chassis.
+ * Returns the host to which the BMC in the entry of `host` really belongs, or null if that is
+ * unknown. The UUID decides first. Another host's serial number counts only if `host` has a serial
+ * number too, because the two may share a chassis.
  */
 export function ownerOfBmc(
 	host: string,
 	reported: ReportedIdentity,
 	identities: ReadonlyMap<string, Identity>,
 ): string | null {
-	const own = identities.get(host) ?? {};
+	const expected = identities.get(host) ?? {};
 	const firstWith = (matches: typeof hasSameUuid) =>
-		matches(reported, own) ? host : [...identities].find(([, one]) => matches(reported, one))?.[0];
-	const owner = firstWith(hasSameUuid) ?? (own.serial && firstWith(hasSameSerial)) ?? null;
+		matches(reported, expected)
+			? host
+			: [...identities].find(([, one]) => matches(reported, one))?.[0];
+	const owner = firstWith(hasSameUuid) ?? (expected.serial && firstWith(hasSameSerial)) ?? null;
 	return owner === host && contradicts(host, reported, identities) ? null : owner;
 }
 
@@ -100,8 +104,9 @@ export function contradicts(
 	reported: ReportedIdentity,
 	identities: ReadonlyMap<string, Identity>,
 ): boolean {
-	const own = identities.get(host) ?? {};
-	if (own.uuid && uuidReadings(reported).length > 0 && !hasSameUuid(reported, own)) return true;
-	if (!own.serial || hasSameSerial(reported, own)) return false;
+	const expected = identities.get(host) ?? {};
+	if (expected.uuid && uuidReadings(reported).length > 0 && !hasSameUuid(reported, expected))
+		return true;
+	if (!expected.serial || hasSameSerial(reported, expected)) return false;
 	return [...identities.values()].some((other) => hasSameSerial(reported, other));
 }

@@ -1,7 +1,7 @@
 /**
  * The incident: the record in KV of one host's outage, from the first power-off or notification
- * until the host is back. Each action is written to it before it is taken, so that any controller
- * can continue after another has died. All numeric times are wall time in ms.
+ * until the host is back. Each action is written to the incident before it is taken, so that any
+ * controller can continue after another has died.
  */
 
 import * as shape from '../base/shape.ts';
@@ -15,7 +15,7 @@ export interface Incident {
 	readonly version: 1;
 	/** The host's name in Masakari, which may have more or less of the domain than Consul's. */
 	readonly name: string;
-	/** It advances in this order. `fencing` is optional. */
+	/** The state advances in this order. A recovery without fencing begins with `notifying`. */
 	readonly state: 'fencing' | 'notifying' | 'notified';
 	/** The host's health on each network when the incident was opened. */
 	readonly vector: Vector;
@@ -39,13 +39,16 @@ export interface Incident {
 	/** When the acceptance by Masakari was recorded. `uuid` is the id of the notification there. */
 	readonly notified_at?: EpochMs;
 	readonly uuid?: string;
-	/** It is `running` for as long as Nova moves a VM, also if Masakari has ended the recovery. */
+	/**
+	 * The status of the notification in Masakari. It stays `running` for as long as Nova moves a VM,
+	 * even if Masakari has ended the recovery.
+	 */
 	readonly masakari_status?: NotificationStatus;
 	/** Masakari's own status, if that has ended the recovery while Nova was moving a VM. */
 	readonly ended_as?: NotificationStatus;
 	/** When `masakari_status` was recorded. */
 	readonly status_at?: EpochMs;
-	/** The sum of the host's list of VMs. Absent if Nova has not listed them. */
+	/** The totals of the host's list of VMs. Absent if Nova has not listed them. */
 	readonly vms?: VmCount;
 	/**
 	 * The `recover` override that the last attempt used. It also applies to the next attempt if
@@ -88,13 +91,19 @@ export type Outcome =
 export interface Fencing {
 	/** The setting `fencing.mode`. `verify` only reads the BMC: the host must be off already. */
 	readonly mode: FencingMode;
-	/** Counts the rounds. Each round is committed to KV before its first fence agent runs. */
+	/**
+	 * Counts the rounds. A round is one run of the fence agent: a power-off with its readings, or
+	 * only readings. Each round is recorded in KV before it begins.
+	 */
 	readonly round: number;
 	/** The controller that runs this round. */
 	readonly controller: string;
 	/** The power-offs that were committed, whether or not sent. */
 	readonly offs: number;
-	/** About when the last one that was sent ended. It is first stored right before the sending. */
+	/**
+	 * About when the last power-off that was sent ended. A first value is stored right before the
+	 * power-off is sent, so its presence shows that one may have reached the device.
+	 */
 	readonly off_at?: EpochMs;
 	/** The number of consecutive readings of `off`, each made before the previous one expired. */
 	readonly readings: number;
@@ -117,7 +126,10 @@ export interface Fencing {
 	 * `power` gate then holds the host until an operator runs `recover`.
 	 */
 	readonly doubt?: string;
-	/** The timed end of a storm's hold has allowed this fencing (I20). */
+	/**
+	 * The host failed together with others, and is fenced only because `storm.recover_after` or
+	 * `fencing.block_after` has ended its hold (I20).
+	 */
 	readonly in_storm?: boolean;
 }
 
@@ -148,8 +160,9 @@ export interface ForceDownState {
 	/** Why the last attempt did not force the host down. */
 	readonly error?: string;
 	/**
-	 * Set if heartbeats went on after the proof: the date of one by Nova's clock, and their number by
-	 * then. Compat 0.4.0: that release also stores a number below two, which shows nothing.
+	 * Set if the host went on sending heartbeats after its proof. `heard_at` is the date of one of
+	 * them, in milliseconds by Nova's clock, and `reports` is how many there had been by then. Compat
+	 * 0.4.0: that release also stores a number below two, which shows nothing.
 	 */
 	readonly heard_at?: number;
 	readonly reports?: number;
@@ -180,8 +193,9 @@ export const isEvacuationOver = ({ state, masakari_status = 'new' }: Incident): 
 	state === 'notified' && finalStatuses.includes(masakari_status);
 
 /**
- * Whether a fenced host's last VM to move did so before Masakari reported `failed`. Since release
- * 15 it counts the failures of its first attempt, even if its retry has moved those VMs.
+ * Whether a fenced host's recovery may have succeeded although Masakari reports `failed`, because
+ * the last VM had moved before that status was recorded. Since its release 15, Masakari counts the
+ * failures of its first attempt, even if its retry has moved those VMs.
  */
 const mayBeFinishedByRetry = ({
 	masakari_status,
@@ -255,7 +269,7 @@ export const withheldRecoveryShape = shape.object({
 export interface HeldOutage {
 	readonly name: string;
 	readonly reason: 'held';
-	/** The closed gates, each with its message. Release 0.1.0 had other gates. */
+	/** The gates that held the host, each with its message. Release 0.1.0 had other gates. */
 	readonly holds: readonly { readonly gate: string; readonly text: string }[];
 	readonly withheld?: WithheldRecovery;
 	readonly failed_at: EpochMs;

@@ -13,8 +13,8 @@ import * as shape from '../base/shape.ts';
 const singleLineText = { ...shape.text, allOf: [shape.matching('^\\P{Cc}*$', 'text on one line')] };
 
 /**
- * An operator's pause, maintenance or `recover`: who set it, why, when (`at`) and until when. Times
- * are wall time in ms. Without `until` it lasts until it is cleared.
+ * An operator's pause, maintenance or `recover`: who set it, why, when (`at`) and until when.
+ * Without `until` it lasts until it is cleared.
  */
 export type Override = shape.TypeOf<typeof overrideShape>;
 const overrideShape = shape.object({
@@ -59,10 +59,7 @@ export const snapshotShape = shape.kvValue({
 	vanished: addressesByHost,
 	/** Hosts on which catalog and gossip have disagreed ever since they appeared. */
 	unknown: addressesByHost,
-	/**
-	 * For hosts that gossip lists at a new address: since when the old one has not answered, in wall
-	 * ms.
-	 */
+	/** For hosts that gossip lists at a new address: since when the old one has not answered. */
 	moving: shape.recordOf(shape.epochMs),
 	/** Hosts in `consul maint`. An entry stays until a read shows the host without it. */
 	maintenance: shape.listOf(shape.name),
@@ -71,8 +68,8 @@ export const snapshotShape = shape.kvValue({
 });
 
 /**
- * KV `handlers/<controller>`: by watch, when its handler last completed (`at`, seconds since boot),
- * and the fingerprint of the data that it handled (`saw`).
+ * KV `handlers/<controller>`: by watch, when its handler last completed (`at`), and the fingerprint
+ * of the data that it handled (`saw`).
  */
 export type HandlerRuns = shape.TypeOf<typeof handlerRunsShape>;
 
@@ -114,7 +111,7 @@ export const totalsShape = shape.kvValue({
 export interface Entry<T> {
 	readonly value: T;
 	readonly index: number;
-	/** The Consul session that holds the key. */
+	/** The Consul session that has locked the key. */
 	readonly session?: string;
 }
 
@@ -124,7 +121,7 @@ export interface Unreadable {
 	readonly key: string;
 	readonly error: string;
 	readonly role: KeyRole;
-	/** The session that holds the key. For a view, it shows that the controller is alive. */
+	/** The session that has locked the key. For a view, it shows that the controller is alive. */
 	readonly session?: string;
 	/** A later release wrote the value. It is not corrupt, and must not be deleted. */
 	readonly isFromLaterRelease?: boolean;

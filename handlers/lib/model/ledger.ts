@@ -1,13 +1,12 @@
 /**
  * A ledger is one controller's record of when hosts have failed: KV `outages/<controller>/`. The
- * storm gates take their dates from it, and `decide/host/ledger.ts` has its rules. No session holds
- * it, so unlike a view it outlasts a reboot of the controller and a long outage of the hub.
+ * storm gates compare its dates to find hosts that failed together, and `decide/host/ledger.ts` has
+ * its rules. Its key is tied to no Consul session, so unlike the controller's view it outlasts a
+ * reboot of the controller and a long outage of Consul.
  *
- * Controllers do not share a ledger. They could compare its dates only by their wall clocks, and the
- * clock or the probes of whichever wrote a date would then mislead all of them. With a ledger each,
- * dates need no wall clock, and a controller that is wrong is outvoted.
- *
- * Times are seconds since that controller booted, and negative if they are from an earlier boot.
+ * Controllers do not share a ledger. They could compare its dates only by their wall clocks, and a
+ * wrong clock or failed probes of the controller that wrote a date would then mislead all of them.
+ * With a ledger each, dates need no wall clock, and a controller that is wrong is outvoted.
  */
 
 import * as shape from '../base/shape.ts';
@@ -19,14 +18,15 @@ const signedUptimeSeconds: shape.Shape<UptimeSeconds> = shape.number;
 const signedEpochMs: shape.Shape<EpochMs> = shape.number;
 
 /**
- * One date in a ledger. An outage has several if its evidence gives several, such as the loss of the
- * host's agents and the later end of its heartbeats. The first three kinds are confirmed.
+ * One date in a ledger. An outage has several if its evidence gives several, such as the loss of
+ * the host's agents and the later end of its heartbeats. The first three kinds count as confirmed.
  *
- * - `failure`: the matrix calls for a recovery, and nobody has planned that.
+ * - `failure`: the matrix calls for a recovery, and nobody has planned the outage.
  * - `planned`: the same for a host that is in maintenance, or out of service after its evacuation.
  * - `shutdown`: the same for a host that was shut down cleanly.
- * - `suspected`: Consul has lost the host, and a reading that would confirm it is missing or may be stale.
- * - `masked`: Consul has lost an agent, and the host's reach checks have gone on passing.
+ * - `suspected`: Consul has lost the host, but a reading that would confirm its failure is missing
+ *   or may be stale.
+ * - `masked`: Consul has lost an agent, but the host's reach checks have gone on passing.
  */
 export type Outage = shape.TypeOf<typeof outageShape>;
 
@@ -37,7 +37,7 @@ const outageShape = shape.object({
 	end: shape.optional(signedUptimeSeconds),
 	/** Of a suspicion: the networks on which Consul had lost the host. */
 	networks: shape.optional(shape.listOf(shape.name)),
-	/** When all hosts were last observed before `start`, in wall ms. It is only displayed. */
+	/** When all hosts were last observed before `start`. It is only displayed. */
 	seen_at: shape.optional(shape.epochMs),
 });
 
@@ -50,7 +50,10 @@ const networkOutageShape: shape.Shape<NetworkOutage> = {
 const entryShape = shape.object({
 	/** Oldest first. */
 	outages: shape.listOf(outageShape),
-	/** The networks that the host has lost in them. Their indexes identify the current outage. */
+	/**
+	 * The networks that the host has lost in these outages. Their catalog indexes identify the
+	 * current outage.
+	 */
 	lost: shape.recordOf(networkOutageShape),
 	/** Consul has the host up nowhere, and Nova still receives its heartbeats. */
 	has_heartbeats: shape.optional(shape.boolean),
@@ -59,14 +62,17 @@ const entryShape = shape.object({
 /** The hosts that are down or suspected, or were within `timers.stormCooldown`. */
 export type Ledger = ReadonlyMap<string, LedgerEntry>;
 
-/** By period of `timers.stormWindow`, the entries that may be witnesses of a failure in it. */
+/**
+ * The ledger, split into periods of `timers.stormWindow`. Each period has the entries of the hosts
+ * that may have failed together with a host that failed in that period.
+ */
 export type LedgerIndex = ReadonlyMap<number, Ledger>;
 
 export type StoredLedger = shape.TypeOf<typeof ledgerShape>;
 
 export const ledgerShape = shape.kvValue({
 	boot_id: shape.name,
-	/** The wall time of that boot in ms, by which the next boot converts the dates. */
+	/** When that boot began. After the next boot, the dates are converted by it. */
 	booted_at: signedEpochMs,
 	/** When this value was written. */
 	uptime: shape.uptimeSeconds,

@@ -1,6 +1,6 @@
 /**
  * What the controllers measure of links that are up, but lose packets. It only causes findings: no
- * recovery depends on it. All times are wall ms.
+ * recovery depends on it.
  */
 
 import * as shape from '../base/shape.ts';
@@ -15,7 +15,9 @@ const linkFaultShape = shape.object({
 	 * - `full-size-loss`: it loses full-size pings. TCP cannot confirm that, so it may be a filter.
 	 */
 	kind: shape.oneOf('loss', 'mtu', 'full-size-loss'),
-	/** Of round trips. Except with `loss`, only full-size pings count. */
+	/**
+	 * The share of round trips that were lost. Unless `kind` is `loss`, only full-size pings count.
+	 */
 	loss_percent: { ...shape.count, maximum: 100 },
 	/** The figures are those of TCP handshakes, because pings take another path or are filtered. */
 	of_handshakes: shape.optional(shape.boolean),
@@ -43,11 +45,14 @@ const linkStateShape = shape.object({
 	last: shape.oneOf('bad', 'good', 'silent'),
 	repeats: shape.count,
 	since: shape.epochMs,
-	/** The last result that has lasted. Absent until one has. */
+	/** The last result that was repeated for long enough (`linkLimits`). Absent until one was. */
 	verdict: shape.optional(shape.oneOf('bad', 'good', 'silent')),
-	/** Its verdict has been `bad`. The record then stays until its repair has had its all-clear. */
+	/**
+	 * The link's verdict has been `bad`. The record then stays until the all-clear for its repair has
+	 * been given.
+	 */
 	was_bad: shape.optional(shape.boolean),
-	/** The last three, while `last` or `verdict` is `bad`. */
+	/** The last three faults that were measured, while `last` or `verdict` is `bad`. */
 	faults: shape.optional(shape.listOf(linkFaultShape)),
 	/** How many VMs ran on the host, if Nova has said, and when it was asked. */
 	vms: shape.optional(shape.object({ count: shape.orNull(shape.count), at: shape.epochMs })),
@@ -85,8 +90,8 @@ const linkQuirkShape = shape.object({
 });
 
 /**
- * The file `links.json` in `cache_dir`. It keeps quirks from being measured again in every round. If
- * it is lost, they are, which delays the measuring of other links.
+ * The file `links.json` in `cache_dir`. It keeps links with a quirk from being measured again in
+ * every round. If the file is lost, they are measured again, which delays the other links.
  */
 export type LinkCache = shape.TypeOf<typeof linkCacheShape>;
 

@@ -25,7 +25,10 @@ interface PowerFencing extends Omit<Declared['fencing'], 'mode' | 'file' | keyof
 /** The proofs that need no BMC. */
 type OtherProofs = Partial<Pick<Declared['fencing'], 'kdump' | 'block' | 'blockAfterMs'>>;
 
-/** Controllers compare the digest of this, and vote against each other if it differs. */
+/**
+ * The controllers compare a hash of these settings, the digest, and vote against each other if it
+ * differs.
+ */
 export interface Settings
 	extends Omit<Declared, 'fencing' | 'matrixFile' | 'vmDisks' | 'returnToService' | 'startVms'> {
 	/** The network names, in the order of the matrix's columns. */

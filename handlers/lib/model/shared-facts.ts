@@ -17,7 +17,7 @@ export interface NovaSummary {
 
 export interface SharedFacts {
 	readonly nova: () => NovaSummary;
-	/** The controllers for which Nova could move no VM. */
+	/** The controllers that last found Nova unable to move any VM. */
 	readonly controllersWithoutNova: () => readonly string[];
 	/** The hashes of the hosts that Nova has ever listed. */
 	readonly listedHashes: () => ReadonlySet<string>;
@@ -27,7 +27,7 @@ export interface SharedFacts {
 	readonly stoppedNotifications: () => ReadonlyMap<string, readonly NotificationRow[]>;
 	/** By short name, the hosts in Masakari that are paired with no host in Consul. */
 	readonly unpairedNames: () => ReadonlyMap<string, readonly string[]>;
-	/** By host whose entry names the BMC of another host, that host. */
+	/** For each host whose entry in the fencing file names another host's BMC, that other host. */
 	readonly foreignBmcOwners: () => ReadonlyMap<string, string>;
 	/** The names of the hosts whose return from a held outage has just been recorded. */
 	readonly recordedReturns: () => ReadonlySet<string>;

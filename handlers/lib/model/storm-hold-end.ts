@@ -1,13 +1,21 @@
-/** The timed end of a storm's hold (I20). `decide/gates/storm-hold-end.ts` has its rules. */
+/**
+ * Hosts that fail together (a "storm") are held, because a switch is the likely cause. The settings
+ * `storm.recover_after` and `fencing.block_after` end that hold after a time (I20).
+ * `decide/gates/storm-hold-end.ts` has the rules.
+ */
 
 import type { UptimeSeconds } from '../base/time.ts';
 
 export interface StormHoldEnd {
 	/** The setting whose time ends first. */
 	readonly setting: 'storm.recover_after' | 'fencing.block_after';
+	/** When the hold ends, unless there is an objection. */
 	readonly at: UptimeSeconds;
 	readonly action: 'power-off' | 'block';
-	/** Why the host stays held. Before `at`, it is one of those that can be known in advance. */
+	/**
+	 * Why the host stays held, or null. Before `at`, only objections that can be known in advance are
+	 * given.
+	 */
 	readonly objection: string | null;
 }
 
@@ -15,7 +23,10 @@ export interface StormHoldEnd {
 export interface FailedDestinations {
 	/** Those that are about to be fenced, or to be forced down. */
 	readonly leaving: readonly string[];
-	/** Those that stay in Nova's choice for minutes or for good, unless an operator disables them. */
+	/**
+	 * Those that Nova's scheduler can choose for minutes or for good, unless an operator disables
+	 * them.
+	 */
 	readonly staying: readonly string[];
 }
 

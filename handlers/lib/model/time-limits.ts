@@ -17,7 +17,10 @@ export interface RequestLimits {
 	 * a longer wait gains nothing, unless Masakari is slow.
 	 */
 	readonly masakariPostMs: number;
-	/** For all of Masakari's lists together, of which each page and each few segments take one answer. */
+	/**
+	 * The time for all of Masakari's lists together. They take one request for each page, and for
+	 * every few segments.
+	 */
 	readonly masakariListsMs?: number;
 }
 
@@ -34,7 +37,10 @@ interface CheckLimits extends TimeLimits {
 	readonly timeout: string;
 }
 
-/** These allow neither a notification nor fencing. Commands have them, with deadlines of their own. */
+/**
+ * With these limits a run can neither notify nor fence. The operator's commands use them, with
+ * deadlines of their own.
+ */
 export const defaultLimits: RequestLimits = {
 	requestStartSeconds: 0,
 	fenceEndSeconds: 0,

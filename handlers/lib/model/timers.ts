@@ -1,5 +1,5 @@
 /**
- * Every fixed duration that can delay or allow a recovery, in seconds, with its reason.
+ * Every fixed duration that can delay or allow a recovery, with its reason.
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
  * if that is configured. It must also have missed its heartbeats in Nova, which it usually has by
@@ -7,11 +7,12 @@
  *
  * `scheduleRecovery` in `decide/schedule.ts` combines the waits of a host that no gate holds. Gates
  * add their own waits: those of the storm gate, Nova's own timeout for heartbeats, and Masakari's
- * `duplicateWindow`. An entry called `…Lifetime` is no wait, but the age at which something expires.
+ * `duplicateWindow`. An entry called `…Lifetime` is no wait, but the age at which something
+ * expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
- * clients, the deadlines of a run are in `time-limits.ts`, and durations that only affect findings or
- * events stay with those.
+ * clients, the deadlines of a run are in `time-limits.ts`, and durations that only affect findings
+ * or events stay with those.
  */
 
 import type { Seconds } from '../base/time.ts';
@@ -119,10 +120,11 @@ export const timers = inSeconds({
 	checkInterval: 10,
 	/** If changes come faster than this, that check pauses for as long, so that it does not spin. */
 	checkThrottle: 5,
-	/** The pause after a step that failed, or while another controller holds the lock. */
+	/** The pause after a step that failed, or while another controller has the lock. */
 	cycleRetry: 5,
 	/**
-	 * The TTL of the lock's session, and Consul's minimum. A dead holder blocks for up to twice this.
+	 * The TTL of the lock's session, and Consul's minimum. If a controller dies with the lock, the
+	 * others wait for up to twice this.
 	 */
 	lockTtl: 10,
 	/** Short enough that the lock survives two lost renewals. */
@@ -231,13 +233,14 @@ export const timers = inSeconds({
 	 */
 	fencingRoundWait: 10,
 	/**
-	 * A fencing round waits at most this long for a busy device (BMC or PDU), then logs in anyway.
-	 * It exceeds `powerOffTimeout` plus a reading. A dead holder loses the device much sooner.
+	 * A fencing round waits at most this long for a busy device (BMC or PDU), then logs in anyway. It
+	 * exceeds `powerOffTimeout` plus a reading. If the process that has locked the device dies, the
+	 * lock expires much sooner.
 	 */
 	deviceWait: 135,
 	/** A recovery that waits for a device checks this often whether it is free. */
 	devicePoll: 0.1,
-	/** The same for routine readings, of which many may wait for long. */
+	/** Routine readings check this often whether a device is free. Many of them may wait for long. */
 	routineDevicePoll: 0.5,
 	/**
 	 * In a storm, hosts that share a device are read no more often than this, instead of in every
@@ -245,11 +248,11 @@ export const timers = inSeconds({
 	 */
 	sharedDeviceReadingInterval: 20,
 	/**
-	 * The same for an unreachable host whose BMC has long given the same answer. A change is noticed this
-	 * much later, and the readings still never expire.
+	 * An unreachable host whose BMC has long given the same answer is read no more often than this. A
+	 * change is noticed this much later, and the readings still never expire.
 	 */
 	settledReadingInterval: 30,
-	/** The same for a host that is up on some network. It is below `maxPowerReadingGap`. */
+	/** A host that is up on some network is read this often. It is below `maxPowerReadingGap`. */
 	runningHostReadingInterval: 150,
 
 	// Crash kernels
@@ -286,7 +289,10 @@ export const timers = inSeconds({
 	 * time, which leaves room for `cephTimeout`.
 	 */
 	stormSurveyLifetime: 90,
-	/** Forecasts take the hosts of a storm for failed for this long after a cycle has asked for that. */
+	/**
+	 * Once a cycle has asked for it, capacity forecasts treat the hosts of a storm as failed for this
+	 * long.
+	 */
 	forecastRequestLifetime: 600,
 	/** A capacity forecast is renewed every 10 min, and may take 25. An older one counts as none. */
 	forecastLifetime: 2400,
@@ -357,9 +363,15 @@ export const timers = inSeconds({
 	 * (`periodic_fuzzy_delay`), and stops those that do not run.
 	 */
 	powerStateSync: 60,
-	/** It compares them again after `sync_power_state_interval`, 10 min by default. */
+	/**
+	 * By this time nova-compute has compared them a second time, which it does after
+	 * `sync_power_state_interval`, 10 min by default.
+	 */
 	lastPowerStateSync: 900,
-	/** The VMs of a host that is back are read every 30 s, so after this time Nova does not answer. */
+	/**
+	 * The VMs of a host that is back are read every 30 s. If the last reading is older than this,
+	 * Nova is not answering.
+	 */
 	vmReadingAge: 120,
 	/** Nova waits this long for a VM's ports (`vif_plugging_timeout`), so a longer rebuild probably hangs. */
 	rebuild: 300,
@@ -369,7 +381,7 @@ export const timers = inSeconds({
 	repeatedCrash: 3600,
 	/** VMs that Nova has not shown running for this long cause an alarm, if nothing else has. */
 	unconfirmedVms: 600,
-	/** The same after a shutdown of their host. A reboot is over long before. */
+	/** Replaces `unconfirmedVms` after a shutdown of the VMs' host. A reboot is over long before. */
 	vmsAfterShutdown: 1500,
 	/** Every cycle follows a recovery whose VMs are down for this long after Masakari has ended it. */
 	followAfterEnd: 7200,

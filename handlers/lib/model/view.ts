@@ -2,8 +2,8 @@
  * A view is one controller's state of the cloud. It is that controller's memory between cycles, and
  * the source from which the other controllers derive its votes.
  *
- * Times are seconds since that controller booted, because a wall clock can be stepped. Only names
- * that end in `Ms` are wall time.
+ * Its uptimes count from that controller's boot, so another controller must not compare them with
+ * its own.
  */
 
 import type { EpochMs, UptimeSeconds } from '../base/time.ts';
@@ -35,7 +35,7 @@ export interface HostState {
 	readonly status: Status;
 	/** Since when the verdict has been `undecided`, so that `status` may be outdated; else null. */
 	readonly undecidedSince: UptimeSeconds | null;
-	/** When the outage began, the host was in maintenance or out of service, or an agent had left. */
+	/** The outage is planned: the host was in maintenance or out of service, or an agent had left. */
 	readonly isPlanned: boolean;
 	/** The host is alive, and an agent that Consul has lost answered this controller's probe. */
 	readonly answersProbe: boolean;
@@ -51,7 +51,7 @@ export interface HostState {
 
 /** `since` is when the host got this status. Any status can follow any other. */
 export type Status =
-	/** It was neither observed failed, nor alive for certain. */
+	/** The host has been observed neither failed, nor alive for certain. */
 	| { readonly kind: 'unseen' }
 	/** The verdict is `none`. */
 	| { readonly kind: 'alive'; readonly since: UptimeSeconds }

@@ -63,9 +63,9 @@ export interface Stored {
 	readonly paused: Entry<Pauses> | null;
 	readonly notifyPermissions: Entry<NotifyPermissions> | null;
 	readonly totals: Entry<Totals> | null;
-	/** When the lock's holder took it, in wall ms by its own clock; null if the lock is free. */
+	/** When the lock was taken, by the clock of the controller that took it; null if it is free. */
 	readonly lockedAt: EpochMs | null;
-	/** The held keys of the processes that wait for a slow OpenStack. Absent if there are none. */
+	/** The locked keys of the processes that wait for a slow OpenStack. Absent if there are none. */
 	readonly patientLocks?: readonly string[];
 	readonly unreadable: readonly Unreadable[];
 	/** Only for `actualKey` in `schema/kv/stored-keys.ts`. */
@@ -94,13 +94,16 @@ export const isUnprobed = (probe: ProbeResult | undefined): boolean =>
 export const isUnanswered = (probe: ProbeResult | undefined): boolean =>
 	probe === 'silent' || probe === 'accepted';
 
-/** A period in seconds since boot. */
 export interface Period {
 	readonly began: UptimeSeconds;
 	readonly ended: UptimeSeconds;
 }
 
-/** It ends with the latest failed read, so the hub may still be down. `isStored`: a view has it. */
+/**
+ * A period in which this controller could not read the hub, the Consul cluster with our KV. It ends
+ * with the latest failed read, so the hub may still be down. `isStored` is set once the
+ * controller's view in KV has recorded it.
+ */
 export type HubOutage = Period & { readonly isStored?: true };
 
 /** Everything that one decision depends on. Nothing else may influence it (I3). */
@@ -111,22 +114,20 @@ export interface World {
 	/** This controller's name: the lower-cased node name of its agent on the hub. */
 	readonly self: string;
 	readonly bootId: string;
-	/** When the reads of the networks began, in seconds since boot. No reading is older. */
+	/** When the reads of the networks began. No reading is older. */
 	readonly readsBeganAt: UptimeSeconds;
-	/**
-	 * When those reads were complete, in seconds since boot. Decisions use it as the current time.
-	 */
+	/** When those reads were complete. Decisions use it as the current time. */
 	readonly uptime: UptimeSeconds;
-	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
+	/** When the last probe ended. That is much later than `uptime` if the process was suspended. */
 	readonly probesEndedAt: UptimeSeconds;
 	/**
-	 * When this controller's check last observed all hosts before this cycle, in wall ms. It is only
-	 * shown to operators.
+	 * When this controller's check last observed all hosts before this cycle. It is only shown to
+	 * operators.
 	 */
 	readonly previousObservationAt: EpochMs | null;
 	/**
-	 * The wall time in ms, which is Masakari's if ours is known to be wrong. Only for timestamps shared
-	 * with operators, Masakari or other controllers.
+	 * The current time, which is Masakari's if our clock is known to be wrong. It is only for
+	 * timestamps that are shared with operators, Masakari or other controllers.
 	 */
 	readonly now: EpochMs;
 	readonly stored: Stored;
@@ -161,7 +162,10 @@ export interface SharedWorld extends World {
 	readonly shared: SharedFacts;
 }
 
-/** The same, plus the host states and the ledger that this controller has just computed from it. */
+/**
+ * A `SharedWorld`, plus the hosts' states and the ledger of outages that this controller has just
+ * computed from it.
+ */
 export interface PlanContext extends SharedWorld {
 	readonly states: ReadonlyMap<string, HostState>;
 	readonly ledger: Ledger;
@@ -206,7 +210,6 @@ export interface HostFacts {
 /** Which controller begins a notification attempt or a fencing round, and when. */
 export interface AttemptStart {
 	readonly controller: string;
-	/** The wall time in ms. */
 	readonly now: EpochMs;
 	readonly generatedTime: string;
 }
@@ -242,13 +245,17 @@ export function isClockInSync(masakari: MasakariFacts | null): boolean {
 	return masakari?.ok === true && isClockOffsetAllowed(masakari.offsetMs);
 }
 
-/** Returns this controller's wall time in ms, or Masakari's if ours is known to be wrong. */
+/** Returns this controller's wall time, or Masakari's if ours is known to be wrong. */
 export function correctedWallTime(now: EpochMs, masakari: MasakariFacts | null): EpochMs {
 	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);
 }
 
-/** The same for an observation. If Masakari was not read, its time follows from our uptime (I18). */
+/**
+ * Like `correctedWallTime`, but it also works in a cycle that has not read Masakari. Masakari's
+ * time then follows from our uptime, and from the stored time of our boot by Masakari's clock. That
+ * replaces our wall time if the two differ by more than the allowed skew (I18).
+ */
 export function trustedWallTime(
 	now: EpochMs,
 	{

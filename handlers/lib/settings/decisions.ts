@@ -58,7 +58,10 @@ const hosts = section({
 	}),
 });
 
-/** Ceph keeps the session of a client that is cut off for 5 min. */
+/**
+ * How long hosts that failed together are held. The minimum is 5 min, because Ceph keeps the
+ * session of a client that is cut off for that long.
+ */
 const stormHold = duration('5m', '24h');
 
 const storm = section({

@@ -61,8 +61,10 @@ interface Options {
 	/** For that page: what applies without the setting, if that is no fixed `default`. */
 	readonly ifUnset?: string;
 	/**
-	 * Without this, a decision's setting is in the digest unless it has its default, so that a new one
-	 * changes no existing digest. Compat 0.2.0: `always` marks those whose defaults that release hashes.
+	 * Whether the setting is in the digest, the hash by which controllers compare their settings. By
+	 * default a setting in `decisions.ts` is hashed only if it differs from its default, so that a
+	 * new setting changes no existing digest. Compat 0.2.0: `always` marks the settings whose
+	 * defaults that release hashes too.
 	 */
 	readonly inDigest?: 'always' | 'never';
 	/** The key may have only comments below it, as a section may. It then counts as absent. */

@@ -1,13 +1,18 @@
 /**
- * Detects that a host's name and its address no longer belong together: the host has a new address,
- * or a member of another name has its old one. A probe there may then reach a different machine.
+ * Detects that a host's name and its address no longer belong together: either the host has a new
+ * address, or a Consul member of another name has taken its old one. A TCP probe of the old address
+ * may then reach a different host, so its result says nothing about this one.
  */
 
 import type { AddressChange } from '../../model/health.ts';
 import { addressIn } from '../../model/snapshot.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 
-/** Returns a change for each network on which the host could not be validly probed if it failed. */
+/**
+ * Returns a change for each readable network on which the host's recorded address is in doubt. The
+ * recorded address is the one in the network's snapshot, where the host was last up. If the host
+ * failed now, it could not be validly probed on these networks.
+ */
 export function addressChanges(
 	host: string,
 	{ settings, reads, snapshots }: World,
@@ -20,7 +25,8 @@ export function addressChanges(
 		if (!address) return [];
 		const isTaken = reading.liveAddresses.has(address);
 		if (node?.address !== undefined && node.address !== address) {
-			// `moving` lists a host only while its old address does not answer.
+			// The snapshot's `moving` lists a host only while its old address does not answer the probes.
+			// So if probes are enabled and the host is not listed, its old address counts as answering.
 			const answers = isTaken || (settings.agentProbe && snapshot?.moving[host] === undefined);
 			return [{ network, address, moved_to: node.address, answers }];
 		}
@@ -29,8 +35,8 @@ export function addressChanges(
 }
 
 /**
- * Returns an old address that still answers, on a network where the host is not up. The machine
- * there may be this host under another name.
+ * Returns a change whose old address still answers, on a network where the host is not up. Whatever
+ * answers there may be this very host, running under another name.
  */
 export const answeringOldAddress = (
 	{ host, vector }: HostFacts,
@@ -39,8 +45,8 @@ export const answeringOldAddress = (
 	addressChanges(host, world).find(({ network, answers }) => answers && vector[network] !== 'up');
 
 /**
- * Returns the networks whose snapshot lists the host in this state, except those where a member of
- * another name has taken its address.
+ * Returns the networks whose snapshot lists the host in this state. A network is left out if a
+ * Consul member of another name has taken the host's address there.
  */
 export function networksListing(host: string, state: 'up' | 'down', world: World): string[] {
 	const replaced = addressChanges(host, world).filter(isAddressTaken);

@@ -1,7 +1,10 @@
 /**
- * A host that runs its crash kernel runs no VMs. `fence_kdump_send` announces that by UDP, and
- * `kdump-listener.ts` stores the message in KV. Anyone can forge such a
- * message, so it counts only while nothing else shows that the old kernel runs.
+ * After a kernel panic, a host with kdump boots a small crash kernel to write a dump. That kernel
+ * runs no VMs, so the host can be evacuated without a power-off, which would destroy the dump.
+ *
+ * The crash kernel announces itself by UDP with `fence_kdump_send`, and `kdump-listener.ts` stores
+ * the message in KV. Anyone can forge such a message, so it counts only while nothing shows that
+ * the host's normal kernel is still running.
  */
 
 import { parseAddress } from '../../model/address.ts';
@@ -18,9 +21,9 @@ export interface KdumpCandidate extends Pick<CrashKernelMessage, 'network' | 'ou
 }
 
 /**
- * Returns the catalog index of the host's `serfHealth` check by network, which identifies its
- * outage. Null unless gossip and the catalog have the host down on the hub, and on all other
- * networks that can be read.
+ * Returns, by network, the catalog index at which the host's `serfHealth` check became critical.
+ * These indexes identify the outage. Returns null unless Consul has the host down on the hub (the
+ * cluster that holds our KV), and on every other network that can be read.
  */
 function outageOnAllNetworks(host: string, { settings, reads }: World) {
 	const outage: Record<string, number> = {};
@@ -48,8 +51,9 @@ export function sharedAddresses({ snapshots }: Pick<World, 'snapshots'>): Readon
 }
 
 /**
- * Returns the hosts whose message would count now, by each IP address at which they were last up.
- * An address that may be another machine's is left out.
+ * Returns the hosts from which a crash kernel's message would count now, keyed by each IP address
+ * at which they were last up. The sender's address is all that identifies a message, so an address
+ * that may belong to another host is left out.
  */
 export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, KdumpCandidate> {
 	const { settings, snapshots, stored } = world;
@@ -70,10 +74,13 @@ export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, Kdum
 }
 
 /**
- * Returns the network on which the host's crash kernel has just sent a message, or null if none
- * counts. The outage must be the one that had begun before the message, and the host must send no
- * heartbeats. A crash kernel may refuse probes: on that network, and on the others if Nova has
- * to confirm the silence first. Any other response to a probe comes from a kernel that can run VMs.
+ * Returns the network on which the host's crash kernel has just sent a message, or null if no
+ * message counts. A message counts only if all of this holds:
+ *
+ * - The message is recent, and the host is still in the outage that had begun before the message.
+ * - Nova has received no recent heartbeat from the host.
+ * - Each TCP probe of the host was refused or got no answer. A crash kernel runs no Consul agent,
+ *   so a connection that is accepted comes from a kernel that can run VMs.
  */
 export function crashKernelNetwork(host: string, world: World): string | null {
 	const { settings, stored, probes, heartbeats, services, now } = world;
@@ -84,11 +91,16 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 	if (outage === null || hasRecentHeartbeat(host, world)) return null;
 	const isNovaAway = services?.ok === false && services.reason === 'away';
 	const isConsistent = (network: string) => {
-		// An unreadable network may have no address to probe. That voids no proof (I18).
+		// If a network cannot be read and no address of the host is known there, no probe can be sent.
+		// That is this controller's own fault, and must not void the proof (I18).
 		const isUnknown = !world.reads[network]?.ok && !addressIn(world.snapshots[network], host);
 		const found = probes[network]?.get(host) ?? 'silent';
 		const probe = found === 'unsent' && isUnknown ? 'silent' : found;
+		// A refusal is expected on the network that the crash kernel sends from. On another network it
+		// could also come from the normal kernel. There it is tolerated only if Nova has to confirm
+		// first that the host sends no heartbeats, which `runsCrashKernel` demands.
 		const mayRefuse = network === message.network || heartbeats.has(host) || isNovaAway;
+		// The indexes must be equal. A network that lacks one of the two contradicts nothing.
 		const isSameOutage =
 			(outage[network] ?? message.outage[network]) === (message.outage[network] ?? outage[network]);
 		return isSameOutage && (probe === 'silent' || (probe === 'refused' && mayRefuse));
@@ -96,7 +108,10 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 	return settings.networks.every(isConsistent) ? message.network : null;
 }
 
-/** Whether the host's crash kernel is a proof. If Nova is used, it must show a missed heartbeat. */
+/**
+ * Whether the crash kernel's message proves that the host runs no VMs. If this cycle has asked Nova
+ * for its services, the host must also have missed a heartbeat.
+ */
 export const runsCrashKernel = ({ host }: HostFacts, world: World): boolean =>
 	crashKernelNetwork(host, world) !== null &&
 	(world.services === null || hasMissedHeartbeats(host, world));

@@ -1,9 +1,16 @@
 /**
  * Evaluates hosts as this controller observes them now, in three steps:
  *
- * 1. Consul gives the host's health on each network.
- * 2. A sign of life can correct that, because an agent can die on a healthy host (`signs-of-life.ts`).
- * 3. The matrix turns the resulting vector into a verdict.
+ * 1. Consul gives the host's health on each network. Together these are the host's "vector".
+ * 2. Signs of life correct the vector, as an agent can die on a healthy host (`signs-of-life.ts`).
+ * 3. The operator's matrix turns the vector into a verdict.
+ *
+ * The verdict is `recovery` if the host has failed, `none` if it needs no recovery, and `undecided`
+ * if that depends on a network where its health is unknown.
+ *
+ * Consul has two sources: the gossip of this controller's agent, and the catalog of the servers. A
+ * "snapshot" is our own record in KV of each host's last known health on one network. A "view" is
+ * what one controller stores in KV about the hosts that are not healthy.
  */
 
 import { type Health, isUpNowhere } from '../../model/health.ts';
@@ -29,16 +36,21 @@ import { mostUrgentFirst } from './urgency.ts';
 /** A host with what KV holds about it: its open incident and this controller's last state. */
 type StoredHost = Pick<HostFacts, 'host' | 'incident' | 'last'>;
 
-/** Evaluates every host that may not be healthy, in the order in which all limits serve them. */
+/**
+ * Evaluates every host that may not be healthy. The most urgent hosts come first, because only so
+ * many hosts can be probed or stored in a view, and those limits cut off the end of this order.
+ */
 export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
 	const evaluated = [...hostsToEvaluate(world)].map((host) => evaluateHost(host, world));
 	return new Map(mostUrgentFirst(evaluated, world).map((facts) => [facts.host, facts]));
 }
 
 /**
- * Returns the hosts that have a `recover` override, an incident or a state in a view, or that a
- * snapshot lists as anything but up. Also returns those that only one of catalog and gossip reports
- * failed, unless gossip has them alive.
+ * Returns the hosts that may not be healthy. These are the hosts that:
+ *
+ * - have an operator's `recover` override, an open incident, or a state in any controller's view;
+ * - are listed as anything but up in a snapshot;
+ * - have failed according to only one of catalog and gossip, unless gossip has them alive.
  */
 export function hostsToEvaluate({
 	reads,
@@ -51,7 +63,8 @@ export function hostsToEvaluate({
 			for (const host of Object.keys(listed)) hosts.add(host);
 		}
 	}
-	// After `forget` a host is in no snapshot, although gossip may still list it as left.
+	// The command `forget` removes a host from all snapshots, although gossip may still list it as
+	// left. A state that remains in some view must not keep such a host under evaluation.
 	const isInSnapshot = (host: string) =>
 		Object.values(snapshots).some((snapshot) => addressIn(snapshot, host) !== undefined);
 	for (const { value: view } of Object.values(stored.views)) {
@@ -77,7 +90,8 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	const consulVector = Object.fromEntries(
 		networks.map((n) => [n, consulHealthOn(n, storedHost, world)]),
 	);
-	// Taken before the probes, because a kernel answers them for as long as a shutdown hangs.
+	// This is taken from Consul's vector, before signs of life correct it. A host whose shutdown
+	// hangs still refuses probes, which makes it `up` and would hide that its agents have left.
 	const left = networks.filter((network) => consulVector[network] === 'left');
 	const { vector, upDespiteConsul, onlyKernelOn } = withSignsOfLife(
 		storedHost,
@@ -86,8 +100,10 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	);
 
 	const matrixVerdict = verdictOn({ host, vector, left }, world);
+	// An operator's `recover` turns an `undecided` verdict into a failure, but never a `none`.
 	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
-	// A host that is up nowhere after a committed power-off is failed, whatever the matrix's verdict.
+	// Once we have committed to power a host off, its recovery must be completed. So if it is up on
+	// no network, it counts as failed, whatever the matrix says.
 	const isUnreachableAfterPowerOff = isPowerOffCommitted(incident) && isUpNowhere(vector);
 	return {
 		host,
@@ -105,7 +121,10 @@ export function evaluateHost(host: string, world: World): HostFacts {
 
 // Step 1: Consul
 
-/** Returns the host's health on one network according to Consul. No probe can make it `up` here. */
+/**
+ * Returns the host's health on one network according to Consul. The answer to a probe cannot make
+ * the host `up` here: that is step 2.
+ */
 export function consulHealthOn(network: string, storedHost: StoredHost, world: World): Health {
 	const { host, last } = storedHost;
 	const { settings, reads, snapshots, probes, uptime } = world;
@@ -116,28 +135,34 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	// If gossip has the host alive and the catalog does not, the catalog is late or wrong.
 	if (node?.health === 'up' || node?.alive) return 'up';
 	if (snapshot?.left[host] !== undefined) {
+		// An agent that left long ago, while the host went on running, is no sign of a shutdown. If the
+		// network stayed `left`, the host's next crash would look planned.
 		return hasLongRunWithoutNetwork(last, network, uptime) ? 'unknown' : 'left';
 	}
-	// A host for which no probe was due has no result, and can be down (I5).
+	// If a probe was due and could not be sent, the host may be alive, so it is not `down` (I5). A
+	// host for which no probe was due has no result at all, and passes this test.
 	if (isUnprobed(probes[network]?.get(host))) return 'unknown';
 	if (node?.health === 'down') return 'down';
 
 	const isMissingFromCatalog =
 		reading?.ok && !reading.registered.has(host) && (!node || node.isFailureDisputed);
 	if (!isMissingFromCatalog) return 'unknown';
-	// If a cloned machine registers with this host's node id, the catalog drops the host. A failure in
-	// gossip then suffices, provided that probes are on: an answer would correct it in step 2.
+	// If a clone registers with this host's node id, the catalog drops the host, and only gossip can
+	// report its failure. That is enough if the host can be probed, because an answer would correct a
+	// false `down` in step 2.
 	const lastAddress = snapshot?.up[host] ?? snapshot?.unknown[host];
 	if (node && lastAddress && settings.agentProbe) return 'down';
-	// Restarted Consul servers forget dead members, and never learn of a host that does not boot.
+	// Consul servers that restart forget their dead members, and never learn of a host that does not
+	// boot again. Such a host counts as down if its BMC has long reported "off", or if it was down
+	// when it was last seen.
 	const isOff = hasLongBeenOff(unexpiredPowerSeries(last, uptime));
 	return isOff || wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
 }
 
 /**
- * Whether a host that Consul has forgotten was down on this network, and Masakari has yet to be
- * notified. False once any controller has seen it alive. Without an incident, only this
- * controller's own state counts as evidence that it was down.
+ * Whether a host that Consul has forgotten was last seen down on this network, and Masakari has yet
+ * to be notified. It is false once any live controller has seen the host alive. The evidence that
+ * the host was down is its incident or, if it has none, this controller's own last state.
  */
 function wasLastSeenDown(storedHost: StoredHost, network: string, world: World): boolean {
 	const { host, incident, last } = storedHost;
@@ -150,8 +175,9 @@ function wasLastSeenDown(storedHost: StoredHost, network: string, world: World):
 // Step 3: the matrix
 
 /**
- * Returns the matrix's verdict, with one exception. An unreachable host is `undecided` if a node of
- * another name is alive at its address, because that may be the same machine after a rename.
+ * Returns the matrix's verdict, with one exception. A host that is up on no network is `undecided`
+ * if a Consul member of another name is alive at its address. That member may be the same host
+ * after a rename, with all its VMs running.
  */
 export function verdictOn(
 	{ host, vector, left }: Pick<HostFacts, 'host' | 'vector' | 'left'>,
@@ -183,7 +209,10 @@ function displayName({ host, incident }: StoredHost, { settings, reads, masakari
 	return name?.toLowerCase() === host ? name : host;
 }
 
-/** A maintenance in our KV takes precedence over `consul maint`. */
+/**
+ * Returns the host's maintenance, or null. One that was set with `hostmonitor maintenance` takes
+ * precedence over one that was set with `consul maint`.
+ */
 function maintenanceOf(host: string, world: World): HostFacts['maintenance'] {
 	const { settings, snapshots, stored, now } = world;
 	const override = stored.maintenance[host]?.value;

@@ -1,8 +1,11 @@
 /**
- * Counts the failures of a host that fails again and again. Each return restarts its grace period,
- * so it may never be recovered. Only findings and events use the count.
+ * Counts the failures of a flapping host, which fails again and again. Each return restarts its
+ * grace period, so it may never be recovered, and operators have to be told. Only findings and
+ * events use the count.
  *
- * A series begins when a host fails during its cooldown, and ends with a complete cooldown.
+ * The cooldown is the time of `timers.stormCooldown` after a host has come back. A series of
+ * failures begins when the host fails again during its cooldown, and ends when a cooldown passes
+ * without a failure. Each controller stores its series in its view, which is its state in KV.
  */
 
 import { maxNameLength } from '../../base/limits.ts';
@@ -12,7 +15,7 @@ import type { FlapSeries, View } from '../../model/view.ts';
 import type { PlanContext } from '../../model/world.ts';
 import { isFailedOrCoolingDown, ownView } from './state.ts';
 
-/** Half of the space that `statesThatFit` leaves in a view. */
+/** The space for all series: half of what the hosts' states (`statesThatFit`) leave in a view. */
 const maxBytes = 16 * 1024;
 
 /** Whether the space for series is so full that those of further hosts may have been left out. */
@@ -32,8 +35,11 @@ export function nextFlaps(context: PlanContext): View['flaps'] {
 	const previous = ownView(context)?.flaps;
 	const all = [...states].flatMap(([host, state]): [string, FlapSeries][] => {
 		const outages = recentOutagesOf(ledger.get(host));
-		// The dates of one outage have the same end.
+		// The ledger, this controller's record of recent outages, can have several dates for one
+		// outage. They all have the same end, so this finds the first date of the latest outage.
 		const latest = outages.find(({ end }) => end === outages.at(-1)?.end);
+		// A single outage is no series, and an outage from before this controller's boot is not
+		// counted.
 		if (latest === undefined || latest === outages[0] || latest.start <= 0) return [];
 		const isNotified = stored.incidents[host]?.value.state === 'notified';
 		if (state.isPlanned || isNotified || !isFailedOrCoolingDown(state, uptime)) return [];

@@ -1,12 +1,18 @@
 /**
- * Tracks the heartbeats of nova-compute, which are independent of Consul (I14).
+ * Tracks the heartbeats that each nova-compute sends to Nova. They show whether a host runs,
+ * independently of Consul (I14).
  *
- * Nova shows only a service's `updated_at`. An edit moves that too, and it is dated by whichever
- * conductor stores it. So a heartbeat is an `updated_at` that has moved between two of our readings,
- * with no edit beside it. Silence is counted in the heartbeats that other hosts, the witnesses, send
- * meanwhile. That needs no clock, fits any `report_interval`, and stops while Nova receives none.
+ * Nova shows only a service's `updated_at`. That also changes when somebody enables, disables or
+ * forces down the service, and it is dated by the clock of whichever conductor stores it. So we
+ * count a heartbeat when `updated_at` has changed between two of our readings and the service's
+ * flags have not. Nova's dates are never compared with our clock.
  *
- * All controllers share the annotation `heartbeats`, so what one has seen counts for all.
+ * A host's silence is not measured in seconds, but in the heartbeats that a few other hosts, its
+ * "witnesses", send meanwhile. That needs no clock, and fits any `report_interval`. The count also
+ * stops while Nova receives no heartbeats at all, as when its message bus is down.
+ *
+ * All controllers keep these records in one KV value, the annotation `heartbeats`. So a heartbeat
+ * that one controller has seen counts for all.
  */
 
 import type { EpochMs } from '../../base/time.ts';
@@ -18,13 +24,17 @@ import type { NovaSummary } from '../../model/shared-facts.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { isLastKnownFailed } from './state.ts';
 
-/** A witness may die, so there are several. */
+/** A witness may fail too, so each host has several. */
 const witnessCount = 3;
-/** The count of missed heartbeats ends here. */
+/** Missed heartbeats are counted only up to this number. */
 const maxMissed = 3;
-/** A witness's date must be this far after the host's, which allows for jitter and for rounding. */
+/**
+ * A witness's heartbeat counts as later than the host's only if Nova dates it at least this much
+ * later. That allows for jitter, and for Nova's rounding to whole seconds.
+ */
 const marginMs = 2000;
 
+/** Returns the parts of a service that an edit changes, as a text that can be compared. */
 const flagsOf = (service: Partial<ComputeService>) =>
 	`${service.isForcedDown ? 'forced down' : 'not forced'}, ${service.isEnabled ? 'enabled' : `disabled: ${service.disabledReason?.slice(0, 100)}`}`;
 
@@ -42,19 +52,24 @@ export const isHeartbeat = (before: ServiceReading, after: ServiceReading): bool
 type Tracked = Pick<World, 'heartbeats'>;
 
 /**
- * Whether the network that carries the heartbeats is monitored, and Consul has the host up nowhere.
- * What only a peer can read does not count: its view outlasts it by a minute.
+ * Whether the host should be unable to send heartbeats: the network that carries them is monitored,
+ * and the host is up on no network. A network that only another controller can read is ignored
+ * here, because that controller's stored view outlasts its failure by a minute.
  */
 export const shouldBeSilent = (facts: HostFacts, world: World): boolean =>
 	Object.hasOwn(facts.vector, world.settings.heartbeatNetwork ?? '') && isUpNowhere(facts.vector);
 
-/** Whether the host has sent a heartbeat, and Nova has not given it up since. */
+/**
+ * Whether we have seen a heartbeat of the host in this outage, and after our last power-off if
+ * there was one. This stays true while the host misses heartbeats, until it has missed `maxMissed`
+ * and Nova reports its service down.
+ */
 export const hasRecentHeartbeat = (host: string, { heartbeats }: Tracked): boolean =>
 	(heartbeats.get(host)?.received ?? 0) > 0;
 
 /**
- * Whether the host's heartbeats go on, although we took it to be off. It takes two, because the
- * first may have been sent before the power was cut.
+ * Whether the host's heartbeats go on, although we took the host to be off. That takes two
+ * heartbeats, because the first may have been sent just before the power was cut.
  */
 export function keepsSendingHeartbeats(host: string, { heartbeats }: Tracked): boolean {
 	const { received = 0, missed = 0 } = heartbeats.get(host) ?? {};
@@ -73,16 +88,22 @@ export const hasWitnesses = (host: string, { heartbeats }: Tracked): boolean =>
 export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 	received > 0 && missed === 0;
 
-/** Whether the host has missed all heartbeats that are counted, and Nova has given it up. */
+/** Whether the host has missed `maxMissed` heartbeats, and no earlier heartbeat counts any more. */
 export const isLongSilent = ({ received, missed }: Heartbeats): boolean =>
 	received === 0 && missed >= maxMissed;
 
-/** Whether Nova gives the host VMs: it is enabled, and has sent a heartbeat. */
+/**
+ * Whether Nova may schedule VMs to the host: its service is enabled, is not forced down, and has
+ * sent a recent heartbeat.
+ */
 export const isInServiceInNova = (host: string, world: Tracked): boolean =>
 	hasRecentHeartbeat(host, world) &&
 	world.heartbeats.get(host)?.flags === flagsOf({ isEnabled: true });
 
-/** Whether the host's nova-compute runs. Nova's own state does not show that for a forced-down host. */
+/**
+ * Whether the host's nova-compute runs. Nova reports a forced-down service as down even if it runs,
+ * so then only the heartbeats show it.
+ */
 export const isComputeAlive = (service: ComputeService, beats: Heartbeats | undefined): boolean =>
 	service.isUp || (beats !== undefined && sendsHeartbeats(beats));
 
@@ -92,7 +113,10 @@ type Services = readonly (readonly [host: string, service: ComputeService])[];
 export const servicesOf = (services: ComputeServices | null): Services =>
 	services?.ok ? [...services.byHost] : [];
 
-/** Whether Nova has every host down that Consul has up, as it does without its message bus. */
+/**
+ * Whether Nova reports every host down that is up in Consul, as it does when its message bus has
+ * failed. Hosts that are forced down are left out, because Nova always reports them down.
+ */
 function receivesNoHeartbeats(all: Services, { stored, settings }: StoredWorld): boolean {
 	const upInConsul = stored.snapshots[settings.hub]?.value.up ?? {};
 	const isExpected = ([host, { isForcedDown }]: Services[number]) =>
@@ -128,14 +152,19 @@ interface Candidates {
 	readonly positions: ReadonlyMap<string, number>;
 }
 
-/** Keeps the witnesses that Nova has up, and adds those that will show a missed heartbeat soonest. */
-function nextWitnesses(
+/**
+ * Chooses a host's witnesses, and counts in `since` the heartbeats that each has sent after the
+ * host's last one. The previous witnesses stay for as long as they are candidates. Free places go
+ * first to candidates whose last heartbeat came just after the host's: they have sent one already,
+ * and their next is due soonest, so they reveal a missed heartbeat first.
+ */
+function updatedWitnesses(
 	last: Heartbeats['witnesses'],
-	own: ServiceReading,
+	hostReading: ServiceReading,
 	{ oldestFirst, positions }: Candidates,
 ) {
 	const isLater = ([, service]: Services[number]) =>
-		(service.updatedAt ?? 0) >= own.updated_at + marginMs;
+		(service.updatedAt ?? 0) >= hostReading.updated_at + marginMs;
 	const kept = Object.keys(last)
 		.flatMap((host) => positions.get(host) ?? [])
 		.sort((a, b) => a - b)
@@ -149,16 +178,21 @@ function nextWitnesses(
 		const reading = readingOf(service);
 		const before = kept.includes(witness) ? last[host] : undefined;
 		if (!before) return [host, { ...reading, since: Number(isLater(witness)) }] as const;
-		const isTooClose = Math.abs(reading.updated_at - own.updated_at) < marginMs;
+		const isTooClose = Math.abs(reading.updated_at - hostReading.updated_at) < marginMs;
 		const since = before.since + Number(isHeartbeat(before, reading) && !isTooClose);
 		return [host, { ...reading, since }] as const;
 	});
 }
 
 /**
- * `after` identifies our last action on the host: heartbeats from before it do not count.
- * `candidates` are the possible witnesses, or null while Nova receives no heartbeats at all.
- * `mayBeOld`: after an observation gap, a heartbeat may be from a boot that has ended in a crash.
+ * Returns a host's record of heartbeats, updated with a new reading of its service.
+ *
+ * - `candidates` are the possible witnesses, or null while Nova receives no heartbeats at all.
+ * - `after` is when we last proved the host off, or powered it off again. If that is later than in
+ *   the last record, the count of received heartbeats starts again.
+ * - `mayBeOld` is set if this controller has not been observing for a while. The host may then have
+ *   booted, sent a heartbeat and crashed again. Such a heartbeat restarts the count of missed ones,
+ *   but is not counted as received.
  */
 function withReading(
 	last: Heartbeats | undefined,
@@ -169,23 +203,25 @@ function withReading(
 ): Heartbeats {
 	const reading = readingOf(service);
 	const hasMoved = last !== undefined && isHeartbeat(last, reading);
-	const restarts = last === undefined || hasMoved;
+	const isSilenceNew = last === undefined || hasMoved;
 	const isReceived = hasMoved && !mayBeOld;
 	const received = (last && last.after >= after ? last.received : 0) + Number(isReceived);
 	if (candidates === null) return { ...reading, after, received, missed: 0, witnesses: {} };
 	const silent = { ...reading, after, received: 0, missed: maxMissed, witnesses: {} };
 	// A service that has never sent a heartbeat has none to wait for.
 	if (service.updatedAt === null) return silent;
-	// If we have not seen the silence begin, or have no witness, Nova's own timeout decides.
+	// Nova reports the service down by its own timeout. That decides if we have not seen the silence
+	// begin, or if no other host can be a witness.
 	const hasTimedOut = !service.isUp && !service.isForcedDown;
-	if (hasTimedOut && (restarts || candidates.oldestFirst.length === 0)) return silent;
-	const isCounted = !restarts && last.missed >= maxMissed;
-	const witnesses = isCounted
+	if (hasTimedOut && (isSilenceNew || candidates.oldestFirst.length === 0)) return silent;
+	const isCountComplete = !isSilenceNew && last.missed >= maxMissed;
+	const witnesses = isCountComplete
 		? []
-		: nextWitnesses(restarts ? {} : last.witnesses, reading, candidates);
-	// Two heartbeats of a witness enclose a whole interval.
+		: updatedWitnesses(isSilenceNew ? {} : last.witnesses, reading, candidates);
+	// Two heartbeats of a witness enclose a whole `report_interval`, in which the host should have
+	// sent one. So the host has missed one heartbeat fewer than the witness has sent.
 	const missed = Math.max(
-		restarts ? 0 : last.missed,
+		isSilenceNew ? 0 : last.missed,
 		...witnesses.map(([, { since }]) => since - 1),
 	);
 	if (missed >= maxMissed) return service.isUp ? { ...silent, received } : silent;
@@ -198,16 +234,24 @@ function lastActionAt(host: string, { incidents, annotations }: Stored): EpochMs
 	return Math.max(provenAt, annotations['early-return'][host]?.value.off_at ?? 0);
 }
 
-/** The annotation's name in place of a host's. */
+/** Most annotations are stored under a host's name. This one covers all hosts, under this name. */
 export const heartbeatsKey = 'nova';
 
 export const storedHeartbeats = ({ annotations }: Stored) =>
 	annotations.heartbeats[heartbeatsKey]?.value.hosts;
 
 /**
- * Returns the heartbeats of the hosts that are tracked: those with an incident, the `unreachable`
- * ones until they are up on the hub, and those that are forced down. `stored` must have been read
- * before Nova. A reading that has failed says nothing, and neither does one from before the outage.
+ * Returns the stored records of heartbeats, updated with this reading of Nova's services. These
+ * hosts are tracked:
+ *
+ * - hosts with an open incident;
+ * - the `unreachable` hosts, which stay tracked until the hub (the Consul cluster with our KV) has
+ *   them back;
+ * - hosts that are forced down in Nova.
+ *
+ * `stored` must have been read before Nova was. Otherwise KV could have a later reading than ours,
+ * and the difference would look like a heartbeat. If Nova could not be read, the records stay as
+ * they are.
  */
 export function trackHeartbeats(
 	unreachable: readonly string[],
@@ -215,6 +259,7 @@ export function trackHeartbeats(
 	world: StoredWorld & Partial<World>,
 ): World['heartbeats'] {
 	const { stored, settings, snapshots, hubOutage, self = '', bootId } = world;
+	// This controller has just been unable to read the hub, or has stored no view since its boot.
 	const followsGap = !!hubOutage || stored.views[self]?.value.bootId !== bootId;
 	const hub = snapshots?.[settings.hub] ?? stored.snapshots[settings.hub]?.value;
 	const isDownOnHub = (host: string) => hub?.down[host] !== undefined;
@@ -235,6 +280,8 @@ export function trackHeartbeats(
 		.sort(([, a], [, b]) => (a.updatedAt ?? 0) - (b.updatedAt ?? 0));
 	const positions = new Map(oldestFirst.map(([host], position) => [host, position]));
 	const candidates = receivesNoHeartbeats(all, world) ? null : { oldestFirst, positions };
+	// A record that was made while the hub did not have the host down is dropped once it has. A
+	// heartbeat since that reading may have been sent before the host failed.
 	const ofThisOutage = new Map(
 		last.filter(([host, { is_lost }]) => is_lost !== false || !isDownOnHub(host)),
 	);
@@ -245,15 +292,18 @@ export function trackHeartbeats(
 			const is_lost = isDownOnHub(host);
 			if (!service) return before ? [[host, { ...before, is_lost }]] : [];
 			const after = lastActionAt(host, stored);
-			const next = withReading(before, service, candidates, after, followsGap && is_lost && !after);
-			return [[host, { ...next, is_lost, is_forced_down: service.isForcedDown }]];
+			const mayBeOld = followsGap && is_lost && !after;
+			const updated = withReading(before, service, candidates, after, mayBeOld);
+			return [[host, { ...updated, is_lost, is_forced_down: service.isForcedDown }]];
 		}),
 	);
 }
 
 /**
- * The same for a reading that is older than `stored`. KV may have a later one, and the difference would
- * look like a heartbeat. So its records stay, without the heartbeats from before our last action.
+ * Like `trackHeartbeats`, for a reading of Nova that is older than `stored`. KV may have a later
+ * reading, and the difference would look like a heartbeat. So a host that has a stored record keeps
+ * it. Only its count of received heartbeats is reset, if we have since proved the host off or
+ * powered it off again.
  */
 export const withEarlierReading: typeof trackHeartbeats = (unreachable, services, world) => {
 	const heartbeats = new Map(trackHeartbeats(unreachable, services, world));
@@ -264,7 +314,11 @@ export const withEarlierReading: typeof trackHeartbeats = (unreachable, services
 	return heartbeats;
 };
 
-/** Returns the controllers for which Nova could move no VM, after this one's reading. */
+/**
+ * Returns the controllers that last found Nova unable to move any VM, because Nova was away or had
+ * no other host up. This controller is added or removed according to its new reading. If it has not
+ * asked Nova, or Nova was merely slow, the stored list is returned.
+ */
 export function controllersWithoutNova(
 	world: Pick<World, 'self' | 'settings' | 'stored' | 'services'>,
 	nova = summarizeNova(world.services, world),

@@ -1,10 +1,15 @@
 /**
- * Reads the dates that a ledger does not get from this observation: those that this controller has
- * stored, and those of others for an outage whose beginning it has missed. Only here does a date
- * depend on the wall clock. A peer's dates are converted by Masakari's, so a controller whose clock is
- * wrong misleads no other.
+ * A ledger is one controller's record of when hosts have failed. The storm gates compare its dates
+ * to find hosts that failed together, which suggests a switch. `ledger.ts` dates the outages that
+ * this controller observes now. This file supplies all other dates:
  *
- * Times are seconds since boot, except `now` and names that end in `Ms`.
+ * - the dates that this controller has stored earlier, perhaps before a reboot;
+ * - for an outage whose beginning it has missed, the dates of another controller or of the
+ *   incident.
+ *
+ * A date counts from this controller's boot, and is negative if it is earlier. Only in this file
+ * does a date depend on the wall clock. Another controller's dates are converted by Masakari's
+ * clock, so a controller whose own clock is wrong misleads no other.
  */
 
 import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
@@ -39,20 +44,24 @@ type Times = Pick<World, 'now' | 'uptime'>;
 
 const bootedAtMs = ({ now, uptime }: Times): EpochMs => Math.round(now - uptime * 1000);
 
-export const sinceBoot = (wallMs: EpochMs, times: Times): UptimeSeconds =>
-	(wallMs - bootedAtMs(times)) / 1000;
+export const sinceBoot = (at: EpochMs, times: Times): UptimeSeconds =>
+	(at - bootedAtMs(times)) / 1000;
 
-export const wallTimeMs = (seconds: UptimeSeconds, times: Times): EpochMs =>
-	Math.max(0, Math.round(bootedAtMs(times) + seconds * 1000));
+export const wallTimeMs = (at: UptimeSeconds, times: Times): EpochMs =>
+	Math.max(0, Math.round(bootedAtMs(times) + at * 1000));
 
 // This controller's own dates
 
-/** Returns the ledger that this controller has stored, with the dates that only its view has. */
+/**
+ * Returns the ledger that this controller has stored. It is completed with any dates that are only
+ * in this controller's view (its stored state of each host), as they are after an upgrade.
+ */
 export function lastLedger(world: World): Ledger {
 	const { ledger, writtenAt } = storedLedger(world);
 	for (const host of world.stored.views[world.self]?.value.hosts.keys() ?? []) {
 		const state = lastState(world, host) ?? emptyState;
-		// The ledger has had this outage, and it has expired there.
+		// The host is back, and its outage began before the ledger was last written. So the ledger has
+		// had that outage, and if it is missing there, it has expired and must not be added again.
 		if (isSeenAlive(state) && (lastOutageStart(state) ?? Infinity) <= writtenAt) continue;
 		const entry =
 			withDatesOfView(ledger.get(host), state, world) ?? maskedEntry(host, state, world);
@@ -73,7 +82,9 @@ function storedLedger(world: World): {
 	const entries = Object.entries(stored?.hosts ?? {});
 	if (!stored || isFromThisBoot(stored, world))
 		return { ledger: new Map(entries), writtenAt: stored?.uptime ?? -Infinity };
-	// Whatever the wall clock says, the ledger was written before this boot.
+	// The ledger is from an earlier boot, so its dates are shifted by the time between the two boots.
+	// The wall clock may be wrong, so the shift is at least large enough to put the ledger's last
+	// write before this boot.
 	const shift = Math.min(sinceBoot(stored.booted_at, world), -stored.uptime);
 	const ledger = new Map(
 		entries.map(([host, entry]) => [host, { ...entry, outages: shiftedBy(shift, entry.outages) }]),
@@ -88,7 +99,7 @@ const shiftedBy = (shiftSeconds: number, outages: readonly Outage[]): Outage[] =
 		...(end !== undefined && { end: end + shiftSeconds }),
 	}));
 
-/** A view has copies of a host's first and latest date. */
+/** Rebuilds a ledger's dates from a view, which has copies of only the first and the latest. */
 function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[] {
 	const { status, isPlanned } = state;
 	const backAt = returnedAt(state) ?? -Infinity;
@@ -102,11 +113,13 @@ function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[
 }
 
 /**
- * Compat 0.5.0: that release keeps no ledger, so after an upgrade the ledger is missing, and after a
- * rollback it is stale. The view fills both.
+ * Adds to a ledger's entry the dates in this controller's view that are later than all of the
+ * entry's. Compat 0.5.0: that release keeps no ledger. So after an upgrade the ledger is missing,
+ * and after a rollback and a second upgrade it is stale.
  */
 function withDatesOfView(entry: LedgerEntry | undefined, state: HostState, world: World) {
-	// After a reboot, the view has only the wall time.
+	// After a reboot the view's times since boot are void, and only its wall time of the failure is
+	// left.
 	const atMs = entry ? null : failedAtMs(state);
 	const at = atMs === null ? null : sinceBoot(atMs, world);
 	const starts = outageStartsOf(state) ?? (at === null ? null : { first: at, latest: at });
@@ -117,7 +130,10 @@ function withDatesOfView(entry: LedgerEntry | undefined, state: HostState, world
 	return { outages: [...known, ...later], lost: state.outages };
 }
 
-/** Compat 0.5.0: that release has the date of a masked host only in its view, too. */
+/**
+ * Returns an entry for a masked host: one that has lost an agent, and would count as failed if its
+ * reach checks did not pass. Compat 0.5.0: that release has this date only in its view, too.
+ */
 function maskedEntry(host: string, state: HostState, world: World): LedgerEntry | null {
 	const start = maskedSince(host, state, world);
 	if (start === null) return null;
@@ -127,11 +143,15 @@ function maskedEntry(host: string, state: HostState, world: World): LedgerEntry 
 
 // The dates of others
 
-/** Returns since when this controller has been unable to evaluate the host, in seconds since boot. */
+/**
+ * Returns since when this controller has been unable to evaluate the host. That is `-Infinity` if
+ * it has not evaluated the host since its boot, and about now if there was no interruption.
+ */
 function unobservedSince({ last }: HostFacts, world: World): UptimeSeconds {
 	if (!ownView(world)) return -Infinity;
 	const undecidedSince = last?.undecidedSince ?? world.uptime;
-	// No cycle runs while the hub cannot be read.
+	// No cycle runs while the hub, which holds our KV, cannot be read. So an observation gap there
+	// that reaches up to `undecidedSince` counts as well.
 	const gap = observationGapsOn(world.settings.hub, world).find(
 		({ ended }) => (ended ?? Infinity) + timers.checkInterval >= undecidedSince,
 	);
@@ -140,7 +160,10 @@ function unobservedSince({ last }: HostFacts, world: World): UptimeSeconds {
 	return since < timers.stormWindow && since < world.uptime ? -Infinity : since;
 }
 
-/** Returns a peer's dates of a host that is failed there, if it has compared its clock with Masakari's. */
+/**
+ * Returns another controller's dates of a host's outages, converted to this controller's uptime.
+ * There are none unless that controller has recorded when it booted by Masakari's clock.
+ */
 function datesOfPeer(peer: string, view: View, host: string, world: World): Outage[] {
 	const { clock, outages } = world.stored.annotations;
 	const [boot, ledger, state] = [clock[peer]?.value, outages[peer]?.value, view.hosts.get(host)];
@@ -154,8 +177,10 @@ function datesOfPeer(peer: string, view: View, host: string, world: World): Outa
 }
 
 /**
- * Returns the dates of another controller that has observed this outage begin, while this one could
- * not. Otherwise all hosts that failed meanwhile would seem to have failed together.
+ * Returns the dates of another controller that has observed this outage begin, while this
+ * controller could not. Without them, all hosts that failed in the meantime would get the date at
+ * which this controller observes again, and would seem to have failed together. Returns null if
+ * this controller was observing, or if no other has plausible dates of the same outage.
  */
 export function datesFromPeers(facts: HostFacts, world: World): Outage[] | null {
 	const since = unobservedSince(facts, world);
@@ -169,7 +194,8 @@ export function datesFromPeers(facts: HostFacts, world: World): Outage[] | null 
 			({ end = Infinity }) => end >= since,
 		);
 		const latest = Math.max(...dates.map(({ start }) => start));
-		// Outside this span it is an earlier outage, or this controller's clock is wrong.
+		// The outage must have begun while this controller was not observing. A date outside that span
+		// is from an earlier outage, or shows that this controller's clock is wrong.
 		const isPlausible =
 			latest >= since - timers.detectionSkew && latest <= world.uptime + timers.clockSkew;
 		if (dates.length > 0 && isPlausible) return dates;
@@ -178,14 +204,16 @@ export function datesFromPeers(facts: HostFacts, world: World): Outage[] | null 
 }
 
 /**
- * Returns the date in the host's incident, unless the host has been back since. Restarted Consul
- * servers forget dead members, so a controller that is new may never observe that outage.
+ * Returns the date of the failure from the host's incident, unless the host has been back since.
+ * Consul servers that restart forget their dead members, so a new controller may never observe that
+ * outage itself.
  */
 export function dateFromIncident(facts: HostFacts, world: World): Outage | null {
 	const { incident, last } = facts;
 	if (!incident || (last && isSeenAlive(last))) return null;
 	const indexes = outageIndexes(facts, world, last?.outages);
-	// Our own power-off drops an incident's `outages`.
+	// An incident may lack the indexes of its outage, as after we have powered its host off again. It
+	// then counts as the same outage.
 	if (isNewOutage(facts, indexes, incident.outages ?? indexes, world)) return null;
 	const { last_seen_at: seen_at } = incident;
 	const start = sinceBoot(Math.min(failureTimeMs(incident), world.now), world);
@@ -199,7 +227,7 @@ const maxBytes = 500 * 1024;
 /** So many dates fit whatever the names of their hosts, so they need not be measured. */
 const fewDates = 100;
 
-/** Returns the oldest entries that fit into one KV value. */
+/** Returns the entries that fit into one KV value. If not all do, the newest are left out. */
 export function entriesThatFit(ledger: Ledger): Ledger {
 	const entries = [...ledger];
 	const dateCount = entries.reduce((sum, [, { outages }]) => sum + outages.length, 0);
@@ -212,7 +240,11 @@ export function entriesThatFit(ledger: Ledger): Ledger {
 	return new Map(fitting);
 }
 
-/** Returns the value that has to be stored for a ledger that fits, or null if KV has it already. */
+/**
+ * Returns the value to store for a ledger that fits into KV, or null if no write is needed.
+ * Unchanged entries are written again after a reboot or a jump of the wall clock, because
+ * `booted_at` is what converts their dates after the next reboot.
+ */
 export function changedLedger(ledger: Ledger, world: World): StoredLedger | null {
 	const { stored, self, bootId, uptime } = world;
 	const last = stored.annotations.outages[self]?.value;

@@ -1,13 +1,20 @@
 /**
- * Computes a controller's next ledger of outages (`model/ledger.ts`). A host whose date is lost looks
- * like a single failure, and is powered off. So the ledger has three rules (I22):
+ * Updates a controller's ledger: its record of when each host has failed (`model/ledger.ts`). The
+ * storm gates compare these dates, and hold hosts that failed together, because a switch is then
+ * the likely cause. If a date were lost or moved, a host behind that switch would look like a
+ * single failure, and be powered off. So the ledger has three rules (I22):
  *
  * - A date is never changed.
- * - Further evidence adds a date, which can only hold more hosts.
- * - Only a host that is seen alive ends its outage. While the verdict is undecided, it goes on.
+ * - Further evidence adds another date to the same outage, which can only hold more hosts.
+ * - An outage ends only when the host is seen alive. While the verdict is undecided, it goes on.
  *
- * An outage is dated when this controller first observes it. If it was not observing, it takes the
- * dates of a controller that was (`ledger-sources.ts`). Times are seconds since boot.
+ * An outage is dated when this controller first observes it. If this controller was not observing
+ * when it began, it takes the dates of a controller that was (`ledger-sources.ts`).
+ *
+ * A date is either confirmed, because the matrix called for a recovery, or only a suspicion: Consul
+ * has lost the host, but a reading is missing, or the host's reach checks still pass. (A reach
+ * check is the host's own test that it can connect to a controller.) A suspicion keeps the true
+ * beginning of a failure that is confirmed later.
  */
 
 import type { UptimeSeconds } from '../../base/time.ts';
@@ -34,19 +41,23 @@ import { isShutdownMaintenance } from './shutdown.ts';
 import { mayLackHeartbeatRecord } from './stored-heartbeats.ts';
 import { vectorWithUpFromPeers } from './vote.ts';
 
-/** `hosts` are those that the plan has evaluated. The entries keep their order, the oldest first. */
+/**
+ * Returns the ledger after this observation. `hosts` are the hosts that the plan has evaluated, and
+ * any other host in the ledger is evaluated here. The entries keep their order, the oldest first.
+ */
 export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World): Ledger {
 	const last = lastLedger(world);
 	const withoutProbes = { ...world, probes: {} };
 	const ledger = new Map<string, LedgerEntry>();
 	for (const host of new Set([...last.keys(), ...hosts.keys()])) {
 		const evaluated = hosts.get(host) ?? evaluateHost(host, world);
-		// Consul alone dates a host that was not probed. It would otherwise be no witness of its storm,
-		// and seem to fail alone once the others are back and it gets a probe.
+		// If too many hosts have failed to probe them all, a skipped host is dated by Consul's word
+		// alone. Without a date it would not count as part of the mass failure. It would then seem to
+		// fail alone once the others are back and it gets its probe.
 		const isSkipped = evaluated.verdict === 'undecided' && isProbeSkipped(host, world);
 		const facts = isSkipped ? evaluateHost(host, withoutProbes) : evaluated;
 		if (isForgotten(facts, world)) continue;
-		const entry = nextEntry(withoutExpired(last.get(host) ?? emptyEntry, world), facts, world);
+		const entry = updatedEntry(withoutExpired(last.get(host) ?? emptyEntry, world), facts, world);
 		if (entry.outages.length > 0) ledger.set(host, entry);
 	}
 	return ledger;
@@ -59,7 +70,10 @@ function isForgotten({ host, verdict, incident }: HostFacts, { snapshots }: Worl
 	return Object.values(snapshots).every((snapshot) => addressIn(snapshot, host) === undefined);
 }
 
-/** Once a host has been back for `stormCooldown`, all its outages expire together. */
+/**
+ * Drops all confirmed outages of a host together, once it has been back from each of them for
+ * `timers.stormCooldown`. A suspicion stays.
+ */
 function withoutExpired(entry: LedgerEntry, { uptime }: World): LedgerEntry {
 	const confirmed = entry.outages.filter(isConfirmed);
 	if (!confirmed.every((outage) => isLongOver(outage, uptime))) return entry;
@@ -69,7 +83,7 @@ function withoutExpired(entry: LedgerEntry, { uptime }: World): LedgerEntry {
 const isLongOver = ({ end = Infinity }: Outage, uptime: UptimeSeconds) =>
 	uptime - end >= timers.stormCooldown;
 
-function nextEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+function updatedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
 	if (facts.verdict === 'none') return aliveEntry(last, facts, world);
 	if (facts.verdict === 'recovery') return failedEntry(last, facts, world);
 	return undecidedEntry(last, facts, world);
@@ -81,6 +95,7 @@ const beginningNow = (kind: Outage['kind'], { uptime, previousObservationAt }: W
 	...(previousObservationAt !== null && { seen_at: previousObservationAt }),
 });
 
+/** Gives each confirmed outage this end, unless it has one already. */
 const endedAt = (end: UptimeSeconds, outages: readonly Outage[]): Outage[] =>
 	outages.map((outage) => (isConfirmed(outage) ? { end, ...outage } : outage));
 
@@ -89,19 +104,25 @@ const endedAt = (end: UptimeSeconds, outages: readonly Outage[]): Outage[] =>
 function aliveEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
 	const { uptime } = world;
 	const confirmed = endedAt(uptime, last.outages.filter(isConfirmed));
-	// The ports of a switch come back one by one, and the storm gate must not conclude that the host
-	// has never lost them.
+	// The networks that the host had lost stay in its entry, marked as regained. The ports of a
+	// switch come back one by one, and the storm gate must still see that this host had lost the same
+	// networks as those that are still down.
 	const lost = markAllRegained(last.lost);
 	const current = newSuspicion(facts, world);
 	if (!current) return { outages: confirmed, lost };
 	const suspicion = last.outages.find((outage) => !isConfirmed(outage)) ?? current;
-	// Reach checks pass for some seconds after their link has failed.
+	// Reach checks go on passing for some seconds after their link has failed. If the host still
+	// counts as alive after that, only its agent was lost, and the suspicion becomes `masked`.
 	const isRefuted = uptime - suspicion.start >= timers.reachCheckTrustedAfter;
 	const kind = isRefuted ? 'masked' : suspicion.kind;
 	return { outages: [...confirmed, { ...suspicion, kind }], lost };
 }
 
-/** Returns the readable networks on which no agent of the host is known to be alive, or to have left. */
+/**
+ * Returns the readable networks on which Consul has lost the host, and no probe shows it alive.
+ * That includes networks where only its reach checks make it `up`, and excludes those that it has
+ * left gracefully.
+ */
 function networksLostByConsul(facts: HostFacts, { settings, reads, probes, snapshots }: World) {
 	const { host, vector, upDespiteConsul } = facts;
 	const isMasked = (n: string) => upDespiteConsul.includes(n) && !provesAlive(probes[n]?.get(host));
@@ -111,7 +132,10 @@ function networksLostByConsul(facts: HostFacts, { settings, reads, probes, snaps
 	);
 }
 
-/** Returns a date if the host would be failed, once all that Consul has lost of it is confirmed. */
+/**
+ * Returns a suspicion that begins now, if Consul has lost the host on enough networks to make it a
+ * failure should those losses be confirmed. Otherwise returns null.
+ */
 function newSuspicion(facts: HostFacts, world: World): Outage | null {
 	const { settings } = world;
 	const networks = networksLostByConsul(facts, world);
@@ -129,10 +153,12 @@ function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): Ledg
 	const lost = lostWhileUndecided(last, facts);
 	const marks = Object.values(lost);
 	const mayHaveBeenBack = marks.length > 0 && marks.every((mark) => mark === 'regained');
+	// A confirmed outage goes on unchanged, unless the host may have been back in between.
 	if (currentOutagesOf(last).length > 0 && !mayHaveBeenBack) return last;
 	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
 	if (recorded) return { ...last, outages: [recorded] };
-	// While the verdict is undecided for another reason, the host can be seen back where it was lost.
+	// A suspicion is dropped if the host is seen back on all networks that it was about, even though
+	// another network still keeps the verdict undecided.
 	const lostNow = networksLostByConsul(facts, world);
 	const isRefuted = ({ kind, networks = [] }: Outage) =>
 		kind === 'suspected' && networks.every((n) => world.reads[n]?.ok && !lostNow.includes(n));
@@ -143,8 +169,10 @@ function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): Ledg
 }
 
 /**
- * A host that has regained a network may also have regained those that cannot be read, and their
- * catalogs may never show that. Without their indexes, its next failure gets a date of its own.
+ * Returns the networks that the host has lost, for an undecided verdict. If the host has regained
+ * one of them, it may also have regained those that cannot be read, and their catalogs may never
+ * show that. So all are marked as regained. That drops the catalog indexes which identify the
+ * outage, and the host's next failure gets a date of its own.
  */
 function lostWhileUndecided({ lost }: LedgerEntry, { vector }: HostFacts): LedgerEntry['lost'] {
 	const hasRegained = Object.keys(lost).some((n) => lost[n] !== 'regained' && vector[n] === 'up');
@@ -158,11 +186,14 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 	const isNew =
 		currentOutagesOf(last).length === 0 || isNewOutage(facts, indexes, last.lost, world);
 	const kind = kindOfOutage(facts, world);
+	// Whether Nova receives heartbeats although Consul has lost the host. If the host's record of
+	// heartbeats may have been dropped for lack of space, the last answer is kept.
 	const hasHeartbeats = mayLackHeartbeatRecord(facts.host, world)
 		? last.has_heartbeats
 		: (last.has_heartbeats || shouldBeSilent(facts, world)) &&
 			hasRecentHeartbeat(facts.host, world);
-	// The host has run for as long as it sent heartbeats, so it fails once more when they end.
+	// The host was running for as long as it sent heartbeats. When they end, it has really stopped,
+	// and the outage gets a second date.
 	const hasFallenSilent = last.has_heartbeats && !hasHeartbeats;
 	const outages = isNew
 		? [...earlierOutages(last, world), ...datesOfNewOutage(kind, last, facts, world)]
@@ -184,8 +215,9 @@ function kindOfOutage({ host, left, maintenance }: HostFacts, world: World): Out
 }
 
 /**
- * A planned outage becomes a failure when its maintenance ends. A maintenance or a force-leave after a
- * failure does not make that planned: its cause may still be a switch.
+ * Turns a planned outage that still lasts into a failure, as when its maintenance ends. The reverse
+ * never happens: if a host gets a maintenance or a `consul force-leave` after it has failed, the
+ * cause may still be a switch.
  */
 const withCurrentKind = (outage: Outage, kind: Outage['kind']): Outage =>
 	kind === 'failure' && isConfirmed(outage) && outage.end === undefined
@@ -193,17 +225,23 @@ const withCurrentKind = (outage: Outage, kind: Outage['kind']): Outage =>
 		: outage;
 
 /**
- * Returns the outages that still count when the host fails again. The last one always does. Older ones
- * expire, or a host that flaps for ever would hold others for ever.
+ * Returns the earlier outages that still count when the host fails again: those that ended less
+ * than `timers.stormCooldown` ago, or have no end yet. Older ones expire, or else a host that flaps
+ * for ever would hold other hosts for ever.
  */
 function earlierOutages(last: LedgerEntry, { uptime }: World): Outage[] {
 	const kept = last.outages.filter(
 		(outage) => outage.kind !== 'suspected' && !isLongOver(outage, uptime),
 	);
-	// New indexes show that it was alive between two observations.
+	// An earlier outage may have no end yet, because the host came back and failed again between two
+	// observations. Only the new catalog indexes show that, so it is ended now.
 	return endedAt(uptime, kept);
 }
 
+/**
+ * Returns the dates of a newly confirmed outage. The first source that has any counts: another
+ * controller that saw it begin, the host's incident, an earlier suspicion, the current time.
+ */
 function datesOfNewOutage(
 	kind: Outage['kind'],
 	last: LedgerEntry,
@@ -216,7 +254,8 @@ function datesOfNewOutage(
 	if (recorded) return [{ ...recorded, kind }];
 	const suspicion = last.outages.find((outage) => outage.kind === 'suspected');
 	if (!suspicion) return [beginningNow(kind, world)];
-	// A late confirmation leaves open whether the host had failed when Consul lost it, or only since.
+	// If the confirmation comes late, the host may have failed when Consul lost it, or only just now.
+	// The outage then gets both dates.
 	const isLate = world.uptime - suspicion.start >= timers.reachCheckTrustedAfter;
 	const { networks: _, ...date } = suspicion;
 	return [{ ...date, kind }, ...(isLate ? [beginningNow(kind, world)] : [])];

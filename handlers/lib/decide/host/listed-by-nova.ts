@@ -1,9 +1,11 @@
 /**
- * Records which hosts Nova has listed. It leaves the hosts of a cell that is down out of its list of
- * services, and still answers 200. Only this record tells such a host from one that Nova never had.
+ * Records which hosts Nova has ever had in its list of compute services. If a cell is down, Nova
+ * leaves that cell's hosts out of the list, and still answers 200. Their VMs cannot be evacuated
+ * then, so they must be held. Only this record tells such a host from one that Nova never had.
  *
  * The record has a short hash for each host, so it takes 75 kB for 10,000 hosts however long their
- * names are. It changes only when a host is added or retired. A collision can only cause a hold.
+ * names are. It changes only when a host is added or retired. If two hashes collide, a host may be
+ * held needlessly, but is never recovered wrongly.
  */
 
 import type { AnnotationValues } from '../../model/annotations.ts';
@@ -12,7 +14,7 @@ import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 import { heartbeatsKey } from './heartbeats.ts';
 
-/** The annotation's name in place of a host's. */
+/** Most annotations are stored under a host's name. This one covers all hosts, under this name. */
 export const listedKey = 'nova';
 
 /** FNV-1a with 32 bits, because loading node:crypto would delay every handler. */
@@ -30,7 +32,10 @@ export const listedRecordOf = (hosts: readonly string[]): AnnotationValues['list
 	hashes: [...new Set(hosts.map(hashOf))].sort().join(' '),
 });
 
-/** Returns the record after a reading. A host that Nova leaves out stays while a snapshot has it. */
+/**
+ * Returns the record after a reading of Nova's services. A host that Nova now leaves out stays in
+ * the record for as long as any network's snapshot lists it.
+ */
 export function nextListedRecord(listed: ReadonlyMap<string, unknown>, stored: Stored) {
 	const before = listedHashes(stored);
 	const leftOut = Object.values(stored.snapshots)
@@ -40,8 +45,8 @@ export function nextListedRecord(listed: ReadonlyMap<string, unknown>, stored: S
 }
 
 /**
- * Whether Nova has listed the host before. The record cannot be rebuilt while a cell is down, so for
- * a day after a loss of KV that is assumed of every host.
+ * Whether Nova may have listed the host before. If KV is lost while a cell is down, the new record
+ * lacks that cell's hosts. So for a day after a loss of KV, this is true of every host.
  */
 export function mayHaveBeenListed(
 	host: string,

@@ -1,10 +1,12 @@
 /**
  * An observation gap is a period in which this controller could not determine which hosts were down
- * on a network. All of them may have failed and come back unobserved. A switch port that is slow to
- * return then looks like a single failed host, so the gate `gap` holds it.
+ * on a network. During it, a switch may have failed and come back unobserved, with all its hosts. A
+ * host whose port is slow to return would then look like a single failure, and be evacuated. So the
+ * gate `gap` holds the hosts that fail during a gap or soon after it.
  *
  * While this controller cannot read the hub (the Consul cluster that holds our KV), it runs no
  * cycle. That is a gap on all networks, and so is a reboot during which the hub may have been down.
+ * The gaps are kept in this controller's view, which is its state in KV.
  */
 
 import { timers } from '../../model/timers.ts';
@@ -15,9 +17,10 @@ import { isPlannedOutage, probeAddress } from './probes.ts';
 import { ownView } from './state.ts';
 
 /**
- * Returns the hub's outage after a read of it has failed. The previous outage is extended, and not
- * replaced, if no view has stored it yet, or if it was long and has only just ended. Otherwise a second,
- * short election would hide a long gap, and the hosts that failed in it would not be held.
+ * Returns the period in which the hub was unreadable, after one more read of it has failed. The
+ * previous period is extended, and not replaced, in two cases: no view has stored it yet, or it was
+ * long and has only just ended. Otherwise a short leader election right after a long outage would
+ * hide that outage, and the hosts that failed in it would not be held.
  */
 export function withFailedRead(last: HubOutage | null, { began, ended }: HubOutage): HubOutage {
 	const { minObservationGap: min } = timers;
@@ -33,7 +36,9 @@ function gapWithoutCycles(world: World): ObservationGap | null {
 	const view = stored.views[self]?.value;
 	if (view !== undefined && view.bootId !== bootId) return gapSinceBoot(uptime);
 	if (hubOutage === null) return null;
-	// The hub was lost some time between the last good cycle and the first that failed.
+	// The hub was lost some time between the last good cycle and the first that failed, so the gap
+	// begins one interval earlier. It begins at 1 or later, because 0 marks a gap that includes the
+	// boot.
 	const began = Math.max(1, Math.floor(hubOutage.began - timers.checkInterval));
 	if (hubOutage.ended - began < timers.minObservationGap) return null;
 	return { began, ended: Math.min(uptime, hubOutage.ended + timers.checkInterval) };
@@ -49,12 +54,13 @@ function withGap(gaps: readonly ObservationGap[], added: ObservationGap | null) 
 }
 
 /**
- * Whether this controller has failed to send probes, as for lack of file descriptors. Probes that
- * `maxProbes` has skipped cause no observation gap, because the ledger still dates their hosts.
+ * Whether this controller has failed to send a probe to a host with a valid address and an
+ * unplanned outage, as for lack of file descriptors. Probes that were skipped because of the limit
+ * `maxProbes` cause no gap, because the failures of those hosts are still dated.
  */
 function hasUnsentProbes(network: string, world: World): boolean {
 	for (const [host, probe] of world.probes[network] ?? []) {
-		// All later hosts are skipped too.
+		// The results are in the order of probing, so all later hosts were skipped too.
 		if (probe === 'skipped') break;
 		if (probe !== 'unsent' || probeAddress(host, network, world) === null) continue;
 		if (!isPlannedOutage(evaluateHost(host, world))) return true;
@@ -62,7 +68,11 @@ function hasUnsentProbes(network: string, world: World): boolean {
 	return false;
 }
 
-/** Returns the network's gaps that ended within `timers.stormCooldown`, and its current one. */
+/**
+ * Returns the network's current gap, if it has one, and those that ended within
+ * `timers.stormCooldown`. A gap that has ended is dropped if it was shorter than
+ * `timers.minObservationGap`, unless it includes the boot.
+ */
 export function observationGapsOn(network: string, world: World): readonly ObservationGap[] {
 	const { reads, uptime } = world;
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
@@ -82,7 +92,10 @@ export function observationGapsOn(network: string, world: World): readonly Obser
 	});
 }
 
-/** Whether a gap lasts, or has ended so recently that the network has had no time to detect a power-off. */
+/**
+ * Whether the network is in a gap, or has left one so recently that Consul may not have detected a
+ * power-off yet. A host that is `up` there may then be off all the same.
+ */
 export const isInOrJustAfterGap = (network: string, world: World): boolean =>
 	observationGapsOn(network, world).some(
 		({ ended }) => ended === null || world.uptime - ended < timers.powerOffDetection,

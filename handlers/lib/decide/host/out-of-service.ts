@@ -1,7 +1,7 @@
 /**
- * A host whose VMs were evacuated has none until it is returned to service. Meanwhile it may be
- * repaired, tested and power-cycled, so its outages count as planned: they raise no alarm, and hold
- * another host only if both fail at the same moment.
+ * A host whose VMs were all evacuated gets no new ones until it is returned to service. Meanwhile
+ * it may be repaired, tested and power-cycled, so its outages count as planned. They raise no
+ * alarm, and they make the storm gate hold another host only if both fail at the same moment.
  */
 
 import { closedIncidentsOf, hasMovedAllVms, hostOfRecord } from '../../model/incident.ts';
@@ -25,8 +25,10 @@ export function isEvacuated(host: string, stored: Stored): boolean {
 }
 
 /**
- * An operator can return a host without our command, in Nova, in Masakari or in both. So a cycle
- * reads them, and lists its VMs, if an evacuated host fails. While Nova is away, it may have some (I17).
+ * Whether the host was evacuated, and nothing suggests that it has VMs again. An operator can
+ * return a host to service without our command, in Nova, in Masakari or in both. So when an
+ * evacuated host fails, the cycle reads both services and lists the host's VMs. While Nova is away
+ * or too slow, the host may have VMs, and does not count as out of service (I17).
  */
 export function isOutOfService(host: string, { stored, masakari, services }: World): boolean {
 	if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;

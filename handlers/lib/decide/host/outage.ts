@@ -17,12 +17,17 @@ import { vectorWithUpFromPeers } from './vote.ts';
 // The grace period
 
 /**
- * A host that shows a sign of life gets this many times `confirm`: 60 s with the default of 15 s. A
- * restarting switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
+ * The grace period of a failed host that still shows a sign of life is this many times the setting
+ * `confirm`: 60 s with the default of 15 s. It is that long because a restarting switch port, a
+ * moved cable or a NIC reset can interrupt one network for up to 50 s.
  */
 export const signOfLifeFactor = 4;
 
-/** Returns how long a host with this vector must stay failed before it is recovered. */
+/**
+ * Returns how long a host with this health on each network must stay failed before it is recovered.
+ * For a host that is up nowhere, that is the setting `grace_period`, else `confirm` if the operator
+ * has set it, else the default `timers.unreachableGrace`.
+ */
 export function gracePeriodMs(vector: Vector, settings: Settings): number {
 	const { confirmMs, unreachableGraceMs = confirmMs } = settings;
 	const unreachableMs = settings.gracePeriodMs ?? unreachableGraceMs;
@@ -47,8 +52,9 @@ export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
 
 /**
  * Whether the controllers' agents that we install are tuned to detect a failure in half the usual
- * time, so that a host without power is recovered sooner. A `confirm` that an operator has set
- * assumes Consul's default timing.
+ * time, so that a host without power is recovered sooner. That needs the fencing mode `power-off`.
+ * It also needs `confirm` to be unset, which `unreachableGraceMs` shows: an operator who has chosen
+ * a value has assumed Consul's default timing.
  */
 export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolean =>
 	fencing.mode === 'power-off' && unreachableGraceMs !== undefined;
@@ -59,7 +65,8 @@ type Outages = HostState['outages'];
 
 /**
  * Returns the catalog index of the host's outage on each network where it is not up. If a network
- * cannot show one now, the entry from `previous` is kept.
+ * cannot show an index now, as when it is unreadable, its entry from `previous` is kept, unless
+ * that is `regained`.
  */
 export function outageIndexes(
 	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
@@ -86,8 +93,9 @@ export const outagesWithIndex = (outages: Outages): Record<string, number> =>
 	);
 
 /**
- * Whether the host was healthy between two observations. That is so if it would be healthy now
- * without the outages that began after `previous`.
+ * Whether the host has been healthy between two observations, and has then failed anew. A network
+ * whose index differs from `previous` must have been up in between. The outage is new if the host
+ * would need no recovery with those networks up.
  */
 export function isNewOutage(
 	{ vector }: Pick<HostFacts, 'vector'>,
@@ -99,7 +107,11 @@ export function isNewOutage(
 	return newlyLost.length > 0 && verdictIfUp(settings.matrix, vector, newlyLost) === 'none';
 }
 
-/** Whether the host was up on any network of `current`, in the last cycle or since. */
+/**
+ * Whether the host was up, in the last cycle or since, on any network that it has lost in
+ * `current`. A network whose entry has changed shows that, unless its last entry was `undated`: the
+ * host was not up there, and only the index was missing.
+ */
 export const wasReachableSinceLastCycle = (current: Outages, last: HostState): boolean =>
 	Object.keys(current).some((n) => last.outages[n] !== 'undated' && last.outages[n] !== current[n]);
 

@@ -1,7 +1,11 @@
 /**
- * Decides whether the readings of a BMC prove that its host is off. They are taken on three
- * occasions, and `provesPowerOff` judges all of them. The callers add that nothing may contradict
- * the BMC: a host that is up on any network is never proven off.
+ * Decides whether the readings of a BMC prove that its host is off. A BMC is read on three
+ * occasions, which `requirements` lists, and `provesPowerOff` judges the readings of each. The
+ * callers also demand that nothing contradicts the BMC: a host that is up on any network is never
+ * proven off.
+ *
+ * A "series" is one controller's consecutive readings of one BMC that all gave the same answer. A
+ * "storm" is the failure of several hosts at about the same time, as when a rack loses its power.
  */
 
 import type { EpochMs, Seconds, UptimeSeconds } from '../../base/time.ts';
@@ -10,7 +14,7 @@ import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries } from '../../model/view.ts';
 import { isHeldByStormGates } from './state.ts';
 
-/** Consecutive readings of `off`. Durations are in seconds. */
+/** Consecutive readings of `off`. */
 interface OffReadings {
 	readonly count: number;
 	/** From the first reading to the last. */
@@ -21,13 +25,17 @@ interface OffReadings {
 
 /** What a proof needs on each occasion, besides the required number of readings. */
 const requirements = {
-	/** In rounds of fencing: after our power-off, or in mode `verify`. */
+	/** Readings during fencing: after our power-off, or in the fencing mode `verify`. */
 	round: { minLength: 0, maxAgeOfFirst: Infinity, maxAgeOfLast: timers.fencingProofLifetime },
-	/** In the grace period. Nothing keeps the host off, so the whole series must be recent. */
+	/**
+	 * Readings during the grace period, of a host that has lost its power by itself. Nothing keeps
+	 * such a host off, so the whole series must be recent.
+	 */
 	early: { minLength: 0, maxAgeOfFirst: timers.powerLossProofLifetime, maxAgeOfLast: Infinity },
 	/**
-	 * In a storm, where the power may return and hosts are switched on one by one. Each controller
-	 * has its own series on its own clock, and expires it itself in `keptPowerSeries`.
+	 * Readings in a storm. The power may return, and hosts are then switched on one by one, so the
+	 * series must be long. Its age is not limited here, because another controller's series is dated
+	 * by that controller's uptime. Each controller expires its own in `keptPowerSeries`.
 	 */
 	storm: { minLength: timers.stormPowerOffProof, maxAgeOfFirst: Infinity, maxAgeOfLast: Infinity },
 };
@@ -44,9 +52,10 @@ export function provesPowerOff(
 }
 
 /**
- * Returns the readings of a series in a view. It does not count them, so the count is that of early
- * readings, which begin `timers.powerReadingInterval` apart. The 50 ms allow for the uptime's steps
- * of 10 ms.
+ * Returns the readings of a series, or null unless they are "off". A series stores only its first
+ * and last time, so the count is derived from its length. That assumes readings that begin
+ * `timers.powerReadingInterval` apart, as those in the grace period do. The added 50 ms allow for
+ * the uptime, which advances in steps of 10 ms.
  */
 export function offReadingsInView(
 	series: PowerSeries | null,
@@ -58,7 +67,10 @@ export function offReadingsInView(
 	return { count, length, ageOfFirst: uptime - series.firstAt, ageOfLast: uptime - series.lastAt };
 }
 
-/** Returns the readings of an incident's rounds. It dates only the last, in wall ms like `now`. */
+/**
+ * Returns the readings that were taken during fencing, from the host's incident. The incident dates
+ * only the last reading, so the length of the series and the age of its first are unknown.
+ */
 export function offReadingsInRounds(
 	fencing: Fencing | undefined,
 	now: EpochMs,
@@ -80,9 +92,10 @@ export function unexpiredPowerSeries(last: HostState | undefined, uptime: Uptime
 }
 
 /**
- * Returns the series that the host's next state keeps. In a storm an expired one stays, because a
- * slow BMC or PDU may still continue it. It is shortened to less than `timers.stormPowerOffProof`,
- * so only a new reading makes it a proof.
+ * Returns the series that the host's updated state keeps. In a storm, an expired series stays for
+ * up to `timers.maxPowerReadingGap`, because a slow BMC or PDU may still continue it. The series is
+ * then shortened to just below `timers.stormPowerOffProof`, so that it is no proof until a new
+ * reading extends it.
  */
 export function keptPowerSeries(
 	last: HostState | undefined,

@@ -35,8 +35,9 @@ export const isPlannedOutage = ({ maintenance, left }: HostFacts): boolean =>
 	maintenance !== null || left.length > 0;
 
 /**
- * Returns the hosts to probe on each network. The number of probes is limited, so the reference hosts
- * lead: without their answers a controller takes itself for isolated. The others keep their order.
+ * Returns the hosts to probe on each network. The number of probes is limited, and the end of each
+ * list may be skipped. So the reference hosts come first: without their answers, this controller
+ * would conclude that it is cut off. The other hosts keep their order, the most urgent first.
  */
 export function hostsToProbe(
 	world: World,
@@ -59,17 +60,19 @@ export const isProbeSkipped = (host: string, { probes }: Pick<World, 'probes'>):
 
 function needsProbe({ host, verdict, vector, incident }: HostFacts, world: World): boolean {
 	if (awaitsNotification(world, host)) return true;
-	// After the notification a host is probed again once it is up somewhere. Its agent on the lost
-	// network may never come back, and then only a probe shows that the host has.
+	// A host that has been reported to Masakari is not probed while it is up nowhere. Once it is up
+	// on some network, it is probed again: its agent on another network may never restart, and then
+	// only a probe shows that the host has that network back.
 	if (incident && isUpNowhere(vector)) return false;
-	// If Consul has lost a host that still answers, operators must not be advised to recover it.
+	// A host that Consul no longer lists is probed too, although it is not failed. If it still
+	// answers, operators must not be advised to recover it.
 	return verdict === 'recovery' || (isUpNowhere(vector) && hasVanished(host, world));
 }
 
 /**
  * Picks the reference hosts of a network. The choice rotates through all hosts that are up there.
- * Consul servers are taken only if those are too few: a controller can reach its neighbours in the
- * rack and still be cut off from the compute hosts.
+ * Consul servers are taken only if those hosts are too few, because a controller may reach the
+ * other controllers in its rack and still be cut off from the compute hosts.
  */
 function referenceHosts(reading: Reading, { self, uptime }: World): string[] {
 	if (!reading.ok) return [];
@@ -86,8 +89,9 @@ function referenceHosts(reading: Reading, { self, uptime }: World): string[] {
 }
 
 /**
- * Returns the address at which to probe a host. Null if no probe would be valid: its agent is not
- * alive, and it has changed its address or another live member has taken it.
+ * Returns the address at which to probe a host, or null if none is known. It is also null if the
+ * host's agent is not alive and its address is in doubt, because the host has moved or another live
+ * member has taken the address. A probe might then reach a different host.
  */
 export function probeAddress(host: string, network: string, world: World): string | null {
 	const reading = world.reads[network];
@@ -100,10 +104,10 @@ export function probeAddress(host: string, network: string, world: World): strin
 }
 
 /**
- * Returns the reads, with an error for each network on which this controller is isolated (I5):
- * several probes went unanswered there, and none was answered. One unanswered probe is not enough,
- * because that host may be the only monitored one, and dead. A host that has left, or is in
- * maintenance, is not expected to answer.
+ * Returns the reads of the networks, with an error in place of each network from which this
+ * controller seems to be cut off (I5): several probes went unanswered there, and none was answered
+ * or refused. One unanswered probe is not enough, because that host may be the only monitored one,
+ * and dead. A host that has left Consul, or is in maintenance, is not expected to answer.
  */
 export function trustedReads({ reads, probes, snapshots, stored, now }: World): NetworkReadings {
 	const isInMaintenance = (host: string) => {

@@ -31,7 +31,10 @@ export function hostsNeedingReachChecks(
 	});
 }
 
-/** Returns the networks that the hosts' agents on the hub check, and that no controller can read. */
+/**
+ * Returns the networks whose Consul cluster no controller can read, but which the hosts' agents on
+ * the hub (the cluster that holds our KV) test with reach checks.
+ */
 export function networksKnownOnlyByReachChecks(world: World): string[] {
 	const { settings, reads } = world;
 	const views = liveViews(world);
@@ -44,8 +47,13 @@ export function networksKnownOnlyByReachChecks(world: World): string[] {
 // Using their results
 
 /**
- * Whether the host's reach checks show that it reaches `network`; null if they cannot be read. A
- * catalog keeps the last results of a dead host, so they prove nothing if only gossip has it up.
+ * Whether the host's reach checks show that it reaches `network`. The results are taken from the
+ * catalogs of the networks on which the host is up. Returns null if that is unknown, for one of two
+ * reasons:
+ *
+ * - A catalog could not be read.
+ * - The checks pass, but only gossip has the host up there. A catalog keeps the last results of a
+ *   dead host, so they may be stale.
  */
 export function reachCheckPasses(
 	host: string,
@@ -55,6 +63,7 @@ export function reachCheckPasses(
 ): boolean | null {
 	const catalogs = Object.keys(reachChecks).filter((other) => consulVector[other] === 'up');
 	// A host that is also a controller passes the check of its own address even if the link is down.
+	// So it must pass a second check.
 	const minPassing = snapshots[network]?.servers.includes(host) ? 2 : 1;
 	const countPassing = (catalog: string) =>
 		(reachChecks[catalog]?.get(host) ?? []).filter((id) => isReachCheckOf(network, id)).length;
@@ -75,7 +84,10 @@ export function hasLiveAgentWithoutReachChecks(
 	return hasLiveAgent && !hasChecks;
 }
 
-/** Returns since when the host has been masked, in seconds since boot; null if it is not. */
+/**
+ * Returns since when the host has been masked, or null if it is not. It is masked if it is not
+ * failed, although the networks that it has been running without would make it so.
+ */
 export function maskedSince(
 	host: string,
 	state: HostState,

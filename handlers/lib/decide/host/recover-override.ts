@@ -1,4 +1,8 @@
-/** Decides whether an operator's `recover` override applies to a host. */
+/**
+ * With `hostmonitor recover HOST`, an operator asks for the recovery of a host that is held, or
+ * whose health is unknown. The command stores an override in KV, which opens some gates for
+ * `timers.recoverLifetime`. This file decides whether such an override applies to a host.
+ */
 
 import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
@@ -8,8 +12,8 @@ import { type HostFacts, isInForce, type Stored, type World } from '../../model/
 import { lastState, returnedAt } from './state.ts';
 
 /**
- * Whether an override lasts at most `timers.recoverLifetime` and is not dated in the future, as the
- * command writes it. Any other must not open gates.
+ * Whether an override looks as the command writes it: it lasts at most `timers.recoverLifetime`,
+ * and is not dated in the future. Any other override must not open gates.
  */
 export function hasValidLifetime({ at, until }: HostOverride, now: EpochMs): boolean {
 	return (
@@ -18,15 +22,16 @@ export function hasValidLifetime({ at, until }: HostOverride, now: EpochMs): boo
 }
 
 /**
- * Whether a `recover` in KV is valid and has not expired. One that expires without a notification
- * is never deleted.
+ * Whether a `recover` in KV is valid and has not expired. Its mere presence means nothing, because
+ * an override that expires without a notification is never deleted.
  */
 export const isRecoverActive = (override: HostOverride | undefined, now: EpochMs): boolean =>
 	override !== undefined && hasValidLifetime(override, now) && isInForce(override, now);
 
 /**
- * Returns the host's `recover` override. An attempt moves it into the incident, and it stays valid
- * there until it expires, or Masakari accepts a notification.
+ * Returns the host's `recover` override. An attempt to recover the host moves the override from its
+ * own KV key into the incident. It stays valid there, for further attempts, until it expires or
+ * Masakari accepts a notification.
  */
 function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
 	const { state, recover: inIncident } = incidents[host]?.value ?? {};
@@ -42,8 +47,10 @@ export function hasRecoverOverride(world: World, host: string): boolean {
 	const { stored, now, uptime } = world;
 	const override = recoverOf(host, stored);
 	if (override?.until === undefined || !hasValidLifetime(override, now)) return false;
+	// The override allows a power-off, so where clocks differ it must end early rather than late.
 	if (now + timersMs.clockSkew >= override.until) return false;
 	const backAt = returnedAt(lastState(world, host));
+	// A return after the command ends the override, so that it does not apply to the next outage.
 	return backAt === null || now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew;
 }
 
@@ -53,6 +60,7 @@ export function hasRecoverOverride(world: World, host: string): boolean {
  */
 export function isDeclaredOff({ host, vector }: HostFacts, world: World): boolean {
 	const declaration = world.stored.annotations['said-off'][host]?.value;
+	// The declaration belongs to the `recover` with the same time, and not to any later one.
 	if (declaration === undefined || declaration.at !== recoverOf(host, world.stored)?.at)
 		return false;
 	return hasRecoverOverride(world, host) && isUpNowhere(vector);

@@ -1,7 +1,9 @@
 /**
- * The shutdown of a controller that is also a compute host. It cannot leave Consul for a reboot,
- * because Raft would lose a voter. So its systemd unit puts it into maintenance, and its own check
- * ends the maintenance after the boot.
+ * Handles the shutdown of a controller that is also a compute host. An ordinary host leaves Consul
+ * gracefully when it shuts down, which shows that its outage is planned. A Consul server cannot do
+ * that for a reboot, because Raft would lose a voter. So the controller's systemd unit puts the
+ * host into maintenance instead, and the controller's own check ends that maintenance after the
+ * boot.
  */
 
 import type { EpochMs } from '../../base/time.ts';
@@ -44,12 +46,17 @@ export function shutdownMaintenance(existing: HostOverride | null, now: EpochMs)
 export function isOwnShutdownOver(world: World): boolean {
 	const { self, stored, now } = world;
 	const value = stored.maintenance[self]?.value;
+	// Right after the maintenance is set, the host still looks healthy, because its agents have not
+	// stopped yet.
 	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)
 		return false;
 	return !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
 }
 
-/** Whether this controller has long booted after its shutdown, and its maintenance hides a fault. */
+/**
+ * Whether the host is this controller, has long since booted after its shutdown, and is still not
+ * healthy. Its shutdown maintenance then stays, and would hide the fault.
+ */
 export function isUnhealthyAfterOwnShutdown({ host, verdict }: HostFacts, world: World): boolean {
 	const { who, at = Infinity } = world.stored.maintenance[host]?.value ?? {};
 	const hasBooted =

@@ -1,10 +1,12 @@
 /**
- * Weighs the signs that a host is alive although Consul has lost it (I15).
+ * Weighs the signs that a host is alive although Consul has lost it (I15). A probe is a
+ * controller's TCP connection to the port of the host's Consul agent. A reach check is the host's
+ * own test, run by its agent on one network, that it can connect to a controller on another.
  *
- * | Source | Shows | Counts |
+ * | Sign | Shows that this runs | Counts |
  * |---|---|---|
- * | an answered probe, a reach check | an agent | always |
- * | heartbeats | nova-compute | see `heartbeats.ts` |
+ * | an answered probe, a passing reach check | a Consul agent | always |
+ * | heartbeats to Nova | nova-compute | see `heartbeats.ts` |
  * | a refused probe | only a kernel | unless Nova shows that nothing else runs |
  */
 
@@ -16,8 +18,10 @@ import { reachCheckPasses } from './reach-checks.ts';
 import { hasLongRunWithoutNetwork } from './state.ts';
 
 /**
- * Returns the networks on which only a kernel answers: no agent runs on the host, and Nova receives
- * the heartbeats of others only. It boots, is stuck in its boot, or runs a crash kernel.
+ * Returns the networks on which the host refuses probes, if only its kernel seems to run: the host
+ * has no live Consul agent, and has missed a heartbeat while Nova received those of others. Such a
+ * host is booting, is stuck in its boot, or runs a crash kernel. A host with an agent that has left
+ * gracefully is shutting down, and is not counted here.
  */
 function networksWithOnlyKernel(host: string, consulVector: Vector, world: World): string[] {
 	const networks = Object.keys(consulVector);
@@ -37,9 +41,14 @@ export const isStuckInKernel = (
 ): boolean => onlyKernelOn.some((network) => hasLongRunWithoutNetwork(last, network, uptime));
 
 /**
- * Corrects Consul's vector. A network becomes `up` if a sign of life counts there. It becomes
- * `unknown` if the reach checks cannot be read, or only a kernel answers. That kernel changes nothing
- * if it announces a crash dump, or is stuck and can be powered off.
+ * Corrects the health that Consul reports for each network where the host is not up:
+ *
+ * - It becomes `up` if the agent answers a probe, or a reach check of that network passes.
+ * - If the probe is refused, it becomes `up` too, or `unknown` if only a kernel runs on the host.
+ * - Otherwise it becomes `unknown` if the result of the reach checks is unknown.
+ *
+ * A refusal is ignored in two cases, so that the host can be recovered: its crash kernel has
+ * announced itself, or it is stuck in its boot and the fencing mode allows a power-off.
  */
 export function withSignsOfLife(
 	{ host, last }: Pick<HostFacts, 'host' | 'last'>,
@@ -48,7 +57,7 @@ export function withSignsOfLife(
 ): Pick<HostFacts, 'vector' | 'upDespiteConsul' | 'onlyKernelOn'> {
 	const { networks, fencing } = world.settings;
 	const onlyKernelOn = networksWithOnlyKernel(host, consulVector, world);
-	const hasFailed =
+	const ignoresRefusals =
 		crashKernelNetwork(host, world) !== null ||
 		(fencing.mode === 'power-off' && isStuckInKernel({ onlyKernelOn, last }, world));
 	const healthOn = (network: string): Health => {
@@ -57,7 +66,7 @@ export function withSignsOfLife(
 		const probe = world.probes[network]?.get(host);
 		const passes = health !== 'left' && reachCheckPasses(host, network, consulVector, world);
 		if (passes || probe === 'answered') return 'up';
-		if (probe === 'refused' && !hasFailed) return onlyKernelOn.length > 0 ? 'unknown' : 'up';
+		if (probe === 'refused' && !ignoresRefusals) return onlyKernelOn.length > 0 ? 'unknown' : 'up';
 		return passes === null ? 'unknown' : health;
 	};
 	const vector = Object.fromEntries(networks.map((network) => [network, healthOn(network)]));
@@ -65,6 +74,9 @@ export function withSignsOfLife(
 	return { vector, upDespiteConsul, onlyKernelOn };
 }
 
-/** Whether a catalog has the host up. The gossip of one agent may be stale. */
+/**
+ * Whether the catalog of any network has the host up. That is stronger evidence than the gossip of
+ * this controller's agent alone, which may be stale.
+ */
 export const isUpInCatalog = (host: string, { reads }: Pick<World, 'reads'>): boolean =>
 	Object.values(reads).some((reading) => reading.ok && reading.nodes.get(host)?.health === 'up');

@@ -1,6 +1,10 @@
 /**
- * Answers questions about a controller's state of a host. `transition.ts` computes the next state.
- * All times are seconds since the boot of the controller that owns the state.
+ * Answers questions about a controller's state of a host. Each controller stores these states in
+ * KV, in its "view", where they are its memory between cycles and its vote for the other
+ * controllers. `transition.ts` updates them.
+ *
+ * An uptime in a state counts from the boot of the controller that owns the state, so it must not
+ * be compared with another controller's uptime.
  */
 
 import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
@@ -21,8 +25,9 @@ import type { World } from '../../model/world.ts';
 export type Phase = 'healthy' | 'failed' | 'cooldown' | 'unknown';
 
 /**
- * Returns the host's phase. Only `uptime`, the clock of the state's owner, can end a cooldown.
- * Leave it out for another controller's state, or if cooldown and healthy need not be told apart.
+ * Returns the host's phase. `uptime` must be that of the controller that owns the state. Leave it
+ * out for another controller's state, or if `cooldown` and `healthy` need not be told apart: a
+ * stored cooldown is then returned however old it is.
  */
 export function phaseOf(state: HostState | undefined, uptime?: UptimeSeconds): Phase {
 	if (state === undefined) return 'healthy';
@@ -64,7 +69,7 @@ export const outageStartsOf = (state: HostState | undefined): OutageStarts | nul
 export const lastOutageStart = (state: HostState | undefined): UptimeSeconds | null =>
 	outageStartsOf(state)?.latest ?? null;
 
-/** When a failed host's outage began, in wall ms; null for any other host. */
+/** When a failed host's outage began; null for any other host. */
 export const failedAtMs = (state: HostState | undefined): EpochMs | null =>
 	state?.status.kind === 'failed' ? state.status.failedAtMs : null;
 
@@ -81,7 +86,7 @@ export function returnedAt(state: HostState | undefined): UptimeSeconds | null {
 export const isHeldBy = (state: HostState | undefined, ...gates: GateName[]): boolean =>
 	state?.holds.some(({ gate }) => gates.includes(gate)) === true;
 
-/** Whether one of the three gates against mass evacuations holds the host. */
+/** Whether a gate against mass evacuations holds the host: `together`, `gap` or `hourly-limit`. */
 export const isHeldByStormGates = (state: HostState | undefined): boolean =>
 	state?.holds.some(({ gate }) => codeOfGate(gate) === 'together') === true;
 
@@ -114,8 +119,10 @@ export function ownView({ stored, self, bootId }: World): View | undefined {
 }
 
 /**
- * Returns the state that this controller stored in its last cycle. After a reboot its times since
- * boot are meaningless: the host keeps its status as of the boot, and is undecided.
+ * Returns the state that this controller stored in its last cycle. After a reboot, the uptimes in
+ * that state are meaningless. The host then keeps only its status, its lost networks and whether
+ * its outage is planned. The status counts as having begun at the boot, and as undecided until the
+ * host is evaluated again.
  */
 export function lastState(world: World, host: string): HostState | undefined {
 	const last = world.stored.views[world.self]?.value.hosts.get(host);
@@ -142,8 +149,9 @@ export function hasLongRunWithoutNetwork(
 }
 
 /**
- * Returns the views of all live controllers, including this one: those that a session holds. It
- * does not matter whether a controller's agent is a Consul server or a client.
+ * Returns the views of all live controllers, including this one. A controller is live for as long
+ * as its Consul session locks the key of its view. It does not matter whether its agent is a Consul
+ * server or a client.
  */
 export function liveViews({ stored }: Pick<World, 'stored'>): readonly [string, View][] {
 	return Object.entries(stored.views)
@@ -152,8 +160,8 @@ export function liveViews({ stored }: Pick<World, 'stored'>): readonly [string, 
 }
 
 /**
- * Whether Masakari has yet to be notified of a host. Its incident decides that. Without an incident
- * it is enough that the host is failed for any live controller.
+ * Whether Masakari has yet to be notified of a host's failure. If the host has an incident, the
+ * incident's state decides. Otherwise it is enough that any live controller has the host as failed.
  */
 export function awaitsNotification(world: World, host: string): boolean {
 	const incident = world.stored.incidents[host]?.value;

@@ -1,4 +1,8 @@
-/** Decides whose heartbeats are stored, if more hosts are tracked than one KV value should have. */
+/**
+ * All records of nova-compute's heartbeats (`heartbeats.ts`) share one KV value. In a large outage
+ * more hosts are tracked than that value should have, and this file decides whose records are
+ * stored.
+ */
 
 import type { Heartbeats } from '../../model/annotations.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
@@ -6,15 +10,20 @@ import { inTurns } from '../../model/selection.ts';
 import type { World } from '../../model/world.ts';
 import { isLongSilent } from './heartbeats.ts';
 
-/** The value is rewritten with each heartbeat. So many records fit whatever the names of the hosts. */
+/**
+ * The value is rewritten with each heartbeat, so it has to stay small. This many records fit into
+ * it, however long the names of the hosts are.
+ */
 export const maxHostsWithHeartbeats = 250;
 
 type Tracked = Pick<World, 'stored' | 'heartbeats'>;
 type Entry = readonly [host: string, heartbeats: Heartbeats];
 
 /**
- * Returns the records that a decision may need, the most urgent first. A host that Nova has given up by
- * itself needs none, because each reading shows that anew.
+ * Returns the records that a decision may need. Hosts that have just failed, are being recovered
+ * and were evacuated take turns, so that a limit on the list leaves some records to each group. A
+ * host without an incident that Nova has timed out needs no record, because each reading of Nova
+ * shows that anew.
  */
 export function neededHeartbeats({ stored, heartbeats }: Tracked): Entry[] {
 	const [failed, recovering, evacuated]: [Entry[], Entry[], Entry[]] = [[], [], []];
@@ -28,13 +37,20 @@ export function neededHeartbeats({ stored, heartbeats }: Tracked): Entry[] {
 	return inTurns([failed, recovering, evacuated]);
 }
 
-/** Whether the limit may have cost a host its record, so that its heartbeats go on unnoticed. */
+/**
+ * Whether the host's record may have been dropped because of the limit. A heartbeat shows only as
+ * the difference from a stored record, so the host's heartbeats may then go on unnoticed.
+ */
 export function mayLackHeartbeatRecord(host: string, { heartbeats }: Tracked): boolean {
 	const { received, missed } = heartbeats.get(host) ?? {};
 	return heartbeats.size > maxHostsWithHeartbeats && received === 0 && missed === 0;
 }
 
-/** Without a record, no heartbeat of a host is noticed, and it is not recovered before Nova has it down. */
+/**
+ * Returns the records to store, sorted by host. If a host's record is left out, its heartbeats are
+ * counted neither as received nor as missed, so it is not recovered before Nova itself reports it
+ * down.
+ */
 export function heartbeatsToStore(world: Tracked): Entry[] {
 	const all = [...world.heartbeats];
 	const kept = all.length > maxHostsWithHeartbeats ? neededHeartbeats(world) : all;

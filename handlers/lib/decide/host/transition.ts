@@ -1,12 +1,14 @@
 /**
- * Computes a controller's next state of a host from its last state and the matrix's verdict:
+ * Updates a controller's state of a host, from its last state and the matrix's verdict:
  *
- * - `none`: it is `alive`, or in `cooldown` if it is back from an unplanned failure.
- * - `recovery`: it is `failed`. A new outage starts the grace period.
- * - `undecided`: it keeps its last status.
+ * - `none`: the host is `alive`, or in `cooldown` if it is back from an unplanned failure.
+ * - `recovery`: the host is `failed`. A new outage starts the grace period, for which the host must
+ *   stay failed before it is recovered.
+ * - `undecided`: the host keeps its last status.
  *
- * The dates of its outages are copies from the ledger (`ledger.ts`). Times are seconds since this
- * controller booted, except `now`, those of an incident, and names that end in `Ms`. These are wall ms.
+ * The states are stored in the controller's view in KV, from which the other controllers derive its
+ * votes. The dates of outages in a state are copies from the ledger (`ledger.ts`), which is this
+ * controller's lasting record of when hosts have failed.
  */
 
 import type { UptimeSeconds } from '../../base/time.ts';
@@ -73,14 +75,16 @@ function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean
 function aliveState(facts: HostFacts, { lost }: LedgerEntry, world: World): HostState {
 	const { host, last, upDespiteConsul, incident } = facts;
 	const probes = upDespiteConsul.map((network) => world.probes[network]?.get(host));
-	// Gossip loses a crashing host one network at a time. A single observation in between must not
-	// count as having seen the host alive.
+	// Gossip loses a crashing host one network at a time, and in between its verdict can still be
+	// `none`. That single observation must not count as having seen the host alive, so its status
+	// stays `unseen`.
 	const mayBeCrashing =
 		!last && !probes.some(provesAlive) && !incident && !awaitsNotification(world, host);
 	const state = { ...emptyState, answersProbe: probes.includes('answered') };
 	if (mayBeCrashing) return state;
 	const since = backSince(facts, world);
-	// A host that is back from planned work does not count as flapping.
+	// A host that is back from planned work gets no cooldown, and so does not count as flapping. The
+	// exception is a host that was evacuated, and is still out of service.
 	const isPlanned = last?.isPlanned === true;
 	const failure = isPlanned && !isEvacuated(host, world.stored) ? null : lastFailure(last);
 	if (failure === null) return { ...state, status: { kind: 'alive', since } };
@@ -96,16 +100,21 @@ function backSince({ host, last, incident }: HostFacts, world: World): UptimeSec
 	const backAt = returnedAt(last);
 	if (!last || backAt === null || !isSeenAlive(last) || last.undecidedSince !== null)
 		return probesEndedAt;
-	// A cooldown goes on, so that a gap does not extend the holds of other hosts (I18).
+	// This controller could not read KV for a while, and ran no cycle, so an `alive` host starts
+	// again. A host in `cooldown` does not: a longer cooldown would keep other hosts held for longer,
+	// only because of this controller's own fault (I18).
 	if (world.hubOutage && last.status.kind === 'alive') return probesEndedAt;
 
-	// A later attempt to notify shows that another controller has seen the host failed meanwhile.
+	// If Masakari was to be notified after the host's return, another controller has seen the host
+	// failed in the meantime.
 	const backAtMs = now - (uptime - backAt) * 1000;
 	const lastAttemptAtMs = zeroIfFarAhead(incident?.attempt.committed_at ?? 0, now);
 	if (backAtMs < lastAttemptAtMs) return probesEndedAt;
 
-	// On a network that the host has just regained, its reach checks may still show results from
-	// before the outage. Those must not close its incident.
+	// The host may count as alive only because its reach checks (its own tests of its other networks)
+	// pass. Just after its return, the catalog may still have their results from before the outage.
+	// Those must not close its incident, so the host is back only from when the checks can be
+	// trusted.
 	const maskedAt = incident ? maskedSince(host, last, world) : null;
 	if (maskedAt === null) return backAt;
 	const checksTrustedAt = Math.min(probesEndedAt, maskedAt + timers.reachCheckTrustedAfter);
@@ -125,6 +134,7 @@ function failedState(facts: HostFacts, entry: LedgerEntry, world: World): HostSt
 
 	const indexes = outageIndexes(facts, world, last?.outages);
 	const isSameOutage = last && !isNewOutage(facts, indexes, last.outages, world);
+	// The outage goes on. `starts` is null only if this controller has rebooted since its last cycle.
 	if (isSameOutage && last.status.kind === 'failed' && last.status.starts) {
 		const vector = vectorWithUpFromPeers(facts, world);
 		const isRestarted = restartsGracePeriod({ ...facts, vector, last }, state.outages, world);
@@ -157,36 +167,48 @@ function restartsGracePeriod(
 	outages: HostState['outages'],
 	world: World,
 ): boolean {
-	// An incident that heartbeats have ended leaves the host failed, with its grace period used up.
+	// An incident can be closed because Nova receives the host's heartbeats again, while Consul still
+	// has the host as failed. Its old grace period is used up, so without a new one it could be
+	// recovered again at once.
 	if (wasClosedSinceFailure(host, last, world)) return true;
-	// Otherwise the last of several switches to fail would look like a confirmed crash.
+	// A host that has just lost its last network starts again, unless our own power-off is the cause.
+	// If several switches fail one after the other, the last failure would otherwise look like a
+	// crash whose grace period is already over.
 	if (isUpNowhere(vector))
 		return wasReachableSinceLastCycle(outages, last) && !isPowerOffCommitted(incident);
-	// A host that has rebooted, or was held for its heartbeats, gets time for its other networks.
+	// The host is up on some network, and was held because it had shut down or still sent heartbeats.
+	// It is probably coming back, and gets time to regain its other networks.
 	return (isHeldBy(last, 'leaving') && left.length === 0) || isHeldBy(last, 'heartbeat');
 }
 
 // The verdict `undecided`
 
 function unknownState({ host, last = emptyState, incident }: HostFacts, world: World): HostState {
-	// A reported host stays failed until its incident is closed. One that is
-	// gone from Consul does not, or it would be reported again.
+	// A host that was reported to Masakari stays failed until its incident is closed. But its state
+	// is cleared if it has left Consul, has vanished from it or was forgotten: if it stayed failed,
+	// it would be reported again. So is the state of a host whose incident has been closed since it
+	// failed.
 	const isReported = incident?.state === 'notified';
 	const hasLeft = Object.values(world.snapshots).some(({ left }) => host in left);
 	const isGone = hasLeft || hasVanished(host, world) || incident?.forgotten;
 	const isOver = isReported ? isGone : !incident && wasClosedSinceFailure(host, last, world);
 	const lastKnown = isOver ? emptyState : { ...last, holds: isReported ? [] : last.holds };
 	const undecidedSince = last.undecidedSince ?? world.uptime;
-	// An old answer to a probe must not close the `alive` gate of the other controllers.
+	// `answersProbe` makes the other controllers hold the host (the gate `alive`), so an old answer
+	// must not be kept.
 	return { ...lastKnown, undecidedSince, answersProbe: false };
 }
 
 // Lost networks
 
 /**
- * Returns for each network that the host left or lost since when it has been up on another, or has
- * run only a kernel. An entry that has lasted `timers.longRunWithoutNetwork` stays even if the host
- * then goes down.
+ * Returns the networks that the host runs without, each with the time since when. These are the
+ * networks that it has left or lost while it has a live agent on another, and those on which only
+ * its kernel answers.
+ *
+ * The times tell an agent that has long been gone from one that stops in a shutdown, and a boot
+ * that hangs from a normal one. So an entry that has lasted `timers.longRunWithoutNetwork` stays
+ * even if the host then goes down.
  */
 function lostNetworksSince(facts: HostFacts, world: World) {
 	const { host, vector, upDespiteConsul, onlyKernelOn, last } = facts;
@@ -196,6 +218,7 @@ function lostNetworksSince(facts: HostFacts, world: World) {
 	// A network that cannot be read stays lost.
 	const staysLost = (n: string) => vector[n] === 'unknown' && !reads[n]?.ok && last?.runsWithout[n];
 	const down = networks.filter((n) => vector[n] === 'down' || staysLost(n));
+	// On these networks, only a passing reach check makes the host `up`.
 	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
 	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
@@ -205,7 +228,9 @@ function lostNetworksSince(facts: HostFacts, world: World) {
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasLongRunWithoutNetwork(last, network, uptime),
 	);
-	// A host that has rejoined is not shutting down, so a leave that remains is an old one at once.
+	// A host that was held for its shutdown, and is running again, may still be `left` on some
+	// network. That is not a new shutdown, so the entry is dated back far enough to count as old at
+	// once.
 	const hasRejoined = isRunning && facts.verdict === 'none' && last && isHeldBy(last, 'leaving');
 	const sinceOn = (network: string) =>
 		hasRejoined && left.includes(network)

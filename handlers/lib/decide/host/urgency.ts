@@ -1,10 +1,12 @@
 /**
- * Orders the hosts that are not healthy. Only so many can be probed, or have a state in a view, and
- * this order decides which. It keeps the newest failure in front, however many older ones there are.
+ * Orders the hosts that are not healthy. In a large outage only so many hosts can be probed, or
+ * have their state stored in KV, and this order decides which. It keeps the newest failure near the
+ * front, however many older ones there are.
  *
- * Hosts in the same situation form a queue, and the queues take turns. So neither a dead switch nor
- * hosts that were retired long ago can hide a crash. The order within a queue is that of Consul's
- * catalog, on which all controllers agree without a clock.
+ * Hosts that have lost the same networks, or are at the same stage of their recovery, form a queue,
+ * and the queues take turns. So neither the hosts of a dead switch nor hosts that were retired long
+ * ago can crowd out a host that has just crashed. Within a queue the newest failure comes first.
+ * That is judged by the index in Consul's catalog, on which all controllers agree without a clock.
  */
 
 import { isEvacuationOver } from '../../model/incident.ts';
@@ -14,10 +16,14 @@ import { isPlannedOutage } from './probes.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import { isLastKnownFailed } from './state.ts';
 
-/** So many hosts are all probed, even with eight networks, and need no order. */
+/** Up to this many hosts are all probed, even with eight networks, so they need no queues. */
 const fewHosts = 48;
 
-/** Returns the name of a host's queue if its recovery is at hand or has begun, and else null. */
+/**
+ * Returns the name of a host's queue if its recovery has begun or is close, and otherwise null. It
+ * is close if an operator has run `recover`, or if no gate but the controllers' vote holds the
+ * failed host.
+ */
 function recoveryQueueOf({ host, incident, last }: HostFacts, world: World): string | null {
 	if (hasRecoverOverride(world, host)) return 'recover';
 	if (incident) return isEvacuationOver(incident) ? 'evacuated' : incident.state;
@@ -34,7 +40,8 @@ function inQueues(hosts: readonly HostFacts[], world: World): HostFacts[] {
 	});
 	const queues = new Map<string, { facts: HostFacts; index: number }[]>();
 	for (const facts of hosts) {
-		// The vector would not do, because the probes change it.
+		// This uses Consul's own readings, and not the host's vector. The probes change the vector, so
+		// the order would depend on which hosts it had allowed to be probed.
 		const lost = readable.filter(({ nodes }) => nodes.get(facts.host)?.health !== 'up');
 		const name = recoveryQueueOf(facts, world) ?? `lost ${lost.map(({ network }) => network)}`;
 		const queue = queues.get(name) ?? [];
@@ -45,7 +52,11 @@ function inQueues(hosts: readonly HostFacts[], world: World): HostFacts[] {
 	return inTurns(newestFirst).map(({ facts }) => facts);
 }
 
-/** Planned outages come last, unless an operator has asked for their recovery. */
+/**
+ * Returns the hosts, the most urgent first. Hosts that are in maintenance or were shut down come
+ * last. Among many hosts, one for which an operator has run `recover` is exempt from that, so that
+ * the limits do not cut it off.
+ */
 export function mostUrgentFirst(hosts: readonly HostFacts[], world: World): HostFacts[] {
 	const isFew = hosts.length <= fewHosts;
 	const canWait = (facts: HostFacts) =>

@@ -10,8 +10,9 @@ import { addressIn, hostsIn } from '../../model/snapshot.ts';
 import type { World } from '../../model/world.ts';
 
 /**
- * Returns every host that Consul has or had, monitored or not. None of these names may be matched
- * to another host.
+ * Returns every host that Consul has or had, monitored or not. Unmonitored hosts are included so
+ * that their names in Masakari are paired with them, and not with a monitored host of a similar
+ * name.
  */
 export function hostsOfConsul({
 	reads,

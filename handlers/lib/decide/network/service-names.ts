@@ -1,7 +1,8 @@
 /**
- * Matches Masakari's name of a host with Nova's compute services. A host that has changed between its
- * short and its full name has two services, and Masakari evacuates only the VMs of the one that its
- * segment names.
+ * Matches a host's name in its Masakari segment with Nova's compute services. A host that was
+ * renamed between its short and its fully qualified name has two services in Nova. Masakari
+ * evacuates only the VMs of the service that the segment names, so if that is the wrong one, a
+ * recovery moves nothing.
  */
 
 import type { ServiceName } from '../../model/annotations.ts';
@@ -10,7 +11,7 @@ import { hostIdOf } from '../../model/names.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import type { Stored } from '../../model/world.ts';
 
-/** The annotation's name in place of a host's. */
+/** Most annotations are stored under a host's name. This one covers all hosts, under this name. */
 export const serviceNamesKey = 'nova';
 
 export const storedServiceNames = ({
@@ -18,7 +19,10 @@ export const storedServiceNames = ({
 }: Stored): Readonly<Record<string, ServiceName>> =>
 	annotations['service-names'][serviceNamesKey]?.value.hosts ?? {};
 
-/** Returns the services by lower-cased name. Of several of one host, its own gets Consul's name. */
+/**
+ * Returns Nova's services by lower-cased name. If a host has several services, and the one that its
+ * segment names has been seen up (`is_own`), that service is keyed by the host's name in Consul.
+ */
 export function servicesByName(
 	services: readonly ComputeService[],
 	stored: Stored,
@@ -28,8 +32,8 @@ export function servicesByName(
 	if (chosen.length > 0) {
 		const bySpelling = new Map(services.map((service) => [service.host, service]));
 		for (const [host, { listed }] of chosen) {
-			const own = bySpelling.get(listed);
-			if (own && byName.delete(hostIdOf(listed))) byName.set(host, own);
+			const listedService = bySpelling.get(listed);
+			if (listedService && byName.delete(hostIdOf(listed))) byName.set(host, listedService);
 		}
 	}
 	return byName;
@@ -49,8 +53,12 @@ export function candidateServices(
 }
 
 /**
- * Judges a host's name in its segment, which must be spelled exactly as Nova's. `hasVms` is undefined
- * for a service whose VMs were not listed. Returns null for the usual host, with one service of that name.
+ * Judges whether Masakari would find a host's VMs under `listed`, the host's name in its segment,
+ * which must be spelled exactly as in Nova. `candidates` are all services that may be the host's.
+ * `hasVms` returns undefined for a service whose VMs were not listed. `last` is the previous
+ * result.
+ *
+ * Returns null for the usual host, which has one service, of exactly that name.
  */
 export function judgeServiceName(
 	listed: string,
@@ -58,23 +66,27 @@ export function judgeServiceName(
 	hasVms: (service: string) => boolean | undefined,
 	last: ServiceName | undefined,
 ): ServiceName | null {
-	const own = candidates.find(({ host }) => host === listed);
-	const others = candidates.filter((service) => service !== own);
-	if (own && others.length === 0) return null;
+	const listedService = candidates.find(({ host }) => host === listed);
+	const others = candidates.filter((service) => service !== listedService);
+	if (listedService && others.length === 0) return null;
 	const before = last?.listed === listed ? last : undefined;
 	const down = others.flatMap(({ host, isUp }) => (isUp ? [] : [host]));
 	const retired = down.filter((name) => hasVms(name) === false);
 	const isUnread = down.some((name) => hasVms(name) === undefined);
-	// While the host is down, Nova does not show which of its services was the one that ran.
-	const staysWrong = (!own?.isUp || isUnread) && down.includes(before?.other ?? '');
+	// While the host is down, so are all its services, and Nova does not show which one was running.
+	// An earlier result that the segment names the wrong service is then kept. It is also kept while
+	// the VMs of a service that is down have not been listed.
+	const staysWrong = (!listedService?.isUp || isUnread) && down.includes(before?.other ?? '');
+	// The service whose VMs Masakari would miss. It is undefined if there is none, and null if Nova
+	// has no service for the host at all.
 	const other =
 		others.find(({ isUp }) => isUp)?.host ??
 		down.find((name) => hasVms(name)) ??
 		(staysWrong ? before?.other : undefined) ??
-		(own ? undefined : (down[0] ?? null));
+		(listedService ? undefined : (down[0] ?? null));
 	return {
 		listed,
-		...(own && (own.isUp || before?.is_own) && { is_own: true }),
+		...(listedService && (listedService.isUp || before?.is_own) && { is_own: true }),
 		...(other !== undefined && { other }),
 		...(retired.length > 0 && { retired }),
 		...(isUnread && { is_unread: true }),

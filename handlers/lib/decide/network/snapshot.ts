@@ -12,9 +12,7 @@ import { addressIn, emptySnapshot, snapshotLists } from '../../model/snapshot.ts
 import { timersMs } from '../../model/timers.ts';
 import { isUnanswered, type ProbeResult, type Stored, type World } from '../../model/world.ts';
 
-/**
- * The results of probing the old addresses of moved hosts, by network and host, and the wall time.
- */
+/** The results of probing the old addresses of moved hosts, by network and host. */
 interface OldAddressProbes {
 	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
 	readonly now: EpochMs;
@@ -38,9 +36,10 @@ export function movedHosts(
 }
 
 /**
- * Returns the hosts' addresses after this read. With a forged address, one host could misdirect the
- * probes of another. So a new address is adopted only once the old one has not answered any
- * controller for `timers.addressChange`.
+ * Returns the hosts' addresses after this read, and in `moving` since when each old address has not
+ * answered. A host that joins gossip under another host's name could otherwise redirect the probes
+ * of that host. So a new address is adopted only once the old one has answered no controller for
+ * `timers.addressChange`.
  */
 function decideAddresses(
 	previous: Snapshot,
@@ -71,10 +70,12 @@ function decideAddresses(
 }
 
 /**
- * Returns the next snapshot of a readable network. Controllers whose gossip differs must not
- * overwrite each other for ever. So a host whose health is `unknown` keeps its last state, and only
- * a host that was listed before can become `left`. It stays so until it is seen again or an
- * operator runs `forget`.
+ * Returns the updated snapshot of a readable network.
+ *
+ * All controllers write the same snapshot, and their gossip can differ. Two rules keep them from
+ * overwriting each other for ever: a host whose health is `unknown` keeps its last state, and only
+ * a host that the snapshot already lists can become `left`. A host stays `left` until it is seen
+ * again, or an operator runs `forget`.
  */
 export function decideSnapshot(
 	previous: Snapshot,
@@ -106,6 +107,7 @@ export function decideSnapshot(
 	for (const [host, state] of [...after].sort(([a], [b]) => (a < b ? -1 : 1))) {
 		hosts[state][host] = addresses[host] ?? '';
 	}
+	// Only a host that is in the catalog can show that its `consul maint` has ended.
 	const stillInMaintenance = previous.maintenance.filter((host) => !reading.registered.has(host));
 	return {
 		...previous,
