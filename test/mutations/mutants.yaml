@@ -1354,7 +1354,7 @@
 
 - name: routine-reading-jumps-queue
   breaks: "Routine readings keep a power-off from its device."
-  find: "if (isOwnTurn && !holder?.Session &&"
+  find: "if (isCallersTurn && !holder?.Session &&"
   replace: "if (!holder?.Session &&"
   test: "a recovery that waits for a device goes before a routine reading"
 

@@ -1,9 +1,14 @@
 /**
- * Runs the rounds of fencing for hosts that `storm.recover_after` has released, side by side (I20).
- * Their commit alone allows no power-off: Ceph is asked and everything is observed again, right
- * before an outlet is switched. Hosts that are ready at the same moment share those readings.
+ * Fences several hosts side by side that failed together (a storm), and whose hold has ended
+ * because `storm.recover_after` has passed (I20).
+ *
+ * A mistake here would power off a whole rack. So, unlike for a single host, the commit in KV alone
+ * allows no power-off. Right before an outlet is switched, Ceph is asked whether the host still
+ * uses its disks, and everything is observed again. Hosts whose devices are ready at about the same
+ * moment share those readings.
  */
 
+import type { UptimeSeconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
 import type { FenceJob } from '../model/fencing-job.ts';
@@ -13,7 +18,10 @@ import { observe } from '../observe/observe.ts';
 import { isStillFailed, jobsOfRound, runFencingRound } from './fencing-round.ts';
 import { readCephObjection } from './storm-survey.ts';
 
-/** Returns null if the observation was too slow to act on. */
+/**
+ * Asks Ceph, and then observes and plans. An observation that took too long to act on is repeated
+ * once. Returns null if the second observation took too long as well.
+ */
 async function readConditions(context: Context) {
 	const isFresh = ({ readsBeganAt }: World) =>
 		context.clock.uptime() - readsBeganAt <= timers.observationLifetime;
@@ -25,9 +33,14 @@ async function readConditions(context: Context) {
 
 export async function runStormRound(round: FenceJob, context: Context): Promise<void> {
 	const { clock } = context;
-	let [conditions, expiresAt]: [ReturnType<typeof readConditions> | null, number] = [null, 0];
+	let [conditions, expiresAt]: [ReturnType<typeof readConditions> | null, UptimeSeconds] = [
+		null,
+		0,
+	];
 	const mayPowerOff = async (job: FenceJob) => {
 		if (clock.uptime() > expiresAt) {
+			// While this reading is under way, the other hosts wait for it and start no reading of their
+			// own. Its result is then valid for `timers.commitLifetime`.
 			expiresAt = Infinity;
 			conditions = readConditions(context)
 				.catch(() => null)
@@ -42,7 +55,8 @@ export async function runStormRound(round: FenceJob, context: Context): Promise<
 	const runs = jobsOfRound(round).map((job) =>
 		runFencingRound(job, context, () => mayPowerOff(job)),
 	);
-	// An error for one host must not end the process while others are being switched.
+	// Wait for all hosts before the first error is thrown, because an error for one host must not end
+	// the process while other hosts are being switched.
 	await Promise.allSettled(runs);
 	await Promise.all(runs);
 }

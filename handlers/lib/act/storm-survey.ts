@@ -1,9 +1,17 @@
 /**
- * Stores for all controllers what the end of a storm's hold depends on: when the BMCs of held hosts
- * last answered, and what Ceph and the capacity forecast say about the hosts whose time is ending.
- * The rules are in `decide/gates/storm-hold-end.ts`.
+ * Hosts that fail together (a storm) are held, and not evacuated. With `storm.recover_after` or
+ * `fencing.block_after`, that hold ends after a time, but only on conditions. Some of those are too
+ * slow to read in every cycle, or must be remembered, so this file stores them in KV for all
+ * controllers. That value, the annotation `dark-hosts`, is called the survey. It has:
+ *
+ * - for each host whose hold is about to end, whether Ceph or the capacity forecast forbids fencing
+ *   it;
+ * - for each held host, when its BMC last answered.
+ *
+ * The rules that use the survey are in `decide/gates/storm-hold-end.ts`.
  */
 
+import type { Seconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { hasAnsweringBmc, surveyKeyOf, surveyOf } from '../decide/gates/storm-hold-end.ts';
 import { isHeldByStormGates } from '../decide/host/state.ts';
@@ -23,6 +31,12 @@ export type CephObjection = (host: string, world: World) => string | null;
 
 type CephAnswer = Awaited<ReturnType<Ceph>>;
 
+/**
+ * Turns Ceph's answers into a check for single hosts. Fencing is forbidden if Ceph cannot be read
+ * or cannot write, or if the host is still connected to Ceph, so that its VMs may be working. It is
+ * also forbidden if Ceph may know the host by another address, because the missing connection then
+ * proves nothing. `health` is null if it was not asked for.
+ */
 export function cephObjectionBy(clients: CephAnswer, health: CephAnswer | null): CephObjection {
 	return (host, world) => {
 		if (!clients.ok) return reasons.cephUnreadable(shorten(clients.error, 100));
@@ -33,18 +47,28 @@ export function cephObjectionBy(clients: CephAnswer, health: CephAnswer | null):
 	};
 }
 
-/** Asks Ceph once for all hosts. Without `fencing.block` it cannot be asked, and has no objection. */
+/**
+ * Asks Ceph once for all hosts. Without `fencing.block`, hostmonitor does not use Ceph, and the
+ * returned check forbids nothing.
+ */
 export async function readCephObjection({ ceph, settings }: Context): Promise<CephObjection> {
 	if (settings.fencing.block === undefined) return () => null;
 	if (!ceph) return () => reasons.cephNotQueried;
 	return cephObjectionBy(...(await Promise.all([ceph('clients'), ceph('test-health')])));
 }
 
+/**
+ * Returns for each host in `due` why Ceph or the capacity forecast forbids fencing it, or null if
+ * neither does.
+ */
 async function readObjections(due: readonly HostFacts[], world: World, context: Context) {
 	if (due.length === 0) return {};
 	const cephObjection = await readCephObjection(context);
 	const fitsElsewhere = context.readForecast?.() ?? null;
 	const forecastObjection = (facts: HostFacts) => {
+		// Without a recent forecast, the VMs are assumed to fit. `fits` is undefined if there is a
+		// forecast, but it does not take this host for failed yet. That forbids fencing only if
+		// `storm.recover_after` is not set.
 		const fits = fitsElsewhere === null || fitsElsewhere[nameInNova(facts, world)];
 		if (fits !== undefined) return fits ? null : reasons.vmsWouldNotFit;
 		return world.settings.storm.recoverAfterMs === undefined ? reasons.forecastTooOld : null;
@@ -54,32 +78,40 @@ async function readObjections(due: readonly HostFacts[], world: World, context: 
 	);
 }
 
+/** Renews the survey in KV, if a held host needs it and no controller has renewed it recently. */
 export async function surveyStorm(current: Plan, context: Context): Promise<void> {
 	const { hosts, world, stormHoldEnds } = current;
 	const { settings, stored, uptime, now } = world;
 	const holdMs = longestStormHoldMs(settings);
 	if (holdMs === 0) return;
-	const secondsLeft = ({ host }: HostFacts) =>
+	// The time until a host's hold ends. It is negative after that end, and Infinity if no end is
+	// scheduled.
+	const secondsLeft = ({ host }: HostFacts): Seconds =>
 		(stormHoldEnds.byHost.get(host)?.at ?? Infinity) - uptime;
 	const waiting = [...hosts.values()].filter((facts) => secondsLeft(facts) < Infinity);
 	if (waiting.length > 0)
 		context.requestForecast?.(waiting.map((facts) => nameInNova(facts, world)));
 
-	const last = surveyOf(world);
+	const lastSurvey = surveyOf(world);
 	const due = waiting.filter((facts) => secondsLeft(facts) <= timers.checkInterval);
-	// Ceph ends a host's session at about the time at which the shortest hold ends.
-	const isAwaited = due.some(
-		(facts) => last?.objections[facts.host] !== null && -secondsLeft(facts) < timers.voteSkew,
+	// Ceph drops the session of a dead host at about the time at which the shortest allowed hold
+	// ends. So an objection at that time may be gone seconds later. The survey is therefore renewed
+	// more often while a host has an objection or no entry, until `timers.voteSkew` after the end of
+	// its hold.
+	const mayChangeSoon = due.some(
+		(facts) => lastSurvey?.objections[facts.host] !== null && -secondsLeft(facts) < timers.voteSkew,
 	);
-	const intervalMs = isAwaited ? timersMs.cycleRetry : timersMs.stormSurveyLifetime / 3;
-	if (Math.abs(now - (last?.at ?? 0)) < intervalMs) return;
+	const intervalMs = mayChangeSoon ? timersMs.cycleRetry : timersMs.stormSurveyLifetime / 3;
+	if (Math.abs(now - (lastSurvey?.at ?? 0)) < intervalMs) return;
 
 	const answering = [...hosts.values()].filter(
 		({ host, last: state }) => isHeldByStormGates(state) && hasAnsweringBmc(host, world),
 	);
 	if (due.length + answering.length === 0) return;
+	// A host is blocked in Ceph only after its BMC has been silent for a whole hold. An answer that
+	// is older than the longest hold no longer matters, and is dropped.
 	const answered_at = Object.fromEntries([
-		...Object.entries(last?.answered_at ?? {}).filter(([, at]) => now - at < holdMs),
+		...Object.entries(lastSurvey?.answered_at ?? {}).filter(([, at]) => now - at < holdMs),
 		...answering.map(({ host }) => [host, now]),
 	]);
 	const objections = await readObjections(due, world, context);

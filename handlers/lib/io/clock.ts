@@ -35,7 +35,10 @@ export const systemClock: Clock = {
 	sleep: (ms, signal) => sleep(ms, undefined, { signal }),
 };
 
-/** Returns a clock for one run. It ignores later jumps, so an offset that the run measures stays true. */
+/**
+ * Returns a clock for one run, whose wall time ignores any jump of a second or more during that
+ * run. An offset to Masakari's clock that the run has measured therefore stays true.
+ */
 export function steadyClock(clock: Clock): Clock {
 	const bootedAt = clock.now() - clock.uptime() * 1000;
 	const now = () => {
@@ -54,17 +57,17 @@ const { O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
 const lastObservationPath = (directory: string) => join(directory, 'last-look');
 
 /**
- * Returns when this controller's check last observed all hosts (ms since the epoch), or null if
- * that is unknown. It is only displayed: no decision depends on it.
+ * Returns when this controller's check last observed all hosts, or null if that is unknown. It is
+ * only displayed: no decision depends on it.
  */
-export const readObservationTime = (directory: string): number | null =>
+export const readObservationTime = (directory: string): EpochMs | null =>
 	orNullOnError(() => Math.round(statSync(lastObservationPath(directory)).mtimeMs));
 
 /**
  * Saves the time of the last observation as a file's mtime, because an idle system must not write
  * to KV.
  */
-export function saveObservationTime(directory: string, observedAt: number): void {
+export function saveObservationTime(directory: string, observedAt: EpochMs): void {
 	try {
 		const file = openSync(lastObservationPath(directory), O_WRONLY | O_CREAT | O_NOFOLLOW, 0o600);
 		futimesSync(file, observedAt / 1000, observedAt / 1000);

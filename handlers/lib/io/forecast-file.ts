@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { EpochMs } from '../base/time.ts';
 import { timersMs } from '../model/timers.ts';
 import { parseDownHostsForecast, parseForecastRequest } from '../schema/answers/down-hosts.ts';
 import { replaceFile } from './local-files.ts';
@@ -10,7 +11,7 @@ export const forecastFile = 'room.json';
 const requestFile = 'room-request.json';
 
 /** Returns by failed host whether its VMs fit elsewhere, or null without a forecast. */
-export function readForecastOfDownHosts(cacheDir: string, now: number) {
+export function readForecastOfDownHosts(cacheDir: string, now: EpochMs) {
 	try {
 		const text = readFileSync(join(cacheDir, forecastFile), 'utf8');
 		const { read_at, outlook } = parseDownHostsForecast(JSON.parse(text), forecastFile);
@@ -25,7 +26,7 @@ export function readForecastOfDownHosts(cacheDir: string, now: number) {
 /** Returns the hosts that the forecast takes for failed, although Nova may have them up. */
 export function readForecastRequest(
 	cacheDir: string,
-	now: number,
+	now: EpochMs,
 	maxAgeMs = timersMs.forecastRequestLifetime,
 ): readonly string[] {
 	try {
@@ -37,8 +38,12 @@ export function readForecastRequest(
 	}
 }
 
-/** Each change of the hosts causes a forecast, so those that are recovered leave the request only later. */
-export function requestForecast(cacheDir: string, hosts: readonly string[], now: number): void {
+/**
+ * Asks for a forecast that takes these hosts for failed. Each change of the request causes a new
+ * forecast. So a recent request that has all these hosts is left as it is, even if it also has
+ * hosts that have been recovered since.
+ */
+export function requestForecast(cacheDir: string, hosts: readonly string[], now: EpochMs): void {
 	const known = new Set(readForecastRequest(cacheDir, now, timersMs.forecastRequestLifetime / 2));
 	if (hosts.every((host) => known.has(host))) return;
 	try {

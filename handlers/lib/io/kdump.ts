@@ -1,6 +1,7 @@
 /** Receives the UDP messages of `fence_kdump_send`, and starts the process that waits for them. */
 
 import type { Socket } from 'node:dgram';
+import type { UptimeSeconds } from '../base/time.ts';
 import { systemClock } from './clock.ts';
 import { startDetached } from './executable-path.ts';
 import { codeOf } from './http/connection.ts';
@@ -9,16 +10,16 @@ export const kdumpPort = 7410;
 /** The two 32-bit numbers of a message, from `message.h` of fence-agents. */
 const [magic, version] = [0x1b302a40, 1];
 
-/** The sender writes them in the byte order of its own machine. */
+/** The sender writes them in the byte order of its own CPU. */
 export const isKdumpMessage = (data: Buffer): boolean =>
 	data.length === 8 &&
 	((data.readUInt32LE(0) === magic && data.readUInt32LE(4) === version) ||
 		(data.readUInt32BE(0) === magic && data.readUInt32BE(4) === version));
 
-/** The latest message of one sender. `at` is in seconds since boot. */
+/** The latest message of one sender. */
 export interface Received<Sender> {
 	readonly sender: Sender;
-	readonly at: number;
+	readonly at: UptimeSeconds;
 }
 
 /**
@@ -31,7 +32,7 @@ export type ReceiveMessages<Sender> = (
 	waitMs: number,
 ) => Promise<readonly Received<Sender>[]>;
 
-/** Binds the port for IPv6 and IPv4, or for IPv4 alone on a machine without IPv6. */
+/** Binds the port for IPv6 and IPv4, or for IPv4 alone on a controller without IPv6. */
 async function bind(port: number, type: 'udp6' | 'udp4' = 'udp6'): Promise<Socket> {
 	// Imported lazily, because most runs have no failed host.
 	const { createSocket } = await import('node:dgram');

@@ -11,7 +11,7 @@ import { orNullOnError } from './failures.ts';
 export function replaceFile(
 	path: string,
 	content: string,
-	mode = 0o600,
+	permissions = 0o600,
 	owner?: Pick<fs.Stats, 'uid' | 'gid'>,
 ): void {
 	const temporary = `${path}.${process.pid}.tmp`;
@@ -22,7 +22,7 @@ export function replaceFile(
 		try {
 			const isRoot = process.getuid?.() === 0;
 			if (owner) orNullOnError(() => fs.fchownSync(file, isRoot ? owner.uid : -1, owner.gid));
-			fs.fchmodSync(file, mode);
+			fs.fchmodSync(file, permissions);
 			fs.writeFileSync(file, content);
 		} finally {
 			fs.closeSync(file);

@@ -180,7 +180,8 @@ export async function putView(
 	const before = entry?.value;
 	if (entry?.session !== undefined && viewText(entry.value) === text) return true;
 	if (!(await writeView(context, stored, text))) return false;
-	// KV keeps less of a hold than a plan has. That must not be logged as a change in every cycle.
+	// A stored view has fewer details of each hold than a planned view. So compare with the view as
+	// it is stored, or those details would be logged as a change in every cycle.
 	for (const change of changesBetweenViews(before, viewCodec.decode(viewCodec.encode(view)))) {
 		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
 	}
@@ -188,8 +189,9 @@ export async function putView(
 }
 
 /**
- * Stores this controller's ledger, which comes before its view. Returns false if another process wrote
- * it meanwhile. A malformed one holds hosts on this controller, and is never overwritten (I8).
+ * Stores this controller's ledger, which has the dates of recent outages. Call it before `putView`.
+ * Returns false if another process wrote the ledger meanwhile. A malformed ledger is never
+ * overwritten, and makes this controller hold every failed host (I8).
  */
 export async function putLedger(context: Context, world: World, ledger: Ledger): Promise<boolean> {
 	const { stored, self } = world;
@@ -327,15 +329,15 @@ export async function putHeartbeats(
 	const away_for = controllersWithoutNova({ ...context, stored, services });
 	const isKvLost = last === undefined && context.novaRecord.exists();
 	const kv_lost_at = isKvLost ? context.clock.now() : last?.kv_lost_at;
-	const next = {
+	const updated = {
 		version: 1,
 		hosts,
 		...(away_for.length > 0 && { away_for }),
 		...(kv_lost_at !== undefined && { kv_lost_at }),
 	} as const;
 	if (services?.ok) context.novaRecord.create();
-	if ((last !== undefined || services?.ok || isKvLost) && !isSameJson(next, last))
-		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, next);
+	if ((last !== undefined || services?.ok || isKvLost) && !isSameJson(updated, last))
+		await putAnnotation(context, stored, 'heartbeats', heartbeatsKey, updated);
 }
 
 /** Stores which hosts Nova has listed, if that has changed. A failed reading changes nothing. */
@@ -344,9 +346,9 @@ export async function putListedHosts(
 	{ stored, services }: Pick<World, 'stored' | 'services'>,
 ): Promise<void> {
 	if (!services?.ok) return;
-	const next = nextListedRecord(services.byHost, stored);
-	if (next.hashes !== stored.annotations.listed[listedKey]?.value.hashes)
-		await putAnnotation(context, stored, 'listed', listedKey, next);
+	const updated = nextListedRecord(services.byHost, stored);
+	if (updated.hashes !== stored.annotations.listed[listedKey]?.value.hashes)
+		await putAnnotation(context, stored, 'listed', listedKey, updated);
 }
 
 /** Stores which directory of this controller is on a full disk, or deletes the key if none is. */

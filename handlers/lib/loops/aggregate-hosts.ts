@@ -1,8 +1,10 @@
 /**
- * The loop of the watch handler `aggregate-hosts`. Consul starts the handler when a snapshot changes,
- * and the handler then repeats cycles for as long as a recovery is pending.
+ * The loop of the watch handler `aggregate-hosts`. Consul starts the handler when a snapshot (the
+ * stored health of all hosts on one network) changes. The handler then repeats cycles of observing,
+ * planning and acting for as long as a recovery is pending.
  */
 
+import type { Seconds, UptimeSeconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { mayNeedRecovery } from '../decide/needs.ts';
 import { isFencingInProgress } from '../decide/recovery/fencing.ts';
@@ -16,28 +18,33 @@ import type { Cycle } from './cycle.ts';
 import { runCycle, takeDueSteps } from './cycle.ts';
 
 /**
- * Returns when a handler runs its next cycle, in seconds since boot. Returns null if nothing can
- * happen without an external change.
+ * Returns when the handler runs its next cycle. Returns null if nothing can happen without an
+ * external change, so that the handler can end.
  */
 function nextCycleAt(
 	{ plan: cyclePlan, result, hasDetectedPowerLoss }: Cycle,
-	uptime: number,
-): number | null {
+	uptime: UptimeSeconds,
+): UptimeSeconds | null {
 	// After a recovery step, the next step or the next host may be due at once.
 	if (result.notified.length + result.attemptedFenceOrForceDown.length > 0 || hasDetectedPowerLoss)
 		return uptime;
+	// A recovery step was due and did not succeed, for example because another run has the lock.
 	if (recoveryStepIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
 	const fencingPollAt = isFencingInProgress(cyclePlan.world.stored)
 		? uptime + timers.cycleRetry
 		: Infinity;
 	const dueAt = Math.min(cyclePlan.nextCycleAt ?? Infinity, fencingPollAt);
 	if (dueAt === Infinity) return null;
+	// An action is taken on time. A cycle that only evaluates again may be delayed, to limit their
+	// rate.
 	return cyclePlan.isActionScheduled ? dueAt : Math.max(dueAt, uptime + timers.minCycleInterval);
 }
 
 /**
- * Returns the KV folder whose change ends a handler's wait. During fencing that is all of KV,
- * because the run that took one step may not take the next: a check's next cycle may be 10 s away.
+ * Returns the KV folder in which a change ends the handler's wait. That is usually the folder of
+ * the snapshots. During fencing it is all of KV (the empty string), so that this handler takes the
+ * next step as soon as another process has stored a result. That other process may be a check whose
+ * next cycle is 10 s away.
  */
 function folderToWatch({ plan: { steps, world }, result }: Cycle): string {
 	const isFencing =
@@ -61,10 +68,10 @@ interface HandlerSummary {
  */
 export async function runCyclesUntilIdle(
 	context: Context,
-	maxSeconds: number,
+	maxSeconds: Seconds,
 ): Promise<HandlerSummary> {
 	const { clock, kv, settings } = context;
-	const end = clock.uptime() + maxSeconds;
+	const endsAt = clock.uptime() + maxSeconds;
 	const initial = await readStored(context);
 	if (!mayNeedRecovery(settings, initial, clock.now())) {
 		return { message: 'nothing is due', snapshotIndex: latestSnapshotIndex(initial) };
@@ -75,19 +82,22 @@ export async function runCyclesUntilIdle(
 		const { stored } = cycle.plan.world;
 		const uptime = clock.uptime();
 		const dueAt = nextCycleAt(cycle, uptime);
-		if (dueAt === null || uptime >= end) {
+		if (dueAt === null || uptime >= endsAt) {
 			return {
 				message: cycleText(countFailedAndHeld(cycle.plan), cycle.result),
 				snapshotIndex: latestSnapshotIndex(stored),
 			};
 		}
-		const waitMs = (Math.min(dueAt, end) - uptime) * 1000;
+		const waitMs = (Math.min(dueAt, endsAt) - uptime) * 1000;
 		if (waitMs > 0 && (await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs))) {
 			// Limit the rate of cycles, because KV may change continuously.
-			const restSeconds = Math.min(startedAt + timers.minCycleInterval, dueAt) - clock.uptime();
-			if (restSeconds > 0) await clock.sleep(restSeconds * 1000);
+			const pauseSeconds = Math.min(startedAt + timers.minCycleInterval, dueAt) - clock.uptime();
+			if (pauseSeconds > 0) await clock.sleep(pauseSeconds * 1000);
 			if (clock.uptime() < dueAt) continue;
 		}
+		// If a recovery step is probably due now, take it before the next full cycle. That cycle would
+		// first wait for the probes of the failed host to time out, although the step probes the host
+		// itself.
 		const { plan: cyclePlan, hasDetectedPowerLoss, result } = cycle;
 		if (
 			cyclePlan.isActionScheduled ||

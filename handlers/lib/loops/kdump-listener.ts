@@ -1,8 +1,11 @@
 /**
- * The loop of the executable `listen-kdump`. It stores the messages of crash kernels in KV, and then
- * runs cycles itself, because no watch fires for them. The rules are in `decide/host/crash-kernel.ts`.
+ * The loop of the executable `listen-kdump`. A host that is writing a crash dump sends messages
+ * with `fence_kdump_send`, which prove that its VMs have stopped. This loop stores those messages
+ * in KV. Then it runs cycles itself, because no Consul watch fires for them. The rules are in
+ * `decide/host/crash-kernel.ts`.
  */
 
+import type { Seconds, UptimeSeconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { type KdumpCandidate, kdumpCandidatesByAddress } from '../decide/host/crash-kernel.ts';
 import type { ReceiveMessages } from '../io/kdump.ts';
@@ -16,19 +19,22 @@ import { runCyclesUntilIdle } from './aggregate-hosts.ts';
 export async function listenForCrashKernels(
 	context: Context,
 	receive: ReceiveMessages<KdumpCandidate>,
-	maxSeconds: number,
+	maxSeconds: Seconds,
 ): Promise<void> {
 	const { clock, log } = context;
-	const end = clock.uptime() + maxSeconds;
-	const storedAt = new Map<string, number>();
-	// A message is stored with a time that the others share, also if our clock is wrong.
+	const endsAt = clock.uptime() + maxSeconds;
+	const storedAt = new Map<string, UptimeSeconds>();
+	// Masakari is read only for its clock. If this controller's clock is wrong, messages are stored
+	// with Masakari's time, so that the other controllers judge their age correctly.
 	const masakari = await readMasakari(context, new Set());
-	while (clock.uptime() < end) {
+	while (clock.uptime() < endsAt) {
 		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
 		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});
 		const candidates = kdumpCandidatesByAddress(world);
 		if (candidates.size === 0) return;
 		const messages = await receive(candidates, timersMs.crashKernelPoll);
+		// A crash kernel repeats its message. Each host's message is stored only once in
+		// `timers.crashKernelRenewal`, to limit the writes to KV.
 		const due = messages.filter(
 			({ sender }) =>
 				clock.uptime() - (storedAt.get(sender.host) ?? -Infinity) >= timers.crashKernelRenewal,
@@ -39,6 +45,7 @@ export async function listenForCrashKernels(
 			storedAt.set(host, clock.uptime());
 			const message = {
 				version: 1,
+				// The time of arrival is an uptime, and is converted to the wall clock.
 				at: Math.round(world.now + 1000 * (at - world.uptime)),
 				network,
 				outage,

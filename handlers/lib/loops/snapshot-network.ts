@@ -1,6 +1,11 @@
-/** The loop of the watch handler `snapshot-network`, which stores the health of one network in KV. */
+/**
+ * The loop of the watch handler `snapshot-network`. It stores the health of all hosts on one
+ * network in KV. That value is the network's snapshot, and a change of it starts the handler
+ * `aggregate-hosts`.
+ */
 
 import { ConsulError } from '../base/errors.ts';
+import type { Seconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { currentSnapshots } from '../decide/network/snapshot.ts';
 import { networkFingerprint, snapshotWatch } from '../decide/watches.ts';
@@ -9,13 +14,19 @@ import { emptySnapshot } from '../model/snapshot.ts';
 import { timers, timersMs } from '../model/timers.ts';
 
 /**
- * The main loop of `snapshot-network`. It reads one network and updates its snapshot, and repeats
- * that for a limited time while the network is unreadable or any node's health is unknown.
+ * Reads one network and updates its snapshot. It repeats that in three cases, because no further
+ * watch may fire for them:
+ *
+ * - The network is unreadable, as during a leader election. After `timers.leaderElection` this
+ *   throws.
+ * - A node's health is unknown, because gossip does not agree with the catalog yet. After
+ *   `timers.gossipLag` that is accepted.
+ * - Another controller has written the snapshot meanwhile.
  */
 export async function refreshSnapshot(context: Context, network: string): Promise<void> {
 	const { settings, clock } = context;
 	const startedAt = clock.uptime();
-	const hasElapsed = (seconds: number) => clock.uptime() - startedAt > seconds;
+	const hasElapsed = (seconds: Seconds) => clock.uptime() - startedAt > seconds;
 	for (;;) {
 		const stored = await readStored(context);
 		const reads = await context.readNetworks(stored, { only: [network] });

@@ -1,6 +1,10 @@
 /**
  * The first phase of a cycle: reads KV, the networks, probes, reach checks, Masakari and Nova into
  * one `World`, which is the only input of a plan.
+ *
+ * A probe is this controller's TCP connection to a host's Consul agent. A reach check is a host's
+ * own Consul check that it can reach a controller on another network. The hub is the Consul cluster
+ * that has our KV, and a snapshot is the health of all hosts on one network.
  */
 
 import { messageOf } from '../base/errors.ts';
@@ -39,7 +43,7 @@ import {
 	trustedWallTime,
 	type World,
 } from '../model/world.ts';
-import { isPatientLockHeld, type SlowApi } from '../schema/kv/patient-locks.ts';
+import { isPatientLockTaken, type SlowApi } from '../schema/kv/patient-locks.ts';
 
 /** Probes the first `limit` of these hosts, and skips the others. */
 async function probeHosts(
@@ -83,20 +87,31 @@ async function readReachChecks(
 	return Object.fromEntries(await Promise.all(requests));
 }
 
-/** Only the reach checks show which hosts have lost a network that no controller can read. */
+/**
+ * Reads the reach checks of all hosts that are up on the hub. They are needed only while no
+ * controller can read some network, because only they then show which hosts have lost that network.
+ * Otherwise returns null.
+ */
 async function readAllReachChecks(world: World, context: Context) {
 	const { hub } = world.settings;
 	if (networksKnownOnlyByReachChecks(world).length === 0) return null;
 	return context.readReachChecks(hub, Object.keys(world.snapshots[hub]?.up ?? {}));
 }
 
-/** Returns the hub's last outage, unless this controller's view has it. */
+/**
+ * Returns the last period in which this controller could not read the hub. Returns null if there is
+ * none, or if this controller's view in KV already has it.
+ */
 function readHubOutage({ hubOutage, self }: Context, { views }: World['stored']) {
 	const outage = hubOutage.read();
 	return outage?.isStored && views[self] ? null : outage;
 }
 
-/** Why a request to Nova has failed. A missing endpoint has the status 0. */
+/**
+ * Classifies a failed request to Nova. `slow`: it has timed out. `refused`: Nova does not accept
+ * our credentials, or the catalog has no endpoint for Nova, which has the status 0. `away`: any
+ * other failure.
+ */
 export const failureReasonOf = ({ status = 500, isSlow }: NovaFailure) =>
 	isSlow ? 'slow' : [0, 401, 403].includes(status) ? 'refused' : 'away';
 
@@ -106,7 +121,8 @@ export async function readServices(
 ): Promise<ComputeServices> {
 	const listed = await nova.readServices();
 	if (!listed.ok) return { ok: false, error: listed.error, reason: failureReasonOf(listed) };
-	// Nova leaves out a cell that it cannot reach, and most clouds have only one.
+	// Nova leaves out the services of a cell that it cannot reach, and most clouds have only one
+	// cell. So an empty list means that Nova is not working.
 	if (listed.value.length === 0) return { ok: false, error: reasons.noServices, reason: 'away' };
 	return servicesOfHosts(listed.value, world);
 }
@@ -121,14 +137,16 @@ export function servicesOfHosts(
 }
 
 /**
- * Reads Nova's services outside of a cycle, and stores their hosts and heartbeats. It waits for a
- * busy Nova, so one that does not answer in time is away.
+ * Reads Nova's compute services outside of an ordinary cycle, and stores in KV which hosts Nova
+ * lists and which heartbeats the failed hosts have sent. It uses the long timeout for a busy Nova.
+ * So if Nova does not answer even then, it counts as away, and not just as slow.
  */
 export async function refreshHeartbeats(context: Context) {
 	const { nova, settings, self, bootId } = withLongNovaTimeout(context);
 	const before = await readStored(context);
 	const read = nova && (await readServices(nova, { stored: before, reads: {} }));
-	// A timeout outlasts the writes of other controllers, which would void this one.
+	// After a failure, which may have been a long timeout, read KV again. Other controllers may have
+	// stored heartbeats meanwhile, and our check-and-set on the old value would fail.
 	const stored = read?.ok === false ? await readStored(context) : before;
 	const services: ComputeServices | null =
 		read?.ok === false && read.reason === 'slow' ? { ...read, reason: 'away' } : read;
@@ -136,7 +154,8 @@ export async function refreshHeartbeats(context: Context) {
 	const failed = [...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) =>
 		isLastKnownFailed(state) && !state.isPlanned && hub?.up[host] === undefined ? host : [],
 	);
-	// The view has the most urgent hosts first, and those that the hub has forgotten.
+	// The failed hosts in this controller's view come first, because the view lists the most urgent
+	// hosts first. The view also has the failed hosts that the hub no longer lists.
 	const down = [...failed, ...Object.keys(hub?.down ?? {})];
 	const world = { stored, settings, self, bootId, hubOutage: readHubOutage(context, stored) };
 	const observed = { stored, services, heartbeats: trackHeartbeats(down, services, world) };
@@ -146,8 +165,9 @@ export async function refreshHeartbeats(context: Context) {
 }
 
 /**
- * Returns the current snapshots. If gossip reports hosts at new addresses, their old addresses are
- * probed first.
+ * Returns the current snapshots. If gossip reports a host at a new address, its old address is
+ * probed first. While the old address still answers, the new one may belong to a clone or an
+ * impostor, and the snapshot keeps the old one.
  */
 async function probeMovedHostsForSnapshots(
 	world: World,
@@ -180,7 +200,11 @@ export async function readMasakari(
 	}
 }
 
-/** Returns the hosts that KV alone shows may not be healthy. Masakari is read beside the networks. */
+/**
+ * Returns the hosts that may be unhealthy, judging by KV alone. Masakari is asked about these
+ * hosts. It is read in parallel with the networks, so their new readings cannot be used for this
+ * choice.
+ */
 export function hostsInQuestion(stored: World['stored']): ReadonlySet<string> {
 	const snapshots = Object.entries(stored.snapshots).map(([network, { value }]) => [
 		network,
@@ -207,8 +231,9 @@ export async function readVmsCheckingCell(
 }
 
 /**
- * Adds to the world the VMs of its failed hosts and of `extraHosts`, if the `disks` gate needs
- * them. Hosts in `cached` are not read again.
+ * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only with
+ * `vm_disks: ask`, where the gate `disks` holds a host if an evacuation would erase local disks.
+ * Hosts in `cached` are not read again.
  */
 export async function readVmsIntoWorld<W extends World>(
 	world: W,
@@ -227,16 +252,20 @@ export async function readVmsIntoWorld<W extends World>(
 	return { ...world, vms: new Map((await Promise.all(requests)).flat()) };
 }
 
+/** Stands in for Nova's answer while a separate process is waiting for a slow Nova. */
 const slowNovaReading = { ok: false, error: reasons.novaIsSlow, reason: 'slow' } as const;
 
 /**
- * Observes everything: first KV, then all networks and Masakari in parallel, then the probes,
- * reach checks and Nova's services.
+ * Observes everything: first KV, then all networks and Masakari in parallel, then the probes, the
+ * reach checks and Nova's services. It throws if KV cannot be read. Any other failed read becomes a
+ * value in the world.
  *
- * With a `previous` observation of the same run, Masakari and a Nova that has failed are not read
- * again, and a network that was unreadable gets a shorter timeout. With `reusedProbes`, those
- * replace new probes, which saves their timeout. A view must not be stored from a world with reused
- * probes. For `skipsSlowApis`, see `observeRoutinely`.
+ * - `previous` is an earlier observation of the same run, and makes this one faster. Masakari and
+ *   the lists of VMs are not read again, nor are Nova's services if that reading has failed. A
+ *   network that was unreadable gets a shorter timeout.
+ * - `reusedProbes` replace new probes, which saves their timeout. This controller's view must not
+ *   be stored from such a world, because old probes would count as new evidence.
+ * - For `skipsSlowApis`, see `observeRoutinely`.
  */
 export async function observe(
 	context: Context,
@@ -256,7 +285,7 @@ export async function observe(
 	const stored = await readStored(context);
 	const readsBeganAt = clock.uptime();
 	const now = clock.now();
-	const isSkipped = (api: SlowApi) => skipsSlowApis && isPatientLockHeld({ stored, self }, api);
+	const isSkipped = (api: SlowApi) => skipsSlowApis && isPatientLockTaken({ stored, self }, api);
 	const isMasakariNeeded = needsMasakari({ stored, self, settings, now }) && !isSkipped('masakari');
 	const isMasakariAsked = !earlierAnswers && !previous && isMasakariNeeded;
 	const askMasakari = (hosts: ReadonlySet<string>) => timed(() => readMasakari(context, hosts));
@@ -267,11 +296,14 @@ export async function observe(
 			: (earlierAnswers?.masakari ?? previous?.masakari ?? null),
 	]);
 	const observed = { stored, reads, snapshots: currentSnapshots(settings, reads, stored) };
-	// The networks may show a failed host that KV did not, and about which Masakari was not asked.
+	// Masakari's answer may be current only for the hosts that KV showed as unhealthy. If the
+	// networks now show a further failed host, Masakari is asked again.
 	const isPartial = isMasakariAsked && firstAnswer?.ok && firstAnswer.currentOnlyFor;
 	const needed = isPartial ? hostsToEvaluate(observed) : null;
 	const masakari =
 		needed && !isCurrentFor(firstAnswer, needed) ? await askMasakari(needed) : firstAnswer;
+	// This world is still incomplete. It is evaluated to find out which probes, reach checks and
+	// readings of Nova are needed.
 	const world: World = {
 		settings,
 		digest,
@@ -319,15 +351,19 @@ export async function observe(
 }
 
 /**
- * Like `observe`, but does not list what a process of this controller is waiting for (`patient-cycles.ts`).
- * Masakari is then unread, so the world is no basis for a last check before a request.
+ * The observation of an ordinary cycle. It is like `observe`, but does not ask Masakari or Nova
+ * while a separate process of this controller is waiting for that API because it is slow
+ * (`loops/patient-cycles.ts`).
+ *
+ * The world may therefore lack their answers, and must not be used for the last check before a
+ * request.
  */
 export const observeRoutinely = (context: Context): Promise<World> =>
 	observe(context, undefined, undefined, { skipsSlowApis: true });
 
 /**
- * Like `observe`, but reads Masakari even if no decision needs it. For `checks/masakari` and for
- * commands.
+ * Like `observe`, but reads Masakari even if no decision needs it. `checks/masakari` and the
+ * operator's commands use it.
  */
 export async function observeWithMasakari(
 	context: Context,
@@ -337,7 +373,8 @@ export async function observeWithMasakari(
 		readMasakari(context),
 		observe(context, withoutMasakari),
 	]);
-	// Nova is queried by Masakari's host names, which `observe` did not have.
+	// `observe` ran without Masakari's answer. So correct the time by Masakari's clock now, and list
+	// the VMs now, because Nova is asked for them by the host names that Masakari has.
 	const now = masakari.ok ? correctedWallTime(context.clock.now(), masakari) : world.now;
 	return readVmsIntoWorld(
 		{ ...world, now, masakari: rekeyMasakariHosts(masakari, world) },

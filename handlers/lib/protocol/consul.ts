@@ -241,7 +241,7 @@ export function decideReading(
 }
 
 /**
- * Whether both are the same agent. Node ids may be derived from the machine, and then the agents of
+ * Whether both are the same agent. Node ids may be derived from the hardware, and then the agents of
  * one host differ only in their datacenter.
  */
 const isSameAgent = (a: OwnAgent, b: OwnAgent): boolean =>

@@ -4,6 +4,7 @@
  * that checks our permission to notify.
  */
 
+import type { EpochMs } from '../base/time.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
 import type { NotificationStatus } from '../model/incident.ts';
@@ -198,7 +199,7 @@ const nonexistentHost = '-.hostmonitor-check.-';
  * Without the permission the answer is 403, or 401 if the access rules of an application credential
  * exclude the POST. Measured on Masakari 14.0.2 and 22.0.0.
  */
-export function permissionProbeNotification(now: number): Notification {
+export function permissionProbeNotification(now: EpochMs): Notification {
 	return buildNotification(nonexistentHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
 }
 

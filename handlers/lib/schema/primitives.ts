@@ -1,6 +1,7 @@
 /** The shapes and parsers of uuids, times, durations and addresses. */
 
 import { matching } from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 import type { DurationBounds } from '../settings/setting.ts';
 
 export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
@@ -11,8 +12,8 @@ export const openstackTime = matching(
 	'a time such as 2024-01-31T09:30:00.000000',
 );
 
-/** Returns ms since the epoch, or null for an invalid time. A time without a zone is UTC. */
-export function parseTime(text: string | null | undefined): number | null {
+/** Returns null for an invalid time. A time without a zone is UTC. */
+export function parseTime(text: string | null | undefined): EpochMs | null {
 	const isoText = text?.replace(' ', 'T') ?? '';
 	const epochMs = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(isoText) ? isoText : `${isoText}Z`);
 	return Number.isNaN(epochMs) ? null : epochMs;

@@ -6,6 +6,7 @@
 import { isIP } from 'node:net';
 import { execa } from 'execa';
 import { messageOf } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
 import {
 	type CephAccess,
@@ -82,7 +83,7 @@ function entryOf(address = ''): string {
 }
 
 /** Returns the addresses blocked beyond `minSeconds`. `osd blocklist ls` prints no valid JSON. */
-async function readBlocks(ceph: RunCeph, now: number): Promise<string[]> {
+async function readBlocks(ceph: RunCeph, now: EpochMs): Promise<string[]> {
 	const { blocklist } = parseOsdDump(...(await readJson(ceph, 'osd', 'dump')));
 	return Object.entries(blocklist).flatMap(([entry, end]) =>
 		entry.endsWith(':0/0') && Date.parse(String(end)) > now + minSeconds * 1000
@@ -133,7 +134,7 @@ async function testHealth(ceph: RunCeph): Promise<CephAnswer> {
 export async function answerCephRequest(
 	request: CephRequest,
 	ceph: RunCeph,
-	now: number,
+	now: EpochMs,
 ): Promise<CephAnswer> {
 	if (request.action === 'clients') return readClients(ceph, request.access);
 	if (request.action === 'test-health') return testHealth(ceph);
@@ -144,7 +145,7 @@ export async function answerCephRequest(
 async function applyToBlocklist(
 	{ action, address }: CephRequest,
 	ceph: RunCeph,
-	now: number,
+	now: EpochMs,
 ): Promise<string[]> {
 	if (action === 'blocks') return readBlocks(ceph, now);
 	const entry = entryOf(address);

@@ -4,6 +4,7 @@
  * processes and controllers.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { timers } from '../../model/timers.ts';
 import type { Clock } from '../clock.ts';
 
@@ -12,10 +13,10 @@ export interface Wait {
 	/** A routine reading lets every recovery go first. */
 	readonly isRoutine: boolean;
 	/**
-	 * When to give up, in seconds since boot. With Infinity the caller does not give up: after
-	 * `timers.deviceWait` it uses the device without its lock.
+	 * When to give up. With Infinity the caller does not give up: after `timers.deviceWait` it uses
+	 * the device without its lock.
 	 */
-	readonly until: number;
+	readonly until: UptimeSeconds;
 	/** Within one process, a lower rank goes first. Without one, callers go in their order. */
 	readonly rank?: number | undefined;
 }
@@ -44,8 +45,8 @@ function limitTo(size: number) {
 		try {
 			return await action();
 		} finally {
-			const next = waiting.shift();
-			if (next) next.start();
+			const first = waiting.shift();
+			if (first) first.start();
 			else free++;
 		}
 	};

@@ -22,7 +22,7 @@ import { systemClock } from '../clock.ts';
 import { loadFencing } from '../config/load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
-import { withOwnSystem } from './redfish.ts';
+import { withSystemOfHost } from './redfish.ts';
 import { type FenceLimits, readStatus, switchPower } from './run-fence-agent.ts';
 
 const lookupTimeoutMs = 1000;
@@ -82,11 +82,11 @@ export function openFence(
 	};
 	const resolvedNames = new Map<string, Promise<string>>();
 	let otherHostOf: ReturnType<typeof otherHostFinder> | undefined;
-	const outletOf = (entry: FenceAgent, own: HostFencing): Outlet => {
+	const outletOf = (entry: FenceAgent, entryOfHost: HostFencing): Outlet => {
 		const prepare = (limitMs: number) =>
-			withOwnSystem(entry, { timeoutMs: limitMs, signal }, (agent) => {
+			withSystemOfHost(entry, { timeoutMs: limitMs, signal }, (agent) => {
 				otherHostOf ??= otherHostFinder(agents ?? new Map());
-				return otherHostOf(agent, own);
+				return otherHostOf(agent, entryOfHost);
 			});
 		return {
 			refusal: refusalOfAgent(entry),

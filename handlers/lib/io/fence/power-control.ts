@@ -3,6 +3,7 @@
  * all of them are (I10). If that fails, the same is tried with the outlets of its fallback.
  */
 
+import type { UptimeSeconds } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -19,7 +20,7 @@ import {
 interface ReadOptions {
 	/** A routine reading has low priority: it waits while a recovery needs the device. */
 	readonly isRoutine?: boolean;
-	/** Called for each agent that has answered, with its start and end in seconds since boot. */
+	/** Called for each agent that has answered, with the start and end of its run. */
 	readonly onAnswer?: (run: Period) => void;
 }
 
@@ -60,10 +61,10 @@ interface Setup {
 	readonly locks?: DeviceLocks;
 }
 
-/** What the steps of one call share. `endsAt` is in seconds since boot, and may be Infinity. */
+/** What the steps of one call share. `endsAt` may be Infinity. */
 interface Call extends Setup, ReadOptions {
 	readonly queue: DeviceQueue;
-	readonly endsAt: number;
+	readonly endsAt: UptimeSeconds;
 	/** Serializes the routine readings of outlet lists whose first outlets share a device. */
 	readonly inTurn: ReturnType<typeof makeDeviceSerializer>;
 	/** The sequence number of a routine reading. At each device the lowest number goes first. */

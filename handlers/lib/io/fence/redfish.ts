@@ -60,13 +60,13 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 		async readSystemUris(): Promise<string[]> {
 			const root = await get(optionOf(agent, 'redfish_uri') ?? '/redfish/v1');
 			const uris = new Set<string>();
-			let next = valueAt(root, '/Systems/@odata.id');
+			let pagePath = valueAt(root, '/Systems/@odata.id');
 			do {
-				const page = await get(parsePath(next));
+				const page = await get(parsePath(pagePath));
 				for (const member of [valueAt(page, '/Members')].flat())
 					uris.add(parsePath(valueAt(member, '/@odata.id')));
-				next = valueAt(page, '/Members@odata.nextLink');
-			} while (next);
+				pagePath = valueAt(page, '/Members@odata.nextLink');
+			} while (pagePath);
 			return [...uris];
 		},
 		async readSystem(uri: string): Promise<RedfishSystem> {
@@ -103,8 +103,10 @@ async function selectSystem(
 		if (identity && hasSameUuid(system, identity)) return uri;
 		systems.push(system);
 	}
-	const [own, twin] = systems.filter((system) => identity && hasSameSerial(system, identity));
-	if (own && !twin) return own.uri;
+	const [match, secondMatch] = systems.filter(
+		(system) => identity && hasSameSerial(system, identity),
+	);
+	if (match && !secondMatch) return match.uri;
 	if (uris.length === 1) return { error: sharedOutletText(sharedWith ?? '') };
 	const lines = systems
 		.slice(0, maxDescribedSystems)
@@ -121,13 +123,13 @@ type Prepared =
  * Gives fence_redfish the only system of its BMC, or the one with the host's identity, unless another
  * host names that one. Any other entry is returned as it is.
  */
-export async function withOwnSystem(
+export async function withSystemOfHost(
 	entry: FenceAgent,
 	limits: FenceLimits,
 	otherHostOf: (agent: FenceAgent) => string | undefined,
 ): Promise<Prepared> {
 	if (!lacksRedfishSystem(entry)) return { ok: true, agent: entry, limits };
-	const endsAt = performance.now() + limits.timeoutMs;
+	const endsAtPerformanceMs = performance.now() + limits.timeoutMs;
 	const refuse = (error: string): Prepared => ({ ok: false, why: { error, isInEntry: true } });
 	try {
 		const uri = await selectSystem(entry, await openRedfish(entry, limits));
@@ -135,7 +137,11 @@ export async function withOwnSystem(
 		const agent = { ...entry, options: { ...entry.options, systems_uri: uri } };
 		const other = otherHostOf(agent);
 		if (other !== undefined) return refuse(sharedOutletText(other));
-		return { ok: true, agent, limits: { ...limits, timeoutMs: endsAt - performance.now() } };
+		return {
+			ok: true,
+			agent,
+			limits: { ...limits, timeoutMs: endsAtPerformanceMs - performance.now() },
+		};
 	} catch (error) {
 		const text = `the systems for fence_redfish cannot be listed: ${messageOf(error)}`;
 		return { ok: false, why: { error: text } };

@@ -5,6 +5,7 @@
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
 import { messageOf } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { parseLenientJson } from '../../schema/lenient.ts';
 import { isTooDeep, tooDeepMessage } from '../../schema/parse.ts';
@@ -116,10 +117,8 @@ interface HttpRequest {
 	readonly signal: AbortSignal;
 	/** The largest accepted response body; 16 MiB by default. */
 	readonly maxBytes?: number | undefined;
-	/**
-	 * A wall clock. If it is given, the response has `receivedAt`: the time when its headers arrived.
-	 */
-	readonly now?: (() => number) | undefined;
+	/** If this clock is given, the response has `receivedAt`: the time when its headers arrived. */
+	readonly now?: (() => EpochMs) | undefined;
 }
 
 /** A complete response, with any status. */
@@ -129,7 +128,7 @@ export interface HttpResponse {
 	readonly statusText: string;
 	/** The keys are in lower case. */
 	readonly headers: Readonly<Record<string, string>>;
-	readonly receivedAt?: number;
+	readonly receivedAt?: EpochMs;
 	text(): string;
 	/** Throws an `HttpError` if the content type is not JSON, or the body does not parse. */
 	json(): unknown;
@@ -217,7 +216,7 @@ function toResponse(
 	target: string,
 	incoming: IncomingMessage,
 	body: Buffer,
-	receivedAt: number | undefined,
+	receivedAt: EpochMs | undefined,
 ): HttpResponse {
 	const headers: Record<string, string> = {};
 	for (const [name, value] of Object.entries(incoming.headers)) {

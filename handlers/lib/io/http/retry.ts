@@ -115,7 +115,7 @@ export function requestWithRetries(options: IdempotentRequest): Promise<HttpResp
 			};
 			if (index > 0) onRepeat?.();
 			enter('connecting', connectTimeoutMs);
-			const startedAt = performance.now();
+			const startedAtPerformanceMs = performance.now();
 			const result = request({ ...single, signal, onConnected: () => enter('waiting', timeoutMs) });
 			const outcome = await result.then(
 				({ status }) => (status < 500 ? 'answered' : 'transient'),
@@ -123,7 +123,7 @@ export function requestWithRetries(options: IdempotentRequest): Promise<HttpResp
 			);
 			if (phase === 'done') return;
 			if (outcome === 'answered') {
-				if (performance.now() - startedAt > slowAnswerMs) slowness?.recordSlowAnswer();
+				if (performance.now() - startedAtPerformanceMs > slowAnswerMs) slowness?.recordSlowAnswer();
 				return finish(result);
 			}
 			attempts[index] = 'failed';

@@ -3,6 +3,7 @@
  * renewal, and the description of a response.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { answerText } from '../../protocol/masakari.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
@@ -39,7 +40,7 @@ export interface RequestOptions {
 	readonly signal: AbortSignal;
 	readonly timeoutMs: number;
 	readonly connectTimeoutMs: number;
-	readonly now: () => number;
+	readonly now: () => EpochMs;
 	/** See `requestWithRetries` for these three. */
 	readonly slowness?: SlownessRecord | undefined;
 	readonly retriesAfter?: Promise<unknown>;

@@ -36,7 +36,7 @@ export interface FoundCloud {
 
 /** A clouds.yaml, secure.yaml or clouds-public.yaml. */
 interface Source extends OperatorFile {
-	readonly mode: number;
+	readonly permissions: number;
 }
 
 const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
@@ -66,13 +66,13 @@ function loadFirstFile(
 	if ((stat.mode & 0o002) !== 0) {
 		throw new ConfigError(`${file}: is writable by all users. Run: chmod o-w ${file}`);
 	}
-	return [{ ...parseYaml(file, text, cloudsYamlOptions), mode: stat.mode & 0o777 }];
+	return [{ ...parseYaml(file, text, cloudsYamlOptions), permissions: stat.mode & 0o777 }];
 }
 
-function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
+function permissionWarnings({ file, permissions }: Source, keys: CloudKeys): string[] {
 	const hasSecret = Boolean(keys['password'] ?? keys['application_credential_secret']);
-	if (!hasSecret || (mode & 0o004) === 0) return [];
-	const octal = mode.toString(8).padStart(4, '0');
+	if (!hasSecret || (permissions & 0o004) === 0) return [];
+	const octal = permissions.toString(8).padStart(4, '0');
 	return [`${file}: has mode ${octal}, expected 0640: all users can read the password in it`];
 }
 
@@ -98,10 +98,10 @@ function loadFromFiles(
 	const secure = loadFirstFile('secure', env['OS_CLIENT_SECURE_FILE'], folders);
 	const hasCloud = (files: readonly Source[]) => keysIn(files, name).length > 0;
 	// An administrator's shell may name a file with other clouds, which the agents' user does not see.
-	const own = hasCloud([...clouds, ...secure])
+	const besideConfig = hasCloud([...clouds, ...secure])
 		? []
 		: loadFirstFile('clouds', undefined, extraFolders);
-	const sources = [...(hasCloud(own) ? own : clouds), ...secure];
+	const sources = [...(hasCloud(besideConfig) ? besideConfig : clouds), ...secure];
 	if (sources.length === 0) {
 		const places = folders.join(', ');
 		throw new ConfigError(

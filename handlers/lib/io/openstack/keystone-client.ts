@@ -4,6 +4,7 @@
  */
 
 import { CredentialsError, MasakariError, messageOf } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
 import { answerText } from '../../protocol/masakari.ts';
 import {
@@ -206,13 +207,13 @@ export async function openKeystoneSession(
 }
 
 /**
- * Returns when the cloud's credentials expire, in ms since the epoch. Returns null if they do not
- * expire or if that cannot be read: an application credential may be forbidden to read itself.
+ * Returns when the cloud's credentials expire. Returns null if they do not expire or if that cannot
+ * be read: an application credential may be forbidden to read itself.
  */
 async function readCredentialsExpiry(
 	cloud: CloudConfig,
 	requestOptions: RequestOptions,
-): Promise<number | null> {
+): Promise<EpochMs | null> {
 	try {
 		const { token, issued } = await requestToken(cloud, requestOptions);
 		const { user, application_credential: credential } = issued;
@@ -368,11 +369,8 @@ export interface MasakariIdentity {
 	 * credentials, and contains no secret.
 	 */
 	readonly digest: string;
-	/**
-	 * Reads when the credentials expire, in ms since the epoch; null if they do not, or if that is
-	 * unknown.
-	 */
-	readonly readCredentialsExpiry: () => Promise<number | null>;
+	/** Reads when the credentials expire; null if they do not, or if that is unknown. */
+	readonly readCredentialsExpiry: () => Promise<EpochMs | null>;
 }
 
 export function loadMasakariIdentity(

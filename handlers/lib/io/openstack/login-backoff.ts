@@ -7,6 +7,7 @@
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { CredentialsError } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import type { LoginNeed } from '../../model/openstack.ts';
 import { parseRefusedLogin, type RefusedLogin } from '../../schema/answers/keystone-answers.ts';
 import type { CloudConfig } from '../../schema/files/clouds-file.ts';
@@ -37,7 +38,7 @@ const noNeed: LoginNeed = { waitingHosts: [], retriesEarly: false };
 const countOf = (last: RefusedLogin | null, { waitingHosts }: LoginNeed): number =>
 	last && waitingHosts.every((host) => last.hosts.includes(host)) ? last.count : 0;
 
-function isDue(last: RefusedLogin, need: LoginNeed, now: number): boolean {
+function isDue(last: RefusedLogin, need: LoginNeed, now: EpochMs): boolean {
 	const routine = need.retriesEarly ? pausesSeconds.early : pausesSeconds.late;
 	const pauses = need.waitingHosts.length > 0 ? pausesSeconds.recovery : routine;
 	return Math.abs(now - last.at) >= (pauses.slice(0, countOf(last, need)).at(-1) ?? 0) * 1000;
@@ -72,7 +73,7 @@ interface BackoffOptions {
 	readonly readNeed?: ReadLoginNeed | undefined;
 	/** An operator tests the password, so only a refusal during this command counts. */
 	readonly isTest?: boolean;
-	readonly now?: () => number;
+	readonly now?: () => EpochMs;
 }
 
 export function openLoginBackoff(

@@ -4,6 +4,7 @@
  */
 
 import { ConfigError, messageOf } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
 import { defaultLimits } from '../../model/time-limits.ts';
 import type {
@@ -65,7 +66,7 @@ export interface Masakari {
 	 * recent (`notificationLookbackMs`) or still `new`. With `only`, the entries of other hosts may be
 	 * a few minutes old.
 	 */
-	readFacts(now: () => number, only?: ReadonlySet<string>): Promise<MasakariFacts>;
+	readFacts(now: () => EpochMs, only?: ReadonlySet<string>): Promise<MasakariFacts>;
 	/**
 	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
 	 * newest first.
@@ -76,7 +77,7 @@ export interface Masakari {
 	 * Tests whether Masakari would accept a notification. This sends a POST, but creates no
 	 * notification.
 	 */
-	testNotifyPermission(now: () => number): Promise<PermissionResult>;
+	testNotifyPermission(now: () => EpochMs): Promise<PermissionResult>;
 	/** Masakari refuses this with 409 while any host of the segment is being recovered. */
 	endMaintenance(host: SegmentHost): Promise<UpdateResult>;
 	/**

@@ -4,6 +4,7 @@
  */
 
 import { messageOf } from '../../base/errors.ts';
+import type { EpochMs } from '../../base/time.ts';
 import {
 	type ComputeService,
 	type Evacuation,
@@ -71,7 +72,7 @@ export interface Nova {
 	 * Lists up to `stoppedVmsPerPage` VMs of all hosts that are stopped or in `ERROR`, and have changed since this
 	 * time. `marker` is the id of the last VM of the previous page.
 	 */
-	readStoppedVms(sinceMs: number, marker?: string): Promise<NovaResult<readonly Vm[]>>;
+	readStoppedVms(changedSince: EpochMs, marker?: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Reads a VM's action log, newest first. The credentials of 0.5.0 get a 401. */
 	readActions(id: string): Promise<NovaResult<readonly VmAction[]>>;
 	/** Starts a VM on its host. One that is not `SHUTOFF` needs a hard reboot for that. */
@@ -194,9 +195,9 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const found = await readServers({ uuid: id });
 			return found.ok ? { ok: true, value: found.value.find((vm) => vm.id === id) ?? null } : found;
 		},
-		readStoppedVms: (sinceMs, marker) => {
+		readStoppedVms: (changedSince, marker) => {
 			const query = new URLSearchParams({
-				'changes-since': new Date(sinceMs).toISOString(),
+				'changes-since': new Date(changedSince).toISOString(),
 				limit: `${stoppedVmsPerPage}`,
 				...(marker && { marker }),
 				all_tenants: '1',

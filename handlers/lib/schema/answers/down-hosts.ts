@@ -6,12 +6,12 @@ import { parserOf } from '../parse.ts';
 export const parseDownHostsForecast = parserOf(
 	'down-hosts-forecast',
 	shape.object({
-		read_at: shape.time,
+		read_at: shape.epochMs,
 		outlook: shape.object({ down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)) }),
 	}),
 );
 
 export const parseForecastRequest = parserOf(
 	'forecast-request',
-	shape.object({ at: shape.time, hosts: shape.listOf(shape.string) }),
+	shape.object({ at: shape.epochMs, hosts: shape.listOf(shape.string) }),
 );

@@ -4,6 +4,7 @@
  */
 
 import * as shape from '../../base/shape.ts';
+import type { EpochMs } from '../../base/time.ts';
 import { compile } from '../compile.ts';
 import { parserOf } from '../parse.ts';
 import { openstackTime, parseEndpoint } from '../primitives.ts';
@@ -42,10 +43,10 @@ export type CachedToken = shape.TypeOf<typeof cachedTokenShape>;
 const cachedTokenShape = shape.object({
 	version: shape.exactly(1),
 	token: shape.matching(headerValuePattern, 'a token'),
-	/** When the token expires, in ms since the epoch by this host's clock. */
-	expires_at: { ...shape.number, minimum: 0 },
+	/** When the token expires, by this controller's clock and not by Keystone's. */
+	expires_at: { ...shape.number, minimum: 0 } as shape.Shape<EpochMs>,
 	/**
-	 * How far this host's clock was ahead of Keystone's when the token was issued; null if Keystone
+	 * How far this controller's clock was ahead of Keystone's when the token was issued; null if Keystone
 	 * sent no `issued_at`.
 	 */
 	offset_ms: shape.orNull(shape.number),
@@ -58,9 +59,9 @@ const cachedTokenShape = shape.object({
 /** The last login with a password that Keystone has refused, as `cache_dir` has it. */
 export type RefusedLogin = shape.TypeOf<typeof refusedLoginShape>;
 const refusedLoginShape = shape.object({
-	/** Of the password. */
+	/** A checksum of the refused password. */
 	checksum: shape.text,
-	at: shape.time,
+	at: shape.epochMs,
 	/** The refusals since `hosts` has last grown. */
 	count: shape.count,
 	/** The failed hosts for which it has been tried again. */

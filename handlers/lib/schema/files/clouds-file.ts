@@ -370,7 +370,7 @@ export function toCloud(
 	const hint = user === 'operator' ? `. Export it as OS_${secretKey.toUpperCase()}` : '';
 	if (secret === undefined) report(secretKey, `is missing${hint}`);
 	const masakari = selectorOf(['instance_ha', 'ha'], keys, getText, report);
-	const hasOwnEndpointKeys = (service: string) =>
+	const hasEndpointKeysFor = (service: string) =>
 		Object.keys(keys).some((key) =>
 			new RegExp(`^${service}_(region_name|interface|endpoint)`).test(key),
 		);
@@ -382,10 +382,10 @@ export function toCloud(
 		...masakari,
 		// An invalid key for Nova or Placement must not block access to Masakari. It is ignored, and
 		// the catalog is used instead.
-		...(hasOwnEndpointKeys('compute') && {
+		...(hasEndpointKeysFor('compute') && {
 			nova: selectorOf(['compute'], keys, getText, () => {}),
 		}),
-		...(hasOwnEndpointKeys('placement') && {
+		...(hasEndpointKeysFor('placement') && {
 			placement: selectorOf(['placement'], keys, getText, () => {}),
 		}),
 		tls: tlsOf(getText, home, report, user),

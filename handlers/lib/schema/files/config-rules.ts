@@ -116,11 +116,11 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
  */
 function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
 	const path = '/fencing/mode';
-	const mode = valueAt(source.value, path);
-	if (typeof mode !== 'boolean') return;
-	const cause = mode ? '' : ' (Ansible turns an unquoted off into false)';
+	const fencingMode = valueAt(source.value, path);
+	if (typeof fencingMode !== 'boolean') return;
+	const cause = fencingMode ? '' : ' (Ansible turns an unquoted off into false)';
 	const advice = 'Write power-off to have failed hosts powered off, or none to disable fencing';
-	yield { path, message: `${mode} is not a fencing mode${cause}. ${advice}` };
+	yield { path, message: `${fencingMode} is not a fencing mode${cause}. ${advice}` };
 }
 
 const powersOff = (source: OperatorFile): boolean =>

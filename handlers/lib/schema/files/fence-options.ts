@@ -153,7 +153,7 @@ function targetOptions({ options }: FenceAgent, except?: RegExp): string[][] {
 	);
 }
 
-/** Returns a known agent without the options that select no machine, and any other one unchanged. */
+/** Returns a known agent without the options that select no host, and any other one unchanged. */
 function withSelectorsOnly(agent: FenceAgent): FenceAgent {
 	const known = knownAgentAt(agent.agent);
 	if (!known) return agent;
@@ -193,7 +193,7 @@ export function outletIdOf(entry: FenceAgent): string {
 /** `all`, a wildcard, or a range of hosts such as `n[1-4]`. */
 const severalPlugs = /^all$|\*|\[\d/i;
 
-/** Returns why the `off` of a known agent would prove nothing about one machine, or null. */
+/** Returns why the `off` of a known agent would prove nothing about one host, or null. */
 export function reasonNoProofOf(agent: FenceAgent): string | null {
 	const [name, known] = [basename(agent.agent), knownAgentAt(agent.agent)];
 	if (!known) return null;
@@ -210,7 +210,7 @@ export function reasonNoProofOf(agent: FenceAgent): string | null {
 		: null;
 }
 
-/** Whether only the BMC can tell if the entry names one machine. */
+/** Whether only the BMC can tell if the entry names one host. */
 export const lacksRedfishSystem = (agent: FenceAgent): boolean =>
 	!!knownAgentAt(agent.agent)?.optional.includes('systems_uri') && !optionOf(agent, 'systems_uri');
 

@@ -1,12 +1,12 @@
 /**
- * The agents of fence-agents 4.12, from their metadata and source: which options select the machine,
+ * The agents of fence-agents 4.12, from their metadata and source: which options select the host,
  * and whether `off` can be a guess. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
  */
 
 import { basename } from 'node:path';
 
 export interface KnownAgent {
-	/** Without one of these the agent has no machine. It ignores what is in neither list. */
+	/** Without one of these the agent addresses no host. It ignores what is in neither list. */
 	readonly required: readonly string[];
 	readonly optional: readonly string[];
 	/** Why its `off` is no reading of the power. With `guessesWith`, only if that `name=value` is set. */

@@ -18,8 +18,11 @@ const suffixOf = (controller: string, api?: SlowApi) =>
 export const patientLock = (controller: string, api?: SlowApi): string =>
 	`patient-${suffixOf(controller, api)}`;
 
-/** Whether this controller's process runs, or with `api`, whether it waits for that API. */
-export const isPatientLockHeld = (
+/**
+ * Whether this controller's process for a slow OpenStack is running. With `api`, whether that
+ * process is waiting for this API.
+ */
+export const isPatientLockTaken = (
 	{ stored, self }: Pick<World, 'stored' | 'self'>,
 	api?: SlowApi,
 ): boolean => stored.patientLocks?.includes(`${patientLockPrefix}${suffixOf(self, api)}/`) === true;

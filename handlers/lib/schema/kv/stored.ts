@@ -9,6 +9,7 @@
 
 import { LaterReleaseError, messageOf, ValueError } from '../../base/errors.ts';
 import * as shape from '../../base/shape.ts';
+import type { EpochMs } from '../../base/time.ts';
 import { bmcFaultsCodec } from '../../codecs/bmc-faults.ts';
 import { storedAsIs } from '../../codecs/codec.ts';
 import { closedIncidentCodec, heldOutageCodec, incidentCodec } from '../../codecs/incident.ts';
@@ -53,7 +54,7 @@ type Folder<T> = Record<string, Entry<T>>;
  * Returns when the lock was taken, or null if no session holds it. Returns 0 if the value is
  * invalid, which means that hostmonitor did not write it.
  */
-function lockedAt(lock: KvEntry | undefined): number | null {
+function lockedAt(lock: KvEntry | undefined): EpochMs | null {
 	if (!lock?.Session) return null;
 	try {
 		return parseEntry(lock, parseLock).at;
@@ -190,4 +191,7 @@ export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
 		: parseClosedIncident(value, key);
 
 /** KV `lock`: the controller that holds the lock, and since when. */
-const parseLock = plainParser('lock-1', shape.kvValue({ controller: shape.name, at: shape.time }));
+const parseLock = plainParser(
+	'lock-1',
+	shape.kvValue({ controller: shape.name, at: shape.epochMs }),
+);
