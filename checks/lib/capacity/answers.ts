@@ -151,8 +151,8 @@ const inventoryShape = shape.object({
 	 * When all VMs were last listed, and when changes were last read from Nova, in ms since the
 	 * epoch.
 	 */
-	listedAt: shape.time,
-	updatedAt: shape.time,
+	listedAt: shape.epochMs,
+	updatedAt: shape.epochMs,
 	/** The oldest first. */
 	vms: shape.listOf(placedVmShape),
 	hypervisors: shape.listOf(
@@ -174,7 +174,7 @@ export const parseSchedule = parserOf(
 	shape.object({
 		/** The digest of the settings of the last reading. */
 		settings: shape.string,
-		waitMs: shape.time,
+		waitMs: shape.durationMs,
 		/** How many readings in a row gave no forecast for any host. */
 		failures: shape.count,
 	}),

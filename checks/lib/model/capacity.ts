@@ -85,7 +85,7 @@ export type CapacityReport = shape.TypeOf<typeof capacityReportShape>;
 
 export const capacityReportShape = shape.object({
 	/** When the cloud was read, as wall time in ms; null before the first run. */
-	read_at: shape.orNull(shape.time),
+	read_at: shape.orNull(shape.epochMs),
 	outlook: shape.orNull(cloudForecastShape),
 	doubt: shape.orNull(unknownReasonShape),
 });

@@ -10,7 +10,7 @@
 import { messageOf } from '../base/errors.ts';
 import { maxProbes } from '../base/limits.ts';
 import { type Context, withLongNovaTimeout } from '../context.ts';
-import { hostsNeedingVmList, nameInNova } from '../decide/gates/disks.ts';
+import { hostsNeedingVmList, nameInMasakari } from '../decide/gates/disks.ts';
 import { needsServices, unreachableHosts } from '../decide/gates/nova.ts';
 import { evaluateHosts, hostsToEvaluate } from '../decide/host/evaluate.ts';
 import { trackHeartbeats, withEarlierReading } from '../decide/host/heartbeats.ts';
@@ -244,7 +244,7 @@ export async function readVmsIntoWorld<W extends World>(
 	if (!world.settings.holdsForDisks || nova === null) return world;
 	const hosts = new Set([...hostsNeedingVmList(evaluateHosts(world)), ...extraHosts]);
 	const requests = [...hosts].map(async (host) => {
-		const name = nameInNova(host, world);
+		const name = nameInMasakari(host, world);
 		return name
 			? [[host, cached?.get(host) ?? (await readVmsCheckingCell(name, nova))] as const]
 			: [];

@@ -16,10 +16,10 @@ import { graceStartOf, isHeldByStormGates } from '../host/state.ts';
 export const maxQueriedHosts = 16;
 
 /**
- * Returns the host's name in Nova, which is the same as in Masakari. Undefined if Masakari has not
+ * Returns the host's name in Masakari, which is the same as in Nova. Undefined if Masakari has not
  * listed the host, in which case no recovery begins anyway.
  */
-export const nameInNova = (host: string, { masakari }: World): string | undefined =>
+export const nameInMasakari = (host: string, { masakari }: World): string | undefined =>
 	masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
 
 /**
@@ -50,7 +50,7 @@ export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): strin
  * Returns why the gate holds a host. It is open only if Nova shows that all VMs boot from volumes.
  */
 export function disksHold(host: string, world: World): Cause | null {
-	if (!world.settings.holdsForDisks || nameInNova(host, world) === undefined) return null;
+	if (!world.settings.holdsForDisks || nameInMasakari(host, world) === undefined) return null;
 	const vms = world.vms?.get(host);
 	if (!vms?.ok) return { kind: 'disks-unknown', error: vms?.error ?? null };
 	const withLocalDisk = vms.value.filter(({ bootsFromVolume }) => !bootsFromVolume);

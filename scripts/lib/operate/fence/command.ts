@@ -5,7 +5,7 @@
 
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
-import { nameInNova } from '#core/decide/gates/disks.ts';
+import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
 import type { World } from '#core/model/world.ts';
@@ -35,7 +35,7 @@ async function readHostInNova(
 ): Promise<HostInNova> {
 	const { nova } = withLongNovaTimeout(operator);
 	if (nova === null) return { ok: false, error: 'hostmonitor has no credentials for Keystone' };
-	const name = nameInNova(host, world) ?? evaluateHost(host, world).name;
+	const name = nameInMasakari(host, world) ?? evaluateHost(host, world).name;
 	const service = await nova.readService(name);
 	if (!service.ok) return service;
 	if (service.value === null) return { ok: false, error: `Nova has no compute host ${name}` };
