@@ -2,6 +2,8 @@
  * Detects a Consul watch that has stopped running its handler. Each cycle computes a fingerprint of
  * the data that each watch covers. If the fingerprint changes and the handler does not complete a
  * run in time, the watch is reported as dead.
+ *
+ * That works without any watch, because a periodic Consul health check runs cycles too.
  */
 
 import type { HandlerRuns, Snapshot } from '../model/kv.ts';
@@ -9,7 +11,7 @@ import type { View, WatchState } from '../model/view.ts';
 import type { Stored, World } from '../model/world.ts';
 import { ownView } from './host/state.ts';
 
-/** The name of the `keyprefix` watch on the hub. */
+/** The name of the `keyprefix` watch on the hub (the Consul cluster with our KV). */
 export const aggregateWatch = 'aggregate-hosts';
 /** Returns the name of the `checks` watch on one network. */
 export const snapshotWatch = (network: string) => `snapshot-network ${network}`;
@@ -32,15 +34,19 @@ export function latestSnapshotIndex({ snapshots }: Pick<Stored, 'snapshots'>): n
 	return Math.max(0, ...Object.values(snapshots).map(({ index }) => index));
 }
 
-/** An unhandled change is reported for this long. After that, only a new change is. */
+/**
+ * A change that the handler has missed is forgotten after this long. Otherwise one failed run would
+ * have the watch reported as dead until its data changes again. A watch that is really dead is
+ * reported anew after the next change.
+ */
 const maxReportSeconds = 3600;
-/** A check detects a change at most this late: its interval plus its longest run. */
+/** The periodic check detects a change at most this late: its interval plus its longest run. */
 const detectionLagSeconds = 35;
 
 /**
  * Whether no change is waiting for the watch's handler. A change is handled if the handler has run
- * since a check detected it. The handler is often faster than the check, so a run shortly before
- * also counts if it saw the same fingerprint.
+ * since a cycle detected it. The handler is often faster than the periodic check, so a run shortly
+ * before also counts if the data that it handled (`saw`) had the same fingerprint.
  */
 function isHandled(watch: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
 	const { fingerprint, pendingSince } = watch;

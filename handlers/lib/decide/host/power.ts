@@ -25,7 +25,7 @@ interface OffReadings {
 
 /** What a proof needs on each occasion, besides the required number of readings. */
 const requirements = {
-	/** Readings during fencing: after our power-off, or in the fencing mode `verify`. */
+	/** Readings during fencing: after our power-off, or in the mode `verify`, which only reads. */
 	round: { minLength: 0, maxAgeOfFirst: Infinity, maxAgeOfLast: timers.fencingProofLifetime },
 	/**
 	 * Readings during the grace period, of a host that has lost its power by itself. Nothing keeps
@@ -54,8 +54,9 @@ export function provesPowerOff(
 /**
  * Returns the readings of a series, or null unless they are "off". A series stores only its first
  * and last time, so the count is derived from its length. That assumes readings that begin
- * `timers.powerReadingInterval` apart, as those in the grace period do. The added 50 ms allow for
- * the uptime, which advances in steps of 10 ms.
+ * `timers.powerReadingInterval` apart, as those in the grace period do. The added 50 ms make a
+ * series of exactly n intervals count as n + 1 readings, even if it was measured a little short:
+ * the uptime advances in steps of 10 ms.
  */
 export function offReadingsInView(
 	series: PowerSeries | null,
@@ -77,15 +78,22 @@ export function offReadingsInRounds(
 ): OffReadings | null {
 	const lastAt = lastReadingAt(fencing);
 	if (fencing === undefined || lastAt === undefined) return null;
+	// A reading that is dated far in the future, by a wrong clock, must not count as recent.
 	const ageOfLast = Math.abs(now - lastAt) / 1000;
 	return { count: fencing.readings, length: 0, ageOfFirst: Infinity, ageOfLast };
 }
 
-/** Whether one controller's series is long enough for a proof in a storm. */
+/**
+ * Whether one controller's series is long enough for a proof in a storm. Its age does not matter,
+ * so the time of its last reading stands in for the current uptime.
+ */
 export const hasLongBeenOff = (series: PowerSeries | null): boolean =>
 	provesPowerOff('storm', offReadingsInView(series, series?.lastAt ?? 0), 1);
 
-/** Returns the host's series, or null if there is none or its last reading has expired. */
+/**
+ * Returns the series in `last`, which is the host's state from the previous cycle. Returns null if
+ * there is none, or if its last reading has expired.
+ */
 export function unexpiredPowerSeries(last: HostState | undefined, uptime: UptimeSeconds) {
 	const series = last?.power ?? null;
 	return series && uptime - series.lastAt <= timers.powerReadingLifetime ? series : null;
@@ -95,7 +103,10 @@ export function unexpiredPowerSeries(last: HostState | undefined, uptime: Uptime
  * Returns the series that the host's updated state keeps. In a storm, an expired series stays for
  * up to `timers.maxPowerReadingGap`, because a slow BMC or PDU may still continue it. The series is
  * then shortened to just below `timers.stormPowerOffProof`, so that it is no proof until a new
- * reading extends it.
+ * reading extends it. A series in which the BMC did not answer (`nothing`) is not kept that way.
+ *
+ * The host counts as in a storm if a gate against mass evacuations held it in the previous cycle,
+ * or if its series is already long enough for a proof.
  */
 export function keptPowerSeries(
 	last: HostState | undefined,

@@ -34,14 +34,19 @@ function networksWithOnlyKernel(host: string, consulVector: Vector, world: World
 	return refusing;
 }
 
-/** Whether only the host's kernel has answered for longer than a boot takes. */
+/**
+ * Whether only the host's kernel has answered for longer than a boot takes. `last` is the host's
+ * state from the previous cycle, in which a network with only a kernel counts as one that the host
+ * runs without.
+ */
 export const isStuckInKernel = (
 	{ onlyKernelOn, last }: Pick<HostFacts, 'onlyKernelOn' | 'last'>,
 	{ uptime }: World,
 ): boolean => onlyKernelOn.some((network) => hasLongRunWithoutNetwork(last, network, uptime));
 
 /**
- * Corrects the health that Consul reports for each network where the host is not up:
+ * Corrects the health that Consul reports for each network where the host is `down`, `left` or
+ * `unknown`:
  *
  * - It becomes `up` if the agent answers a probe, or a reach check of that network passes.
  * - If the probe is refused, it becomes `up` too, or `unknown` if only a kernel runs on the host.
@@ -64,6 +69,7 @@ export function withSignsOfLife(
 		const health = consulVector[network] ?? 'unknown';
 		if (health === 'up') return health;
 		const probe = world.probes[network]?.get(host);
+		// Null if the result is unknown. The checks do not count for an agent that has left gracefully.
 		const passes = health !== 'left' && reachCheckPasses(host, network, consulVector, world);
 		if (passes || probe === 'answered') return 'up';
 		if (probe === 'refused' && !ignoresRefusals) return onlyKernelOn.length > 0 ? 'unknown' : 'up';

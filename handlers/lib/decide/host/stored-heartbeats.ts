@@ -1,6 +1,6 @@
 /**
  * All records of nova-compute's heartbeats (`heartbeats.ts`) share one KV value. In a large outage
- * more hosts are tracked than that value should have, and this file decides whose records are
+ * more than `maxHostsWithHeartbeats` hosts are tracked, and this file decides whose records are
  * stored.
  */
 
@@ -20,10 +20,13 @@ type Tracked = Pick<World, 'stored' | 'heartbeats'>;
 type Entry = readonly [host: string, heartbeats: Heartbeats];
 
 /**
- * Returns the records that a decision may need. Hosts that have just failed, are being recovered
- * and were evacuated take turns, so that a limit on the list leaves some records to each group. A
- * host without an incident that Nova has timed out needs no record, because each reading of Nova
- * shows that anew.
+ * Returns the records that a decision may need. They are in three groups: hosts that have just
+ * failed, that are being recovered, and that were evacuated. The result takes one record from each
+ * group in turn, so that each group keeps some when `heartbeatsToStore` cuts off the end.
+ *
+ * A host needs no record if it has no incident, is not forced down, and has missed several
+ * heartbeats in a row with none that still counts (`isLongSilent`). Nova reports such a host as
+ * down, or will after its own timeout, and each reading of Nova then shows that anew.
  */
 export function neededHeartbeats({ stored, heartbeats }: Tracked): Entry[] {
 	const [failed, recovering, evacuated]: [Entry[], Entry[], Entry[]] = [[], [], []];
@@ -39,7 +42,8 @@ export function neededHeartbeats({ stored, heartbeats }: Tracked): Entry[] {
 
 /**
  * Whether the host's record may have been dropped because of the limit. A heartbeat shows only as
- * the difference from a stored record, so the host's heartbeats may then go on unnoticed.
+ * the difference from a stored record, so the host's heartbeats may then go on unnoticed. Each
+ * cycle begins a dropped record anew, so it has counted no heartbeat as received or as missed.
  */
 export function mayLackHeartbeatRecord(host: string, { heartbeats }: Tracked): boolean {
 	const { received, missed } = heartbeats.get(host) ?? {};

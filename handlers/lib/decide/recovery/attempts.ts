@@ -38,7 +38,10 @@ export function backOffMs(attempt: number, random: number): number {
 	return Math.round(cappedMs * (0.5 + random / 2));
 }
 
-/** Combines the answer to a POST with the `rows` of the look-up after it (null if that failed). */
+/**
+ * Combines the answer to a POST with the `rows` of the look-up after it. Only a refusal or a
+ * conflict is followed by a look-up at once. `rows` is null if there was none, or if it failed.
+ */
 export function decideAttemptOutcome(
 	answer: PostAnswer,
 	rows: readonly NotificationRow[] | null,
@@ -57,11 +60,11 @@ export function decideAttemptOutcome(
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
 	const sharedWaitMs = answer.isPermanent ? timersMs.maxRetry : waitMs;
 	return {
-		// Without a look-up the refusal is not definite. `unsent` makes the next attempt reuse the same
-		// `generated_time`.
+		// Without a look-up the refusal is not definite, because Masakari may have an earlier POST of
+		// ours. `unsent` makes the next attempt reuse the same `generated_time`.
 		kind: rows === null ? 'unsent' : 'refused',
 		error,
-		// If only this controller was refused, the other controllers need not wait.
+		// If only this controller was refused, as for its credentials, the others need not wait.
 		waitMs: answer.scope === 'controller' ? 0 : sharedWaitMs,
 	};
 }
@@ -97,6 +100,8 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 		return { ...incident, attempt: { ...attempt, look_ups: [...attempt.look_ups, observedAt] } };
 	}
 	const { kind, error } = outcome;
+	// The commit of the attempt has set a wait. A POST that has certainly failed may shorten it, but
+	// one that Masakari may still be processing must not.
 	const earliest = kind === 'ambiguous' ? incident.next_try : 0;
 	const next_try = Math.max(earliest, now + outcome.waitMs);
 	return { ...incident, attempt: { ...attempt, outcome: kind, error }, next_try };
@@ -110,6 +115,7 @@ export function withNewAttempt(
 ): Incident {
 	// Only a definite refusal allows a new `generated_time`. Otherwise the earlier notification may
 	// still appear, and Masakari would not recognise the new one as its duplicate.
+	// An incident that began with fencing has attempt number 0 until its first POST.
 	const isFirst = previous === undefined || previous.attempt.number === 0;
 	const needsNewTime = isFirst || previous.attempt.outcome === 'refused';
 	const generated_time = needsNewTime ? generatedTime : previous.attempt.generated_time;
@@ -152,6 +158,7 @@ export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): EpochMs | 
  */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: EpochMs): boolean {
 	const at = isAttemptUnresolved(incident) ? nextLookUpAt(incident) : null;
+	// A time far in the future was stored before a clock was set back, and counts as due.
 	return at !== null && zeroIfFarAhead(at, now) <= now;
 }
 
