@@ -33,8 +33,8 @@ import { earlyReturnOf, isRunningAgain, mustStayOff } from './recovery/early-ret
 import type { StepOf } from './steps.ts';
 
 /**
- * A host is refenced at most this often. If it keeps coming back, a person is probably switching it
- * on.
+ * A host is refenced at most this many times. If it keeps coming back, a person is probably
+ * switching it on.
  */
 const maxPowerOffs = 3;
 
@@ -58,6 +58,7 @@ export function reasonNotToRefence(
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
 	if (earlyReturn.doubt) return reasons.bmcForeign();
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
+	// The gates are asked about this host alone, as if no other host had failed.
 	const context = withoutFailures(world);
 	const forbidding = Object.values(gates).filter((gate) => gate.forbidsRefence);
 	const [cause] = forbidding

@@ -66,7 +66,8 @@ export function rackStep(ready: readonly ScheduledRecovery[], context: PlanConte
 
 /**
  * Whether a notification must wait because Nova could still send the VMs to another failed host,
- * such as one of the same rack that has lost only its storage.
+ * such as one of the same rack that has lost only its storage. `failedDestinations` has two lists
+ * of such hosts: those that are about to be fenced or forced down, and those that are not.
  */
 const isWaitingForRack = ({ kind, host }: RecoveryStep, context: PlanContext): boolean =>
 	kind === 'notify' &&
@@ -107,6 +108,7 @@ export function scheduleRecovery(
 	// Votes that are still missing so long after the grace period will not come, so the polling
 	// stops.
 	if (isOutvoted && uptime > graceEnd + timers.voteSkew) return null;
+	// `masakari` is null if Masakari was not read in this cycle.
 	const needsPoll =
 		isOutvoted ||
 		masakari === null ||
@@ -134,6 +136,7 @@ export function withWithheldRecovery(
 	const { status, holds } = state;
 	if (!isOnlyObserved(holds) || status.kind !== 'failed' || status.withheld) return state;
 	const { uptime, now, settings } = context;
+	// Nothing is recorded while the limit on the number of probes leaves this host out.
 	const recovery = !isProbeSkipped(facts.host, context) && scheduleRecovery(facts, state, context);
 	if (!recovery || recovery.readyAt > uptime) return state;
 	const withheld = {

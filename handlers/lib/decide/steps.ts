@@ -1,6 +1,6 @@
 /**
  * The steps that a plan can contain, and the planning of those that follow up on an incident.
- * `plan.ts` schedules the steps of the recovery itself.
+ * `schedule.ts` chooses the steps of the recovery itself, and `plan.ts` puts all steps together.
  */
 
 import type { EarlyReturn } from '../model/annotations.ts';

@@ -6,6 +6,7 @@ import type { Totals } from '../model/kv.ts';
 /** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
 export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, result: string];
 
+/** Returns the counters to increment when an incident changes from `before` to `after`. */
 export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
 	const { outcome } = after.attempt;
 	const { masakari_status: status, fencing } = after;

@@ -25,10 +25,12 @@ export async function listenForCrashKernels(
 	const endsAt = clock.uptime() + maxSeconds;
 	const storedAt = new Map<string, UptimeSeconds>();
 	// Masakari is read only for its clock. If this controller's clock is wrong, messages are stored
-	// with Masakari's time, so that the other controllers judge their age correctly.
+	// with Masakari's time, so that the other controllers judge their age correctly. The empty set
+	// says that no host's entry in Masakari has to be current.
 	const masakari = await readMasakari(context, new Set());
 	while (clock.uptime() < endsAt) {
-		// Neither Nova nor probes are needed to find the hosts that are down in Consul.
+		// Neither Nova nor probes are needed to find the hosts that are down in Consul. So this passes
+		// no client for Nova, the earlier answer of Masakari, and an empty set of probes to reuse.
 		const world = await observe({ ...context, nova: null }, { reads: {}, masakari }, {});
 		const candidates = kdumpCandidatesByAddress(world);
 		if (candidates.size === 0) return;

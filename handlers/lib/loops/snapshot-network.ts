@@ -38,6 +38,7 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 				({ health }) => health === 'unknown',
 			);
 			if (isWritten && (!hasUnknownHealth || hasElapsed(timers.gossipLag))) {
+				// Without this record, `checks/pipeline` would warn that the handler does not run.
 				await recordHandlerRun(context, snapshotWatch(network), networkFingerprint(snapshot));
 				return;
 			}

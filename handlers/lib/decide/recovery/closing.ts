@@ -73,17 +73,21 @@ export function reasonToClose(
 	world: World,
 ): ClosedIncident['reason'] | null {
 	const { host, verdict } = facts;
+	// An operator has run `forget`. That closes the incident once the host no longer counts as failed
+	// (the verdict `recovery`), even if the host is not known to be back.
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
 	// Nova gives this evacuated host VMs again, although Consul has it up on no network. The incident
 	// is closed, so that a new failure of the host can be recovered. Until then, the gate `heartbeat`
-	// keeps the host from being reported again (I17).
+	// keeps the host from being reported again (I17). This applies only if we monitor the network
+	// that carries the heartbeats. A finished evacuation counts even if its VMs were never counted.
 	const isEvacuated = hasMovedAllVms(incident) && !stillSendsHeartbeats(incident);
 	if (isEvacuated && shouldBeSilent(facts, world) && isInServiceInNova(host, world))
 		return 'returned';
 	const backAt = returnedAt(state);
 	if (verdict !== 'none' || backAt === null) return null;
 	const hasPendingLookUp = isAttemptUnresolved(incident) && nextLookUpAt(incident) !== null;
-	// After a power-off, the networks still report the host as up for a while.
+	// After a power-off, the networks still report the host as up for a while. `offAt` is 0 once
+	// Masakari is notified, or if the BMC has since reported the host on.
 	const offAt = isPowerOffCommitted(incident) ? (incident.fencing?.off_at ?? 0) : 0;
 	const { now } = world;
 	if (hasPendingLookUp || now - zeroIfFarAhead(offAt, now) < timersMs.powerOffDetection)
@@ -103,6 +107,7 @@ export function heldOutageToRecord(
 	world: SharedWorld,
 ): HeldOutage | null {
 	const { shared, now, uptime } = world;
+	// `last` is the host's state from the previous cycle, so it still has the failure and its holds.
 	const since = graceStartOf(last);
 	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
 	const isLongEnough = (uptime - since) * 1000 >= world.settings.confirmMs;
@@ -206,6 +211,7 @@ function keysBeyondLimits(
 	now: EpochMs,
 ): string[] {
 	const { minCount, retentionMs } = historyLimits;
+	// A key begins with the time at which its record was closed.
 	const newestFirst = Object.keys(records).sort().reverse();
 	if (newestFirst.length <= minCount) return [];
 	const countByHost = new Map<string, number>();

@@ -8,12 +8,15 @@ import { isUpNowhere } from '../../model/health.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 
+/** Returns Nova's spelling of the host's name, or Consul's if Nova's is not known. */
 export const nameInNova = ({ host, name }: HostFacts, { services }: World): string =>
 	(services?.ok && services.byHost.get(host)?.host) || name;
 
 /** Whether Nova may send VMs to this host, although they could not run there. */
 export function isFailedDestination(facts: HostFacts, { settings, services, now }: World): boolean {
 	const { host, verdict, vector, incident } = facts;
+	// A host counts if it has failed, or has lost the storage network. That is the network that
+	// `fencing.block` names, or else the network called `storage`.
 	if (verdict !== 'recovery' && vector[settings.fencing.block ?? 'storage'] !== 'down')
 		return false;
 	// A host that Consul has up on no network is either dead, so that Nova will mark it down by

@@ -35,8 +35,9 @@ export function mustStayOff(incident: Incident): boolean {
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
 	// A host that is blocked in Ceph need not stay off, because its VMs cannot write even if it runs.
 	if (nonPowerProofOf(incident) === 'block') return false;
-	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
-	return !isEvacuationOver(incident) && !hasMovedAll;
+	// `vms.running` also counts the VMs that are known to run on this host again, after it came back.
+	const areAllRunning = vms !== undefined && vms.total > 0 && vms.running === vms.total;
+	return !isEvacuationOver(incident) && !areAllRunning;
 }
 
 /** Whether a reported host is up on a network, or sends heartbeats to Nova. */
@@ -154,7 +155,7 @@ export const needsServiceForPowerOff = (incident: Incident): boolean =>
 
 /**
  * Returns the early return to commit before a fence agent runs. No other controller begins an
- * attempt for `leaseMs`.
+ * attempt for `leaseMs`. A power-off is not counted in `offs` until right before it is sent.
  */
 export function withRefenceBegun(
 	earlyReturn: EarlyReturn,

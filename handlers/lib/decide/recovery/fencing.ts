@@ -50,8 +50,9 @@ const hasRecentReading = (fencing: Pick<Fencing, 'last_result'>, now: EpochMs): 
 	Math.abs(now - (lastReadingAt(fencing) ?? -Infinity)) <= timersMs.fencingProofLifetime;
 
 /**
- * Returns the fencing state without a `last_result` that is not a reading of the BMC. If that
- * result was a proof by a crash kernel or by a block in Ceph, `proven_at` is removed with it.
+ * Returns the fencing state without a `last_result` that is not a reading of the BMC. Such a result
+ * is `unanswered`, if the BMC did not answer, or a `proof` by a crash kernel or by a block in Ceph.
+ * With a `proof`, `proven_at` is removed too.
  */
 function withoutNonReadingResult(fencing: Fencing | undefined): typeof initialFencing {
 	if (fencing === undefined) return initialFencing;

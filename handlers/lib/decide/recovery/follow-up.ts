@@ -35,8 +35,8 @@ export function needsFollowUp(
 	if (Math.abs(now - (incident.notified_at ?? 0)) < firstFollowDelayMs) return false;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
 	if (isVerifyingForceDown(incident, now)) return true;
-	// Failed VMs are still counted, because operators may move them. If there is no count, Nova has
-	// been unavailable since the recovery began.
+	// VMs whose evacuation has failed are still pending, because operators may move them. If there is
+	// no count (`vms`), Nova has been unavailable since the recovery began.
 	const hasPendingVms = vms ? vms.running < vms.total : runningBefore.length > 0;
 	return hasPendingVms && now - status_at < timersMs.followAfterEnd;
 }

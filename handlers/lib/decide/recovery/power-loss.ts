@@ -39,6 +39,9 @@ const passesPerGap = 4;
  * Returns the state with this reading, which was taken between `from` and `to`. A series restarts
  * after a gap of more than `timers.powerReadingLifetime`. If reading all `hostsOnDevice` in turn is
  * slow, a longer gap is allowed, up to `timers.maxPowerReadingGap`.
+ *
+ * Without a `reading` the BMC was not asked, for example because its device was busy, and the state
+ * is unchanged. A reading that has failed gives the answer `nothing`.
  */
 export function withStormPowerReading(
 	state: HostState,

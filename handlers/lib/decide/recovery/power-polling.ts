@@ -97,8 +97,8 @@ function isSettled(power: PowerSeries, state: HostState, { settings }: World): b
 		const isHeldOtherwise = state.holds.some(({ gate }) => gate !== 'outvoted');
 		return hasLongBeenOff(power) && isHeldOtherwise && !isHeldByStormGates(state);
 	}
-	// If the storm's hold has a time limit, a BMC that does not answer may lead to a block in Ceph.
-	// That needs a recent reading that has failed.
+	// If the storm's hold has a time limit (0 means none), a BMC that does not answer may lead to a
+	// block in Ceph. That needs a recent reading that has failed, which is the answer `nothing`.
 	if (power.answer === 'nothing' && longestStormHoldMs(settings) > 0) return false;
 	return power.lastAt - power.firstAt >= timers.stormWindow;
 }
@@ -191,6 +191,8 @@ export function bmcsToReadEarly(
 		// A new series would replace the one that has just proven the host off.
 		if (hasLongBeenOff(power)) return [];
 		const isHeldAtMostByVote = holds.every(({ gate }) => gate === 'outvoted');
+		// A proof shortens the grace period to `timers.powerLossGrace`. No series begins once less
+		// than that is left of the full grace period.
 		const isEarly =
 			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
 		return isHeldAtMostByVote && isEarly && (power === null || power.lastAt < failedSince)
@@ -203,8 +205,8 @@ export function bmcsToReadEarly(
  * Decides whether a process reads a BMC after it has waited for another process to read it.
  *
  * - `is-off`: no, because this controller has read the host as off since it failed.
- * - `needless`: no, because this controller has got another answer since the failure, the host is
- *   not failed, or Masakari is already notified.
+ * - `needless`: no, because this controller has got another answer since the failure, its view has
+ *   no current or recent failure of the host, or Masakari is already notified.
  * - `now`: yes, so that this controller can take over if the other controller cannot notify.
  */
 export function decideReadingAfterWait(

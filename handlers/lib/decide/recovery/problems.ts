@@ -81,6 +81,8 @@ export function recoveryProblem(
 		vms,
 	} = incident;
 	if (state !== 'notified') return null;
+	// `hasMovedAllVms` also accepts a finished recovery whose VMs were never counted, and the status
+	// `failed` of a fenced host's recovery if all VMs had moved before that status.
 	if (hasMovedAllVms(incident) || isFinishedByHand(incident)) return null;
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished' && vms) {
@@ -130,6 +132,7 @@ export function mayAllVmsRunOn(host: string, incident: Incident, stored: World['
 	return (
 		isEvacuationOver(incident) &&
 		down.length > 0 &&
+		// `on` is set only if Nova has the VM on another host.
 		down.every(({ state, status, on }) => status === 'ACTIVE' && state !== 'stopped' && !on)
 	);
 }
@@ -144,6 +147,8 @@ type ReturnedHost = ReturnType<typeof recentRecoveries>[number];
  */
 function isLeftToVmFinding({ host, record }: ReturnedHost, stored: World['stored']): boolean {
 	const list = vmListOf(host, stored);
+	// The problem keeps its finding if the list is empty, Nova has yet to list all the VMs of this
+	// outage, or a VM is still moving.
 	if (!list?.vms?.length || awaitsListing(list) || hasMovingVm(list)) return false;
 	const { closed_at, status_at = 0 } = record;
 	const hadProblem = status_at <= closed_at && recoveryProblem(record, closed_at) !== null;
