@@ -165,7 +165,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByPowerOff: true,
 		isOpenedByTime: true,
 	},
-	// Nova still receives the heartbeats of a host that Consul has down on all networks (I1).
+	// Nova still receives the heartbeats of a host that Consul has up on no network (I1).
 	heartbeat: {
 		check: heartbeatHold,
 		votesNo: true,
@@ -264,7 +264,11 @@ const hasStoppedItsVms = (facts: HostFacts, world: World): boolean =>
 		wasPowerOffSent(facts.incident) &&
 		!isWaitingForBlock(facts, world));
 
-/** Evaluates the gates for a failed host, and returns the closed ones in the order of the table. */
+/**
+ * Evaluates the gates for a failed host, and returns the closed ones in the order of the table.
+ * The last check before a power-off passes `hasCommittedPowerOff: false`, so that the flag
+ * `isOpenedByPowerOff` opens no gate for it.
+ */
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,

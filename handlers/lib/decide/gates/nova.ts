@@ -110,9 +110,11 @@ export const awaitsMissedHeartbeats = (facts: HostFacts, world: SharedWorld): bo
  */
 export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null {
 	const { services, stored, shared } = world;
+	// Nova is not used, or this cycle has not asked it.
 	if (services === null) return null;
 	// Nova has listed this host before, and omits it now, as it does while a cell is down. The gate
-	// `heartbeat` then cannot protect the host either.
+	// `heartbeat` then cannot protect the host either. For a day after a loss of KV, every host
+	// counts as listed before.
 	if (
 		services.ok &&
 		!services.byHost.has(host) &&

@@ -44,7 +44,8 @@ export function quorumLossWithout(
 	const remaining = [...liveVoters.keys()].filter(
 		(name) => name !== host && !isGoingOff(name),
 	).length;
-	// A server that the catalog has as failed may still vote.
+	// `servers` has the Raft peers, whatever their health. A server that the catalog has as failed is
+	// not among the `liveVoters`, but may still vote.
 	const mayVote = liveVoters.has(host) || servers.has(host);
 	if (!mayVote || 2 * remaining > voterCount) return null;
 	return { remaining, servers: voterCount };

@@ -47,7 +47,10 @@ export const surveyOf = (world: World) =>
 
 type Schedule = Omit<StormHoldEnd, 'objection'>;
 
-/** Returns the last answers of the host's BMC, one for each controller that has read it lately. */
+/**
+ * Returns the last answers of the host's BMC, one for each controller that has read it lately. The
+ * answer is `nothing` if that reading has failed.
+ */
 const bmcAnswers = (host: string, world: World) =>
 	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
 
@@ -77,6 +80,8 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 		storm.recoverAfterMs && isInStorm(host, context) ? storm.recoverAfterMs : Infinity;
 
 	const { block, blockAfterMs = Infinity } = fencing;
+	// `block` is the name of Ceph's network. A block needs a host that is up on no network, and that
+	// both Ceph's network and the hub have lost (`isDownForBlock`).
 	const canOnlyBeBlocked =
 		!!block && isDownForBlock(facts, context) && !hasAnsweringBmc(host, context);
 	const holdMs = Math.min(recoverAfterMs, canOnlyBeBlocked ? blockAfterMs : Infinity);
@@ -196,6 +201,7 @@ function holdEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 	return new Map(
 		scheduled.map(({ facts, schedule }) => {
 			const latest = schedule.at + timers.detectionSkew;
+			// `times` is sorted, so this is the last time that is not after `latest`.
 			const at = times[countBefore(times, (time) => time > latest) - 1] ?? schedule.at;
 			const objection =
 				earlyObjection(facts, schedule, context) ??
@@ -208,8 +214,8 @@ function holdEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 /**
  * Returns from when we fence a failed host, so that Nova will stop sending VMs to it. That is 0 if
  * its power-off has been sent and has not failed. It is Infinity if no fencing is in sight: in the
- * last cycle another gate held the host, its power-off has failed, or its hold has no end or has an
- * objection.
+ * last cycle a gate other than `together` and `outvoted` held the host, its power-off has failed,
+ * or its hold has no end or has an objection.
  */
 function stopsGettingVmsAt(
 	{ last, incident }: HostFacts,

@@ -87,7 +87,10 @@ export function hourlyLimitHold({ host }: HostFacts, context: PlanContext): Caus
 	return others.length >= context.settings.storm.perHour ? { kind: 'per-hour', others } : null;
 }
 
-/** Returns the hosts that count towards `storm.per_hour`. */
+/**
+ * Returns the hosts that count towards `storm.per_hour`. A host that was fenced at the timed end of
+ * a storm's hold (`isFencedInStorm`) does not count.
+ */
 export function hostsCountedInRateLimit({ stored, now }: World): string[] {
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,

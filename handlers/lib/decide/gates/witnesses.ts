@@ -234,7 +234,11 @@ function hasStoppedCounting(
 	return !wasSeenSince && context.uptime - start >= timers.stormCooldown;
 }
 
-/** Whether some network has had the host up through all of its recent failures. */
+/**
+ * Whether some network has had the host up through all of its recent failures. `lost` has the
+ * networks that it lost in any of them. The answer is false for a host that this controller cannot
+ * evaluate now, unless the limit on the number of probes has left that host out.
+ */
 function stayedUpOnSomeNetwork(host: string, { lost }: LedgerEntry, context: PlanContext): boolean {
 	const isUndecided = phaseOf(context.states.get(host)) === 'unknown';
 	if (isUndecided && !isProbeSkipped(host, context)) return false;

@@ -23,6 +23,7 @@ export function addressChanges(
 		const node = reading.nodes.get(host);
 		const address = addressIn(snapshot, host) || node?.address;
 		if (!address) return [];
+		// Some live Consul member has this address. That may be the host itself.
 		const isTaken = reading.liveAddresses.has(address);
 		if (node?.address !== undefined && node.address !== address) {
 			// The snapshot's `moving` lists a host only while its old address does not answer the probes.

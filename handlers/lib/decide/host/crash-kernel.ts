@@ -94,6 +94,8 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 		// If a network cannot be read and no address of the host is known there, no probe can be sent.
 		// That is this controller's own fault, and must not void the proof (I18).
 		const isUnknown = !world.reads[network]?.ok && !addressIn(world.snapshots[network], host);
+		// A host that was not probed at all counts as `silent`, which means no answer. A probe that was
+		// due and not sent (`unsent`, `skipped`) voids the proof, with the exception above.
 		const found = probes[network]?.get(host) ?? 'silent';
 		const probe = found === 'unsent' && isUnknown ? 'silent' : found;
 		// A refusal is expected on the network that the crash kernel sends from. On another network it

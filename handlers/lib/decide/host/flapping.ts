@@ -52,6 +52,7 @@ export function nextFlaps(context: PlanContext): View['flaps'] {
 		all
 			.sort(([, a], [, b]) => b.failures - a.failures)
 			.filter(([host, series]) => {
+				// The size is null if the host's name is too long to be stored.
 				const size = storedBytesOfFlaps(host, series);
 				bytes += size ?? 0;
 				return size !== null && bytes <= maxBytes;

@@ -281,7 +281,8 @@ export function trackHeartbeats(
 	const positions = new Map(oldestFirst.map(([host], position) => [host, position]));
 	const candidates = receivesNoHeartbeats(all, world) ? null : { oldestFirst, positions };
 	// A record that was made while the hub did not have the host down is dropped once it has. A
-	// heartbeat since that reading may have been sent before the host failed.
+	// heartbeat since that reading may have been sent before the host failed. `is_lost` records that
+	// the hub had the host `down`, which is narrower than `isLostOnHub`.
 	const ofThisOutage = new Map(
 		last.filter(([host, { is_lost }]) => is_lost !== false || !isDownOnHub(host)),
 	);
