@@ -71,7 +71,10 @@ export function needsMasakari({
 	// This controller has recorded that it cannot notify. A wrong clock may be the reason, and only
 	// Masakari's time can show whether it is still wrong.
 	const mayHaveWrongClock = stored.notifyFaults[self] !== undefined;
+	// A host is back, and Masakari has yet to be sent the notification STARTED for it.
 	const hasPendingStarted = pendingStartedNotifications({ stored, settings, now }).length > 0;
+	// This controller has a state of an evacuated host, as when that host is down. Masakari shows
+	// whether the host is still out of service, and so whether its outage counts as planned.
 	const hasEvacuatedHost = states.some(
 		([host]) => isEvacuated(host, stored) && !stored.incidents[host],
 	);
@@ -95,6 +98,7 @@ export function mayNeedRecovery(settings: Settings, stored: Stored, now: EpochMs
 	const hasFailedHost = [...vectors].some(
 		([host, vector]) => !isNotified(host) && decideVerdict(settings.matrix, vector) === 'recovery',
 	);
+	// A host that was proven off is up again, while Masakari may still be moving its VMs.
 	const hasEarlyReturn = Object.entries(stored.incidents).some(
 		([host, { value }]) => mustStayOff(value) && !isUpNowhere(vectors.get(host) ?? {}),
 	);

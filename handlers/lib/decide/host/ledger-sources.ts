@@ -44,6 +44,10 @@ type Times = Pick<World, 'now' | 'uptime'>;
 
 const bootedAtMs = ({ now, uptime }: Times): EpochMs => Math.round(now - uptime * 1000);
 
+/**
+ * Converts a wall time to this controller's uptime. `now` is Masakari's time if this controller's
+ * own clock is known to be wrong.
+ */
 export const sinceBoot = (at: EpochMs, times: Times): UptimeSeconds =>
 	(at - bootedAtMs(times)) / 1000;
 
@@ -99,7 +103,11 @@ const shiftedBy = (shiftSeconds: number, outages: readonly Outage[]): Outage[] =
 		...(end !== undefined && { end: end + shiftSeconds }),
 	}));
 
-/** Rebuilds a ledger's dates from a view, which has copies of only the first and the latest. */
+/**
+ * Rebuilds a ledger's dates from a view, which has copies of only the first and the latest.
+ * `seen_at` is when the controller last observed all hosts before the outage, and is only
+ * displayed.
+ */
 function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[] {
 	const { status, isPlanned } = state;
 	const backAt = returnedAt(state) ?? -Infinity;
@@ -169,6 +177,7 @@ function datesOfPeer(peer: string, view: View, host: string, world: World): Outa
 	const [boot, ledger, state] = [clock[peer]?.value, outages[peer]?.value, view.hosts.get(host)];
 	const starts = outageStartsOf(state);
 	if (boot?.boot_id !== view.bootId || !state || !starts) return [];
+	// These are the dates of the current outage, and of the unplanned failures shortly before it.
 	const recorded = ledger?.boot_id === view.bootId ? recentOutagesOf(ledger.hosts[host]) : [];
 	// Compat 0.5.0: that release has dates only in its view.
 	const isCurrent = recorded.some(({ start }) => start >= starts.latest);
@@ -188,6 +197,7 @@ export function datesFromPeers(facts: HostFacts, world: World): Outage[] | null 
 	const indexes = outageIndexes(facts, world, facts.last?.outages);
 	for (const [peer, view] of otherViews(world)) {
 		const { status, outages } = view.hosts.get(facts.host) ?? emptyState;
+		// A controller with another digest has another configuration, so its verdict may differ.
 		if (view.digest !== world.digest || status.kind !== 'failed') continue;
 		if (isNewOutage(facts, indexes, outages, world)) continue;
 		const dates = datesOfPeer(peer, view, facts.host, world).filter(

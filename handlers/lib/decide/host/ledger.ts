@@ -63,7 +63,10 @@ export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World):
 	return ledger;
 }
 
-/** Whether an operator has removed the host with `forget`. */
+/**
+ * Whether an operator has removed the host with `forget`. That command marks the host's incident,
+ * if it has one, and removes the host from the snapshots of all networks.
+ */
 function isForgotten({ host, verdict, incident }: HostFacts, { snapshots }: World): boolean {
 	if (verdict !== 'undecided') return false;
 	if (incident) return incident.forgotten !== undefined;
@@ -89,6 +92,10 @@ function updatedEntry(last: LedgerEntry, facts: HostFacts, world: World): Ledger
 	return undecidedEntry(last, facts, world);
 }
 
+/**
+ * Returns a date that begins now. Its `seen_at` is when this controller last observed all hosts
+ * before this cycle. That time is only displayed, and decides nothing.
+ */
 const beginningNow = (kind: Outage['kind'], { uptime, previousObservationAt }: World): Outage => ({
 	kind,
 	start: uptime,
@@ -186,8 +193,10 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 	const isNew =
 		currentOutagesOf(last).length === 0 || isNewOutage(facts, indexes, last.lost, world);
 	const kind = kindOfOutage(facts, world);
-	// Whether Nova receives heartbeats although Consul has lost the host. If the host's record of
-	// heartbeats may have been dropped for lack of space, the last answer is kept.
+	// Whether Nova receives heartbeats although Consul has lost the host. That is first recorded only
+	// while the host is up on no network, and the network that carries heartbeats is monitored
+	// (`shouldBeSilent`). If the host's record of heartbeats may have been dropped for lack of space,
+	// the last answer is kept.
 	const hasHeartbeats = mayLackHeartbeatRecord(facts.host, world)
 		? last.has_heartbeats
 		: (last.has_heartbeats || shouldBeSilent(facts, world)) &&
@@ -201,6 +210,7 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 				...last.outages.map((outage) => withCurrentKind(outage, kind)),
 				...(hasFallenSilent ? [beginningNow(kind, world)] : []),
 			];
+	// A network that only other controllers can read is not lost if its snapshot has the host up.
 	const lostNow = withMissingIndexesMarked(indexes, vectorWithUpFromPeers(facts, world));
 	return {
 		outages,
@@ -209,15 +219,18 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 	};
 }
 
+/**
+ * Returns the kind of a confirmed outage. `left` has the networks that the host left gracefully.
+ */
 function kindOfOutage({ host, left, maintenance }: HostFacts, world: World): Outage['kind'] {
 	if (left.length > 0 || isShutdownMaintenance(maintenance)) return 'shutdown';
 	return maintenance !== null || isOutOfService(host, world) ? 'planned' : 'failure';
 }
 
 /**
- * Turns a planned outage that still lasts into a failure, as when its maintenance ends. The reverse
- * never happens: if a host gets a maintenance or a `consul force-leave` after it has failed, the
- * cause may still be a switch.
+ * Turns a planned outage or a shutdown that still lasts into a failure, as when its maintenance
+ * ends. The reverse never happens: if a host gets a maintenance or a `consul force-leave` after it
+ * has failed, the cause may still be a switch.
  */
 const withCurrentKind = (outage: Outage, kind: Outage['kind']): Outage =>
 	kind === 'failure' && isConfirmed(outage) && outage.end === undefined

@@ -33,8 +33,9 @@ export const listedRecordOf = (hosts: readonly string[]): AnnotationValues['list
 });
 
 /**
- * Returns the record after a reading of Nova's services. A host that Nova now leaves out stays in
- * the record for as long as any network's snapshot lists it.
+ * Returns the record after a reading of Nova's services. `listed` has those services, by the host's
+ * name in Consul. A host that Nova now leaves out stays in the record for as long as any network's
+ * snapshot lists it.
  */
 export function nextListedRecord(listed: ReadonlyMap<string, unknown>, stored: Stored) {
 	const before = listedHashes(stored);

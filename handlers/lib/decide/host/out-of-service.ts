@@ -29,11 +29,16 @@ export function isEvacuated(host: string, stored: Stored): boolean {
  * return a host to service without our command, in Nova, in Masakari or in both. So when an
  * evacuated host fails, the cycle reads both services and lists the host's VMs. While Nova is away
  * or too slow, the host may have VMs, and does not count as out of service (I17).
+ *
+ * `masakari` and `services` (Nova's compute services) are null if this cycle has not read them, and
+ * are then ignored. Nova is also ignored if it refuses our credentials, or has no endpoint in
+ * Keystone's catalog (`refused`).
  */
 export function isOutOfService(host: string, { stored, masakari, services }: World): boolean {
 	if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;
 	if (services?.ok === false && services.reason !== 'refused') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
+	// No VM on the host's list of VMs that must run may still be down, on this host or on another.
 	return downVmsOf(vmListOf(host, stored)).length === 0 && isEvacuated(host, stored);
 }

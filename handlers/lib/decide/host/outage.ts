@@ -40,7 +40,8 @@ export const acceptsConnections = (host: string, { probes }: Pick<World, 'probes
 
 /**
  * Returns the grace period of a failed host, given all its signs of life: a network on which it is
- * up for this or another controller, or a kernel that accepts connections.
+ * up, or a kernel that accepts connections. On a network that only other controllers can read, the
+ * host counts as up if the stored snapshot has it up.
  */
 export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
 	acceptsConnections(facts.host, world)

@@ -54,6 +54,9 @@ export function networksKnownOnlyByReachChecks(world: World): string[] {
  * - A catalog could not be read.
  * - The checks pass, but only gossip has the host up there. A catalog keeps the last results of a
  *   dead host, so they may be stale.
+ *
+ * `reachChecks` has, by catalog and host, the ids of the checks that pass. It has null for a
+ * catalog whose read failed, and no entry for one that did not have to be read.
  */
 export function reachCheckPasses(
 	host: string,

@@ -73,6 +73,7 @@ export const lastOutageStart = (state: HostState | undefined): UptimeSeconds | n
 export const failedAtMs = (state: HostState | undefined): EpochMs | null =>
 	state?.status.kind === 'failed' ? state.status.failedAtMs : null;
 
+/** Returns what this controller would have done to a failed host but for `mode: observe`. */
 export const withheldRecoveryOf = (state: HostState | undefined): WithheldRecovery | undefined =>
 	state?.status.kind === 'failed' ? state.status.withheld : undefined;
 

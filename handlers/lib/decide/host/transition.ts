@@ -46,6 +46,7 @@ import { vectorWithUpFromPeers } from './vote.ts';
 export function nextState(facts: HostFacts, entry: LedgerEntry, world: World): HostState | null {
 	const state: HostState = {
 		...stateForVerdict(facts, entry, world),
+		// The recent readings of the host's BMC.
 		power: keptPowerSeries(facts.last, world.uptime),
 		runsWithout: lostNetworksSince(facts, world),
 	};
@@ -94,6 +95,9 @@ function aliveState(facts: HostFacts, { lost }: LedgerEntry, world: World): Host
 /**
  * Returns since when the host has been back without interruption. The time restarts if the host
  * may have been down while this controller could not observe it, or ran no cycle.
+ *
+ * It restarts at `probesEndedAt`, the uptime at which this cycle's last probe ended. That is much
+ * later than `uptime` if the process was suspended.
  */
 function backSince({ host, last, incident }: HostFacts, world: World): UptimeSeconds {
 	const { probesEndedAt, uptime, now } = world;

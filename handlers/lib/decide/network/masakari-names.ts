@@ -27,6 +27,7 @@ export function hostsOfConsul({
 
 /**
  * Rekeys Masakari's hosts to Consul's names. Each keeps the `name` that Masakari and Nova require.
+ * A host that cannot be paired safely stays under its own lower-cased name.
  */
 export function rekeyMasakariHosts(
 	facts: MasakariFacts,

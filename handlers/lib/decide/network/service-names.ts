@@ -59,6 +59,10 @@ export function candidateServices(
  * result.
  *
  * Returns null for the usual host, which has one service, of exactly that name.
+ *
+ * In any other result, `is_own` says that the listed service has been seen up. `other` is present
+ * if Masakari would miss the VMs. `retired` names the other services that are down and have no VMs,
+ * and `is_unread` says that the VMs of another service that is down have not been listed.
  */
 export function judgeServiceName(
 	listed: string,

@@ -61,6 +61,8 @@ function decideAddresses(
 		}
 		const since = previous.moving[host] ?? now;
 		const probe = probes?.get(host);
+		// This is the probe of the old address. If it is answered, the host drops out of `moving`, and
+		// the wait starts again. If this run has not probed the address, a wait that has begun goes on.
 		if (isUnanswered(probe) && now - since >= timersMs.addressChange) addresses[host] = address;
 		else if (isUnanswered(probe) || (probe === undefined && host in previous.moving)) {
 			moving[host] = since;

@@ -117,8 +117,10 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 				now - at < forgottenRetentionMs &&
 				world.snapshots[world.settings.hub]?.up[host] === undefined,
 		),
+		// The list of a failed host's VMs that must run, and its older form.
 		...outdatedOfKind('must-run', needsVmList),
 		...outdatedOfKind('vm-watch', needsVmList),
+		// The search in Nova for VMs that were stopped while no controller observed the hosts.
 		...outdatedOfKind('vm-sweep', (sweep) => !isSweepOver(sweep, now)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.

@@ -41,8 +41,9 @@ export function disabledByOperator(
 }
 
 /**
- * Whether the baseline has to be read from Nova now. Never after the first POST, because Masakari
- * may have changed the host and its VMs by then.
+ * Whether the baseline has to be read from Nova now. Never after the first POST of a notification,
+ * because Masakari may have changed the host and its VMs by then. `attempt.number` counts those
+ * POSTs, and is 0 while the host is being fenced.
  */
 export function isBaselineReadDue(host: string, { stored, now }: World): boolean {
 	const at = stored.annotations.before[host]?.value.at ?? 0;
@@ -62,7 +63,8 @@ export function decideBaseline(
 	const isDisabledByOperator =
 		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isSetByNovaCompute(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
-	// Compat 0.5.0: that release reads the running VMs from the baseline, so they are copied into it.
+	// Compat 0.5.0: that release reads the running VMs from the baseline, so they are copied into it
+	// once Nova has listed them. They are all VMs that must run, including those that are down now.
 	const running = list && !awaitsListing(list) && list.vms?.filter(mustRun).map(({ id }) => id);
 	return {
 		version: 1,

@@ -24,7 +24,7 @@ export const noCephClients: CephClients = { version: 1, seen: {}, doubted: {}, e
 
 const ipOf = (agentAddress: string): string => parseAddress(agentAddress).address;
 
-/** Returns the IP address at which the host's agent was last up on this network, or null. */
+/** Returns the IP address that this snapshot has for the host's agent, or null if it has none. */
 export function hostIpIn(snapshot: Snapshot | undefined, host: string): string | null {
 	const agentAddress = addressIn(snapshot, host);
 	return agentAddress ? ipOf(agentAddress) : null;
@@ -34,6 +34,8 @@ export function hostIpIn(snapshot: Snapshot | undefined, host: string): string |
  * Whether the host is down enough to be blocked. It must be up on no network, and down on Ceph's
  * network. On the hub, the Consul cluster that stores our state, it must be down or no longer
  * listed. Any other network may be unreadable, because the block does not depend on it (I18).
+ *
+ * The setting `fencing.block` is the name of Ceph's network. It is unset if blocks are not used.
  */
 export function isDownForBlock(
 	{ host, vector }: HostFacts,

@@ -81,6 +81,7 @@ export function isWaitingForBlock(facts: HostFacts, { settings, stored, now }: W
  * BMC show.
  */
 function isBlockCandidate(facts: HostFacts, world: PlanContext): boolean {
+	// The host has failed together with others, and the operator's time limit for that hold is over.
 	if (actionAfterStormHold(facts.host, world) === 'block') return true;
 	const isOpen = facts.incident !== undefined && facts.incident.state !== 'notified';
 	if (world.settings.fencing.block === undefined || !isOpen || !isDownForBlock(facts, world))
@@ -126,7 +127,8 @@ export function blockableAddress(host: string, world: SharedWorld): string | nul
  */
 export function isNewBlockDue(facts: HostFacts, world: PlanContext): boolean {
 	const { last_result, next_try = 0 } = facts.incident?.fencing ?? {};
-	// An old failure does not count: the BMC may have recovered while a gate held the host.
+	// An old failure does not count: the BMC may have recovered while a gate held the host. Its age
+	// is measured from `next_try`, when the back-off after that failure ends.
 	const isRecent = world.now - next_try <= timersMs.fencingProofLifetime;
 	return last_result?.kind === 'unanswered' && isRecent && addressToBlock(facts, world) !== null;
 }
@@ -152,7 +154,10 @@ export function hasBlockProof(facts: HostFacts, world: World): boolean {
 	);
 }
 
-/** Returns the annotation to store before Ceph is asked. */
+/**
+ * Returns the annotation to store before Ceph is asked. One block can cover several incidents:
+ * `since` is when the first of them was opened, and `opened_at` is when the latest was.
+ */
 export const newBlock = (last: Block | null, address: string, { opened_at }: Incident): Block => ({
 	version: 1,
 	address,
@@ -232,9 +237,12 @@ export function hostsToUnblock(world: World): string[] {
 }
 
 /**
- * Returns why the block of a host that is back must stay, or null if it may be lifted. An "old
- * copy" is what is left of an evacuated VM on this host. It may still run, and would write to the
- * VM's disks again. `oldCopies` is their number according to Nova, or null if Nova is not used.
+ * Returns why the block of a host that is back must stay, or null if it may be lifted. The kind is
+ * `wait` if the obstacle may pass by itself, and `refuse` if it needs an operator.
+ *
+ * An "old copy" is what is left of an evacuated VM on this host. It may still run, and would write
+ * to the VM's disks again. `oldCopies` is their number according to Nova. It is null if Nova is not
+ * used, or has no service of the host's name.
  */
 export function liftingObjection(
 	host: string,
