@@ -85,25 +85,30 @@ async function readRequest(argv: readonly string[]) {
 	return { ...values, chosen, args };
 }
 
-const finishedSetups = new Set<string>();
+/** By set-up: whether it has worked. Each is started only once, also if two callers need it. */
+const startedSetups = new Map<string, Promise<boolean>>();
+
+async function runSetup(name: string, command: string): Promise<boolean> {
+	const hasWorked = (await runVisibly(command)) === 0;
+	if (!hasWorked) console.error(`The set-up "${name}" failed: ${command}`);
+	return hasWorked;
+}
 
 /** Installs what the suites need, and returns whether that worked. */
 async function setUp(chosen: readonly ChosenSuite[]): Promise<boolean> {
 	const needed = new Set<string>(chosen.flatMap(({ setup }) => setup));
 	for (const [name, command] of Object.entries(setups)) {
-		if (!needed.has(name) || finishedSetups.has(name)) continue;
-		if ((await runVisibly(command)) !== 0) {
-			console.error(`The set-up "${name}" failed: ${command}`);
-			return false;
-		}
-		finishedSetups.add(name);
+		if (!needed.has(name)) continue;
+		if (!startedSetups.has(name)) startedSetups.set(name, runSetup(name, command));
+		if (!(await startedSetups.get(name))) return false;
 	}
 	return true;
 }
 
 /**
- * The linters run first, and their failure ends the run. The suites that compute follow, while the real
- * programs are installed. Those that depend on timing come last, and have the machine to themselves.
+ * The suites that compute run first. Meanwhile the linters are installed and run, and the real programs
+ * are installed, because much of a set-up is waiting for downloads. The suites that depend on timing come
+ * last, and have the machine to themselves. They are left out if a linter has failed.
  */
 async function runAll(
 	chosen: readonly ChosenSuite[],
@@ -113,14 +118,17 @@ async function runAll(
 	const linters = chosen.filter(({ name }) => name === 'lint');
 	const computing = chosen.filter(({ kind, name }) => kind === 'computing' && name !== 'lint');
 	const realTime = chosen.filter(({ kind }) => kind === 'real-time');
+	const lint = async () =>
+		(await setUp(linters)) && (await runSuites(linters, startMs, onPass)).length === 0;
 	console.log(`Suites: ${chosen.map(({ name }) => name).join(', ') || 'none'}`);
-	if (!(await setUp(linters)) || (await runSuites(linters, startMs, onPass)).length > 0) return 1;
+	const linting = lint();
 	if (!(await setUp(computing))) return 1;
-	const [failed, isSetUp] = await Promise.all([
+	const [failed, isSetUp, isLinted] = await Promise.all([
 		runSuites(computing, startMs, onPass),
 		setUp(realTime),
+		linting,
 	]);
-	if (!isSetUp) return 1;
+	if (!isSetUp || !isLinted) return 1;
 	failed.push(...(await runSuites(realTime, startMs, onPass)));
 	console.log(`The suites and their set-up took ${secondsSince(startMs)}.`);
 	if (failed.length > 0) console.log(`Failed: ${failed.map(({ name }) => name).join(', ')}`);
