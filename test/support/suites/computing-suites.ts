@@ -90,6 +90,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['node24'],
 		command: `${search} --singles --sample 40`,
+		commandInCi: `${search} --singles --sample 40 --part 1/3`,
 		covers: [...stories],
 		cores: 2,
 	},

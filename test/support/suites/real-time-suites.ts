@@ -136,7 +136,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'end-to-end/demo': {
 		proves: '`npm run demo` runs to its end',
-		tier: 'ci',
+		tier: 'nightly',
 		setup: ['consul', 'build'],
 		command: `${tsx} scripts/dev/demo.ts`,
 		covers: [

@@ -2,7 +2,7 @@
 
 /**
  * When a suite runs without being named. Each tier includes those before it: `default` is
- * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm run test:all`.
+ * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm test -- --all`.
  */
 export const tiers = ['default', 'ci', 'nightly'] as const;
 export type Tier = (typeof tiers)[number];

@@ -23,6 +23,7 @@ import {
 import { type Cloud, computeNames, startCloud } from '#test/support/consul/cloud.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import {
 	buildRelease,
 	current,
@@ -156,29 +157,33 @@ test('no check was critical, or mentioned anything but the dead hosts and the pa
 });
 
 // This comes last, because its checks are critical, and its hosts hold others for minutes afterwards.
-test('hosts that have failed together stay held, with their dates, through an upgrade and a rollback (I6)', async () => {
-	const rack = ['compute-2', 'compute-3', 'compute-4'];
-	const datesOfHeldRack = () =>
-		cloud.until('every controller holds the rack', ({ views }) => {
-			const states = cloud.controllers.flatMap(({ name }) =>
-				rack.map((host) => views[name]?.value.hosts.get(host)),
-			);
-			return states.every((state) => isHeldBy(state, 'together')) && states.map(lastOutageStart);
-		});
-	const postsBefore = stoppedPosts(masakari).length;
-	await Promise.all(rack.map((host) => cloud.host(host).kill()));
-	const dates = await datesOfHeldRack();
+test(
+	'hosts that have failed together stay held, with their dates, through an upgrade and a rollback (I6)',
+	slow,
+	async () => {
+		const rack = ['compute-2', 'compute-3', 'compute-4'];
+		const datesOfHeldRack = () =>
+			cloud.until('every controller holds the rack', ({ views }) => {
+				const states = cloud.controllers.flatMap(({ name }) =>
+					rack.map((host) => views[name]?.value.hosts.get(host)),
+				);
+				return states.every((state) => isHeldBy(state, 'together')) && states.map(lastOutageStart);
+			});
+		const postsBefore = stoppedPosts(masakari).length;
+		await Promise.all(rack.map((host) => cloud.host(host).kill()));
+		const dates = await datesOfHeldRack();
 
-	await install(current, controller(1));
-	await install(current, controller(2), controller(3));
-	await cloud.until('every ledger has the rack', ({ annotations }) =>
-		cloud.controllers.every(({ name }) =>
-			rack.every((host) => annotations.outages[name]?.value.hosts[host]),
-		),
-	);
-	assert.deepEqual(await datesOfHeldRack(), dates);
+		await install(current, controller(1));
+		await install(current, controller(2), controller(3));
+		await cloud.until('every ledger has the rack', ({ annotations }) =>
+			cloud.controllers.every(({ name }) =>
+				rack.every((host) => annotations.outages[name]?.value.hosts[host]),
+			),
+		);
+		assert.deepEqual(await datesOfHeldRack(), dates);
 
-	await install(earlier, controller(1), controller(2), controller(3));
-	assert.deepEqual(await datesOfHeldRack(), dates);
-	assert.equal(stoppedPosts(masakari).length, postsBefore);
-});
+		await install(earlier, controller(1), controller(2), controller(3));
+		assert.deepEqual(await datesOfHeldRack(), dates);
+		assert.equal(stoppedPosts(masakari).length, postsBefore);
+	},
+);

@@ -21,10 +21,11 @@ export interface Selection {
 function select({ hasSingles, verb, first, cloud, part: [number, count] }: Selection) {
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
+	const singles = hasSingles ? singleFaults() : [];
+	const singlesOf = (name: VerbName) => singles.filter(({ steps }) => steps[0]?.do === name);
 	return {
-		singles: (hasSingles ? singleFaults() : [])
-			.filter(({ steps }) => hasVerb(...steps.map((step) => step.do)))
-			.filter(isInPart),
+		// Each verb is divided by itself, so that the first part, which CI plays, has every verb.
+		singles: verbNames.flatMap((name) => (hasVerb(name) ? singlesOf(name).filter(isInPart) : [])),
 		pairs: allPairs()
 			.filter((pair) => hasVerb(pair.first, pair.second))
 			.filter(
