@@ -59,6 +59,8 @@ export interface Settings
 	readonly startsVms?: true;
 	/** `masakari.wait`. Only findings use it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
+	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */
+	readonly retryingEngines?: number;
 }
 
 /** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */

@@ -93,6 +93,10 @@ const masakari = section(
 			description:
 				'The value of `wait_period_after_service_update` in `masakari.conf`, which no API shows. It may be added to each form. [The checklist](../checklist.md) uses it, and with it [a stalled evacuation](../runbook.md#recovery-stalled) is noticed sooner.',
 		}),
+		retrying_engines: setting(wholeNumber(0, 100), {
+			description:
+				'How many masakari-engine processes retry failed recoveries, which no API shows. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one should](../recommended.md). The playbook sets this value. With more than one, `restart-vms` also waits while Masakari works on any other host.',
+		}),
 	},
 	{ description: expectedMasakariText },
 );

@@ -18,6 +18,7 @@ import {
 	quorumPoint,
 } from './checklist/monitoring.ts';
 import type { ChecklistFacts } from './checklist/point.ts';
+import { retriesPoint } from './checklist/retries.ts';
 import { waitPoint } from './checklist/wait.ts';
 
 export type { ChecklistFacts };
@@ -31,6 +32,7 @@ const pointsByName = {
 	monitor: monitorPoint,
 	capacity: capacityPoint,
 	wait: waitPoint,
+	retries: retriesPoint,
 	checks: checksPoint,
 	quorum: quorumPoint,
 	downtime: downtimePoint,

@@ -66,9 +66,9 @@ for (const [name, files, expected] of cases) {
 }
 
 /** Returns the warnings and Masakari's wait, for the controller h1 and the compute hosts h2 and h3. */
-async function judge(files: Files, settings: object) {
+async function judge(files: Files, settings: object, controllers = ['h1']) {
 	const vars = {
-		hostmonitor_controllers: ['h1'],
+		hostmonitor_controllers: controllers,
 		hostmonitor_computes: ['h2', 'h3'],
 		hostmonitor_admin: 'admin',
 		_hostmonitor_is_encrypted: true,
@@ -116,6 +116,24 @@ test('settings that fit those of hostmonitor are no warning', slow, async () => 
 	const settings = { mode: 'act', fencing: { mode: 'power-off' }, room };
 	assert.deepEqual(await judge(files, settings), ['wait: 0s']);
 });
+
+for (const [interval, warnings] of [
+	[120, ['Several Masakari engines retry failed evacuations, on h1, h2']],
+	[-1, []],
+] as const) {
+	test(
+		`two engines with a retry interval of ${interval} s cause ${warnings.length} warnings`,
+		slow,
+		async () => {
+			const conf = `[DEFAULT]\nprocess_unfinished_notifications_interval = ${interval}`;
+			const files = { 'kolla/masakari-engine/masakari.conf': conf };
+			assert.deepEqual(await judge(files, { mode: 'act' }, ['h1', 'h2']), [
+				...warnings,
+				'wait: 180s',
+			]);
+		},
+	);
+}
 
 for (const [wait, pluggingTimeout, canOvertake] of [
 	[0, 300, true],

@@ -26,6 +26,7 @@ SERVICES = {
         [
             ("DEFAULT", "wait_period_after_service_update", 180),
             ("DEFAULT", "wait_period_after_evacuation", 90),
+            ("DEFAULT", "process_unfinished_notifications_interval", 120),
             ("DEFAULT", "host_failure_recovery_threads", 3),
             ("host_failure", "evacuate_all_instances", True),
             ("host_failure", "ignore_instances_in_error_state", False),

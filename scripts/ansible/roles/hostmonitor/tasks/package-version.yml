@@ -18,6 +18,5 @@
     quiet: true
   vars:
     _hostmonitor_previous_release: 0.7.0
-    _hostmonitor_release: "{{ _hostmonitor_package_version.stdout | regex_search('[0-9]+[.][0-9]+[.][0-9]+') or '' }}"
   when: _hostmonitor_release | length > 0
   run_once: true

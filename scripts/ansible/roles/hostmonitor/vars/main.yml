@@ -104,6 +104,12 @@ _hostmonitor_without_address: >-
 _hostmonitor_masakari_wait: >-
   {{ _hostmonitor_openstack | default([]) | selectattr('key', 'defined') | selectattr('key', 'eq', 'wait_period_after_service_update')
   | map(attribute='value') | select('ge', 0) | select('le', 86400) | sort | map('regex_replace', '$', 's') | first | default('') }}
+_hostmonitor_retry_settings: >-
+  {{ _hostmonitor_openstack | default([]) | selectattr('key', 'defined')
+  | selectattr('key', 'eq', 'process_unfinished_notifications_interval') | list }}
+# A negative interval turns an engine's retries off.
+_hostmonitor_retrying_engines: "{{ _hostmonitor_retry_settings | selectattr('value', 'ge', 0) | sum(attribute='hosts', start=[]) }}"
+_hostmonitor_release: "{{ _hostmonitor_package_version.stdout | default('') | regex_search('[0-9]+[.][0-9]+[.][0-9]+') or '' }}"
 _hostmonitor_sends_kdump: >-
   {{ _hostmonitor_settings.fencing.kdump | default(false) | bool and inventory_hostname in hostmonitor_computes
   and ansible_facts.pkg_mgr == 'apt' }}
