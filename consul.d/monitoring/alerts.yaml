@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: A VM may be running on two hosts
           description: >-
-            Two evacuations of it have overlapped. Two copies of a VM corrupt its disk.
+            An evacuation of it may have left a guest behind. Two copies of a VM corrupt its disk.
             Next: to see the VM and both hosts, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#evacuated-twice
 

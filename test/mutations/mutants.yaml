@@ -1800,7 +1800,7 @@
 
 - name: all-clear-before-vms-run
   breaks: "A host that is back gets an all-clear before Nova has shown its VMs running."
-  find: "if (!mayEnd(observer) || mayHaveDownVms(host, stored)) return false;"
+  find: "if (!mayEnd(observer) || mayHaveHarmedVms(host, stored)) return false;"
   replace: "if (!mayEnd(observer)) return false;"
   test: "a host that reboots while Nova is away gets no all-clear until its VM runs"
 
@@ -1821,6 +1821,54 @@
   find: "return hasOtherMover ? 'changed' : null;"
   replace: "return null;"
   test: "no VM is evacuated beside a Masakari that goes on while the BMC is read"
+
+- name: failed-record-has-no-guest
+  breaks: "An evacuation that failed on its destination counts as having left no guest."
+  find: "hasFailed(record) || overlapping.includes(to) ?"
+  replace: "overlapping.includes(to) ?"
+  test: "a VM whose failed evacuation has left a guest is moved only after an operator has looked"
+
+- name: block-ends-stray-guest
+  breaks: "A block in Ceph counts as the end of a destination's guests."
+  find: "undefined || nonPowerProofOf(incident) === 'block') return false; const hasBooted"
+  replace: "undefined) return false; const hasBooted"
+  test: "a destination that is only blocked in Ceph may have a stray guest"
+
+- name: all-clear-despite-stray-guest
+  breaks: "A recovery is resolved while a VM may run twice."
+  find: "if (strayGuestsOf(vmListOf(host, stored)).length > 0) return [];"
+  replace: ""
+  test: "a retry that works elsewhere gets no all-clear and no start while the first guest may run"
+
+- name: start-despite-stray-guest
+  breaks: "start_vms starts a moved VM that may have a guest on another host."
+  find: "if (hasHadStrayGuest || allStrayGuests(world.stored).has(id)) return 'stray-guest';"
+  replace: ""
+  test: "a retry that works elsewhere gets no all-clear and no start while the first guest may run"
+
+- name: start-beside-unfenced-source
+  breaks: "start_vms starts a moved VM whose old host may still run it."
+  find: "return isProvenOff(facts, world) || isBlocked || isInService;"
+  replace: "return true;"
+  test: "without a proof, start_vms leaves the VMs that a retry has moved and stopped"
+
+- name: expired-notification-is-final
+  breaks: "restart-vms evacuates beside an engine whose notification has expired."
+  find: "Math.max(lockedAt + maxMoveMs, mayBeWaiting"
+  replace: "Math.max(0, mayBeWaiting"
+  test: "restart-vms leaves the VMs to an engine that goes on after its notification has expired"
+
+- name: other-notification-ignored
+  breaks: "restart-vms looks only at our own notification."
+  find: "row.source_host_uuid === source && row.event === 'STOPPED'"
+  replace: "row.source_host_uuid === source && row.event === null"
+  test: "restart-vms leaves the VMs to a Masakari that has a second notification from an operator"
+
+- name: final-status-not-read-again
+  breaks: "restart-vms believes a final status that it has in KV."
+  find: "...(ours.ok && { status: ours.status }),"
+  replace: ""
+  test: "restart-vms leaves the VMs to a Masakari that takes a failed notification up again"
 
 - name: start-during-evacuation
   breaks: "A VM is started while Masakari may still evacuate it."

@@ -18,7 +18,7 @@ import type { Override } from '#core/model/kv.ts';
 import type { LinkFault } from '#core/model/links.ts';
 import type { Refusal } from '#core/model/openstack.ts';
 import type { StormHoldEnd } from '#core/model/storm-hold-end.ts';
-import type { Overlap, StartObjection } from '#core/model/vm-list.ts';
+import type { StartObjection, StrayGuest } from '#core/model/vm-list.ts';
 import type { Shortage } from './capacity.ts';
 
 /**
@@ -61,7 +61,18 @@ export type NotifiedHostFacts = AboutHost<{
 	heard?: true;
 	/** Masakari has ended the recovery with this status, and Nova has yet to end a move. */
 	ended_as?: NotificationStatus;
+	/** Its retry waits for those of other hosts. */
+	queued?: RetryQueue;
+	/** All VMs that are down have been moved by Masakari, and only need a start. */
+	only_stopped?: true;
 }>;
+
+export interface RetryQueue {
+	/** The host on which Masakari is working. */
+	readonly behind: string;
+	/** How long the other hosts take if all their VMs fail again. */
+	readonly minutes: number;
+}
 
 /**
  * What became of a fenced host that ran again. `offs` counts our power-offs since then. `reason` is
@@ -165,7 +176,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		in_maintenance?: true;
 	}>;
 	/** Nova has rebuilt each of these VMs on several `hosts` at once. */
-	'evacuated-twice': AboutHost<{ overlaps: readonly Overlap[] }>;
+	'evacuated-twice': AboutHost<{ overlaps: readonly StrayGuest[] }>;
 	/**
 	 * `meant_for`: the block is that of another host, whose address this one has now. `unreported`:
 	 * Masakari was not notified, so no VM has moved. `down`: the host does not run.

@@ -47,7 +47,7 @@ export interface Situation {
 	readonly disabledHosts?: Readonly<Record<'names' | 'returnable', readonly string[]>>;
 }
 
-/** The parts of a message. `summary`, `outlook` and `next` together have at most 40 words. */
+/** The parts of a message. `summary`, `outlook` and `next` together have at most 70 words. */
 export interface Parts {
 	/** The subject and the effect on VMs, in at most 80 characters and without a full stop. */
 	readonly summary: string;

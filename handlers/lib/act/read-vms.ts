@@ -4,9 +4,10 @@
  */
 
 import type { Context } from '../context.ts';
-import { currentEvacuations } from '../decide/vms/evacuations.ts';
+import { currentEvacuations, withHarmlessMarked } from '../decide/vms/evacuations.ts';
 import { searchesLocks } from '../decide/vms/masakari-activity.ts';
 import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
+import { harmlessRecords } from '../decide/vms/stray-guests.ts';
 import { logsToRead } from '../decide/vms/update.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import type { ComputeService, Evacuation, Vm } from '../model/openstack.ts';
@@ -75,7 +76,11 @@ const maxRereadLogs = 16;
  */
 const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] =>
 	vms
-		.filter((vm) => settings.startsVms && vm.is_stopped_by_nova && vm.status === 'SHUTOFF')
+		.filter(
+			(vm) =>
+				settings.startsVms &&
+				(vm.is_stopped_by_masakari || (vm.is_stopped_by_nova && vm.status === 'SHUTOFF')),
+		)
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxRereadLogs)
 		.map(({ id }) => id);
@@ -115,7 +120,11 @@ export async function readVms(
 	const records =
 		recordsOfRecovery || (mayBeEvacuated(list, onHost.value) && (await nova.readEvacuations(name)));
 	if (records && !records.ok) return failed(records);
-	const evacuations = records ? currentEvacuations(records.value, list) : [];
+	const current = records ? currentEvacuations(records.value, list) : [];
+	const evacuations = withHarmlessMarked(
+		current,
+		harmlessRecords(current, circumstances.isHostOff),
+	);
 	const isFirstReading = awaitsListing(list);
 	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([

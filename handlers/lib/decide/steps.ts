@@ -17,7 +17,7 @@ import {
 	pendingStartedNotifications,
 	reasonToClose,
 } from './recovery/closing.ts';
-import { followedRecoveries, needsFollowUp } from './recovery/follow-up.ts';
+import { followedRecoveries, isReopened, needsFollowUp } from './recovery/follow-up.ts';
 import type { Proof } from './recovery/proof.ts';
 
 /** One action that may be taken now. The first six kinds need the lock. */
@@ -91,7 +91,7 @@ function openIncidentStep(host: string, incident: Incident, world: World): Step 
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
 		const runningVmIds = vmsRunningBefore(host, incident, world.stored);
-		return uuid && needsFollowUp(incident, world.now, runningVmIds)
+		return uuid && (needsFollowUp(incident, world.now, runningVmIds) || isReopened(incident, world))
 			? { kind: 'follow', host, uuid }
 			: null;
 	}

@@ -84,6 +84,7 @@ export const reasons = {
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
 	vmSkipped: (vm: string) => `${vm} (not moved)`,
+	vmStoppedByMasakari: (vm: string) => `${vm} (Masakari has moved it, and then stopped it)`,
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Powering off a fenced host that runs again during its evacuation

@@ -323,3 +323,10 @@ export const closedIncidentsOf = (
 	host: string,
 	{ historyByHost }: { readonly historyByHost: HistoryIndex },
 ) => historyByHost.get(host) ?? [];
+
+/**
+ * Whether the incident records heartbeats that the host sent after it was proven off. It takes two,
+ * because the first may have been sent before the power was cut.
+ */
+export const stillSendsHeartbeats = ({ nova }: Pick<Incident, 'nova'>): boolean =>
+	(nova?.reports ?? 0) >= 2;

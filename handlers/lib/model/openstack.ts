@@ -36,11 +36,13 @@ export interface Evacuation {
 	readonly vm: string;
 	/**
 	 * `accepted` and `pre-migrating`: in progress. `done`: the VM has moved. `completed`: its old
-	 * copy is deleted too. `error`: it failed.
+	 * copy is deleted too. `error` and `failed`: it failed, before or on its destination.
 	 */
 	readonly status: string;
 	/** The destination host; null until there is one. */
 	readonly to: string | null;
+	/** Not from Nova: the attempt is over, and has left no stray guest (`decide/vms/stray-guests.ts`). */
+	readonly isHarmless?: true;
 	/** When it began and last changed, by Nova's clock. */
 	readonly createdAt?: EpochMs;
 	readonly updatedAt?: EpochMs;

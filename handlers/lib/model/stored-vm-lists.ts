@@ -24,6 +24,7 @@ import {
 	downVmsOf,
 	type ListedVm,
 	mustRun,
+	strayGuestsOf,
 	type VmList,
 } from './vm-list.ts';
 import type { Stored } from './world.ts';
@@ -153,7 +154,7 @@ export function downVmsOn(host: string, stored: Stored): ListedVm[] {
 	return list && down.length > 0 && !isAcknowledged(host, list, stored) ? down : [];
 }
 
-/** Whether VMs of the host are down, or Nova has yet to list them. It then gets no all-clear. */
+/** Whether VMs of the host are down, or Nova has yet to list them. */
 export function mayHaveDownVms(host: string, stored: Stored): boolean {
 	const list = vmListOf(host, stored);
 	const mayHave =
@@ -171,3 +172,18 @@ export function vmsRunningBefore(
 	const isOfIncident = list && list.at <= closed_at && (list.back_at ?? Infinity) >= opened_at;
 	return isOfIncident && !awaitsListing(list) ? list.vms?.map(({ id }) => id) : undefined;
 }
+
+/** Whether VMs of the host may be down, or may run twice. The host then gets no all-clear. */
+export const mayHaveHarmedVms = (host: string, stored: Stored): boolean =>
+	mayHaveDownVms(host, stored) || strayGuestsOf(vmListOf(host, stored)).length > 0;
+
+/**
+ * By VM, the host whose list says that the VM may have a stray guest, and that entry. All lists count,
+ * because the VM may have moved on to a host that has failed too.
+ */
+export const allStrayGuests = (stored: Stored) =>
+	new Map(
+		vmLists(stored).flatMap(([, list]) =>
+			strayGuestsOf(list).map((guest) => [guest.id, { source: list.name, guest }] as const),
+		),
+	);

@@ -35,6 +35,8 @@ const listedVmShape = shape.object({
 	watched_until: shape.optional(shape.epochMs),
 	/** Its host has booted, and Nova's action log shows that no user has stopped it. */
 	is_stopped_by_nova: shape.optional(shape.boolean),
+	/** Masakari's retry has moved it, and has then stopped it because the first attempt had failed. */
+	is_stopped_by_masakari: shape.optional(shape.boolean),
 	/**
 	 * It is unclear whether a boot of the host has stopped the VM, or its guest has shut itself down.
 	 * `stopped_at` is set while hostmonitor waits to see whether the other VMs stop too.
@@ -56,12 +58,19 @@ export type PausedVm = shape.TypeOf<typeof pausedVmShape>;
 
 const pausedVmShape = shape.object({ ...vmIdentity, is_stopped: shape.optional(shape.boolean) });
 
-/** A VM that Nova has evacuated to these hosts at the same time. Each may keep a guest of it. */
-export type Overlap = shape.TypeOf<typeof overlapShape>;
+/**
+ * A VM that may have a guest on one of these hosts, although Nova has it elsewhere. Either two
+ * evacuations of the VM have overlapped, or an evacuation has failed on its destination.
+ * `decide/vms/stray-guests.ts` has the rule.
+ */
+export type StrayGuest = shape.TypeOf<typeof strayGuestShape>;
 
-const overlapShape = shape.object({
+const strayGuestShape = shape.object({
 	...vmIdentity,
 	hosts: shape.listOf(shape.name),
+	/** The ids of Nova's records of those evacuations. Compat 0.7.0: that release stores none. */
+	records: shape.optional(shape.listOf(shape.integer)),
+	/** An operator has looked at those hosts. */
 	acknowledged: shape.optional(commandRecordShape),
 });
 
@@ -80,7 +89,9 @@ export const vmListShape = shape.kvValue({
 	/** Absent until Nova has listed them. */
 	vms: shape.optional(shape.listOf(listedVmShape)),
 	paused: shape.optional(shape.listOf(pausedVmShape)),
-	overlaps: shape.optional(shape.listOf(overlapShape)),
+	overlaps: shape.optional(shape.listOf(strayGuestShape)),
+	/** The ids of Nova's records of evacuations that did not succeed, and cannot have left a stray guest. */
+	harmless_records: shape.optional(shape.listOf(shape.integer)),
 	/** The VMs that Masakari has left locked. Absent unless it has lost the recovery. */
 	locked: shape.optional(shape.listOf(shape.object(vmIdentity))),
 	/** So far `vms` has only the VMs that are still down from the host's previous outage. */
@@ -152,7 +163,8 @@ export const awaitsListing = ({ vms, is_partial }: VmList): boolean => !vms || i
 
 export const downVmsOf = (list: VmList | undefined): ListedVm[] => list?.vms?.filter(isDown) ?? [];
 
-export const openOverlapsOf = (list: VmList | undefined): Overlap[] =>
+/** Returns the VMs that may have a stray guest, for which no operator has looked yet. */
+export const strayGuestsOf = (list: VmList | undefined): StrayGuest[] =>
 	list?.overlaps?.filter(({ acknowledged }) => !acknowledged) ?? [];
 
 export const stoppedPausedVmsOf = (list: VmList | undefined): PausedVm[] =>
@@ -163,6 +175,7 @@ export const mayChange = (list: VmList): boolean =>
 	awaitsListing(list) ||
 	!!list.vms?.some(isUnsettled) ||
 	!!list.locked?.length ||
+	strayGuestsOf(list).length > 0 ||
 	(list.back_at !== undefined && list.paused !== undefined);
 
 export const hasMovingVm = (list: VmList | undefined): boolean =>
@@ -187,6 +200,7 @@ export type StartObjection =
 	| 'forced-down'
 	| 'disabled'
 	| 'old-copies'
+	| 'stray-guest'
 	| 'crashed-again'
 	| 'needs-repair'
 	| 'cause-unknown'

@@ -8,7 +8,6 @@ import {
 import { needsPowerOff } from '#checks/report/findings/still-in-use.ts';
 import { InputError } from '#core/base/errors.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
-import { stillSendsHeartbeats } from '#core/decide/recovery/compute-service.ts';
 import { currentEarlyReturns } from '#core/decide/recovery/early-return.ts';
 import {
 	lostAtMs,
@@ -19,9 +18,12 @@ import {
 import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/store.ts';
 import { fixes } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
+import { stillSendsHeartbeats } from '#core/model/incident.ts';
 import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { openOverlapsOf } from '#core/model/vm-list.ts';
-import type { Stored } from '#core/model/world.ts';
+import type { StrayGuest } from '#core/model/vm-list.ts';
+import { strayGuestsOf } from '#core/model/vm-list.ts';
+import type { Stored, World } from '#core/model/world.ts';
+import { isSameJson } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { parseIncident } from '#core/schema/kv/stored.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
@@ -31,6 +33,8 @@ import { type Arguments, type Options, requireOneArgument } from '../cli/options
 import { hasText } from '../cli/output.ts';
 import { createOverride, parseOptionalReason } from '../cli/override-arguments.ts';
 import { readDownVms } from './affected.ts';
+import { storedHostVms, withFreshReadings } from './vms/down-vms.ts';
+import { printable, strayGuestStep } from './vms/vm-texts.ts';
 
 /** Where a host's alerts are stored. Each place has its own acknowledgement. */
 interface Alerts {
@@ -122,20 +126,48 @@ async function endAlerts(
 	});
 }
 
-/** The VMs stay on their list, because they may still have to be started. */
-async function acknowledgeOverlaps(
+/**
+ * Records that an operator has looked for these stray guests. Their VMs stay on the list, because they
+ * may still have to be started. An entry that has changed meanwhile names a host that nobody has seen.
+ */
+async function acknowledgeStrayGuests(
 	host: string,
+	seen: readonly StrayGuest[],
 	acknowledged: CommandRecord,
 	{ kv }: OperatorContext,
 ) {
+	const updated = (entry: StrayGuest) =>
+		seen.some((one) => isSameJson(one, entry)) ? { ...entry, acknowledged } : entry;
 	await updateAnnotation(
 		kv,
 		'must-run',
 		host,
-		(last) =>
-			last && { ...last, overlaps: (last.overlaps ?? []).map((one) => ({ acknowledged, ...one })) },
+		(last) => last && { ...last, overlaps: (last.overlaps ?? []).map(updated) },
 	);
 }
+
+/**
+ * Throws if Nova shows that a VM may have a stray guest, and the stored list does not have that yet. It
+ * is stored now, so that this command can end it once the operator has been told where to look.
+ */
+async function refuseUnseenStrayGuests(host: string, world: World, operator: OperatorContext) {
+	const lists = storedHostVms(world, [host]).map((one) => ({ ...one, isAcknowledged: false }));
+	const [fresh] = await withFreshReadings(lists, world, operator, readingLimitSeconds);
+	const unseen = strayGuestsOf(fresh?.list);
+	if (!fresh || unseen.length === 0) return;
+	const { overlaps = [] } = fresh.list;
+	await updateAnnotation(operator.kv, 'must-run', host, (last) => ({
+		...(last ?? fresh.list),
+		overlaps,
+	}));
+	const steps = unseen.map(
+		(guest) =>
+			`An evacuation may have left a guest of ${printable(guest.name)} behind. ${strayGuestStep(guest, fresh.list.name)}.`,
+	);
+	throw new InputError(['Nothing was acknowledged.', ...steps].join('\n'));
+}
+
+const readingLimitSeconds = 20;
 
 const acknowledgeOptions = {
 	reason: { value: '"TEXT"', help: 'why; stored in the history' },
@@ -153,12 +185,14 @@ async function runAcknowledge(
 	const world = await observe(operator, { reads: {}, masakari: null });
 	const { stored } = world;
 	const host = resolveOneHost(name, hostsInKv(stored));
-	if (openOverlapsOf(vmListOf(host, stored)).length > 0) {
-		await acknowledgeOverlaps(host, acknowledged, operator);
+	const strayGuests = strayGuestsOf(vmListOf(host, stored));
+	if (strayGuests.length > 0) {
+		await acknowledgeStrayGuests(host, strayGuests, acknowledged, operator);
 		return {
 			output: 'Acknowledged: the alert evacuated-twice ends. Any other alert of the host stays.',
 		};
 	}
+	await refuseUnseenStrayGuests(host, world, operator);
 	// An observation leaves out an incident that does not parse. This throws, and says how to view it.
 	await updateKvValue(withDryRunKv(operator), incidentKey(host), parseIncident, (same) => same);
 	const alerts = decideAlerts(host, plan(world), operator.config.kvPrefix);
@@ -190,7 +224,8 @@ export const acknowledge = defineCommand({
 			'host is back. A fenced host that boots during its evacuation is then no longer powered',
 			'off again. It first lists the VMs that are still down, and on a terminal then asks.',
 			'Those VMs leave the list of `vms`, so run `restart-vms` first if they should run.',
-			'While the host has the alert `evacuated-twice`, the command ends only that one.',
+			'While the host has the alert `evacuated-twice`, the command ends only that one. You',
+			'thereby state that no host named in the alert has a stray guest any more.',
 		],
 	],
 	run: runAcknowledge,

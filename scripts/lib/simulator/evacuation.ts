@@ -67,6 +67,8 @@ function rebuild(nova: VirtualNova, record: Evacuation, wasStopped: boolean): vo
 		journal.emit('change', from);
 	};
 	if (vm.state === 'deleted') return;
+	// A record stays open if its destination dies, also after that host has started again.
+	if (to !== null && record.hasBegun && nova.cloud.machine(to).state !== 'running') return;
 	if (nova.heldRebuilds.has(`${vm.id} ${to}`)) {
 		time.after(1, () => rebuild(nova, record, wasStopped));
 		return;
@@ -105,6 +107,7 @@ export function evacuate(nova: VirtualNova, vm: VirtualVm, user: string): 200 | 
 		one.vm === vm && one.from === from && one.isAbandoned && one.id > 0;
 	const record = nova.evacuations.find(isFree) ?? own;
 	const to = pickDestination(nova, from);
+	record.hasBegun = to !== null && nova.canStartVms(to);
 	Object.assign(record, { to, isAbandoned: false, status: to ? 'pre-migrating' : 'accepted' });
 	const seconds = nova.cloud.randomOf(`scheduler ${from}`).between(0.6, 1) * nova.moveSeconds;
 	nova.cloud.time.after(seconds - hostLagSeconds, () => rebuild(nova, record, state === 'stopped'));

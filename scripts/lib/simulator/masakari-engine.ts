@@ -40,6 +40,7 @@ export class MasakariEngine {
 	readonly #withFailedMoves = new Set<VirtualRow>();
 	/** The notifications that were `running` when the engine was restarted. */
 	readonly #dropped = new Set<VirtualRow>();
+	#retrying: VirtualRow | null = null;
 	readonly #cloud: Surroundings;
 
 	constructor(cloud: Surroundings) {
@@ -47,10 +48,19 @@ export class MasakariEngine {
 	}
 
 	accept(row: VirtualRow): void {
+		const { time, journal } = this.#cloud;
+		if (row.event === 'STOPPED') journal.emit('action', 'report', row.host, time.seconds);
+		this.#run(row, this.#process(row));
+	}
+
+	/** Retries a notification that has ended, as a second engine does that works through an outdated list. */
+	repeat(row: VirtualRow): void {
+		this.#run(row, this.#retry(row));
+	}
+
+	#run(row: VirtualRow, work: Work<'finished' | 'failed'>): void {
 		const { time, masakari, nova, journal } = this.#cloud;
 		const isFailure = row.event === 'STOPPED';
-		if (isFailure) journal.emit('action', 'report', row.host, time.seconds);
-		const work = this.#process(row);
 		const proceed = (): void => {
 			if (this.#dropped.has(row)) return;
 			if (
@@ -86,7 +96,10 @@ export class MasakariEngine {
 		}
 	}
 
-	/** Ends dropped notifications, as it does once they are older than `notifications_expired_interval`. */
+	/**
+	 * Ends notifications as it does once they are older than `notifications_expired_interval`, by default
+	 * the dropped ones. That only changes the status: any work on them goes on.
+	 */
 	expireLost(rows = [...this.#dropped]): void {
 		const { masakari, journal } = this.#cloud;
 		for (const row of rows.filter(isUnfinished)) {
@@ -119,8 +132,16 @@ export class MasakariEngine {
 		if (yield* this.#evacuate(row)) return 'finished';
 		row.status = 'error';
 		yield this.#cloud.randomOf(`engine ${row.host}`).between(1, retrySeconds);
-		row.status = 'running';
-		return (yield* this.#evacuate(row)) ? 'finished' : 'failed';
+		return yield* this.#retry(row);
+	}
+
+	/** One periodic task retries all notifications, so each waits for the retry before it. */
+	*#retry(row: VirtualRow): Work<'finished' | 'failed'> {
+		while (this.#retrying && !this.#dropped.has(this.#retrying)) yield pollSeconds;
+		[this.#retrying, row.status] = [row, 'running'];
+		const haveAllMoved = yield* this.#evacuate(row);
+		if (this.#retrying === row) this.#retrying = null;
+		return haveAllMoved ? 'finished' : 'failed';
 	}
 
 	*#evacuate(row: VirtualRow): Work<boolean> {

@@ -64,4 +64,6 @@ export interface Evacuation {
 	status: 'accepted' | 'pre-migrating' | 'done' | 'completed' | 'error' | 'failed';
 	/** No service works on it, so it stays `accepted`. */
 	isAbandoned: boolean;
+	/** Its destination was working when it got the request. */
+	hasBegun?: boolean;
 }

@@ -38,7 +38,7 @@ test('return names the notification that a restarted engine has lost', async () 
 	await wait(120);
 	assert.match(
 		(await run(returnHost, 'n01')).text,
-		/^n01 is not returned .* row-0, .*notifications_expired_interval/,
+		/^n01 is not returned .* row-0 for n01, .*notifications_expired_interval.* restore/,
 	);
 });
 

@@ -67,7 +67,7 @@ async function duringEvacuation() {
 	assert.equal(incidentIn(sandbox)?.masakari_status, 'running');
 	sandbox.onMaintenance.add('n1');
 	// A move has been tried, so no boot is harmless.
-	sandbox.nova.evacuations = [{ vm: 'vm1', status: 'failed', to: 'n2' }];
+	sandbox.nova.evacuations = [{ vm: 'vm1', status: 'error', to: null }];
 	const boot = () => {
 		sandbox.bmcs['n1'] = { power: 'on' };
 		sandbox.hosts = fourHealthyHosts;

@@ -57,6 +57,8 @@ interface OpenStackOptions {
 	/** Further options for the sections `DEFAULT`. */
 	readonly novaOptions?: Ini[string];
 	readonly masakariOptions?: Ini[string];
+	/** For each engine beside the first, the options in which it differs. */
+	readonly furtherEngines?: readonly Ini[string][];
 	/** Default: this machine's own packages, on a loopback address. */
 	readonly installation?: Installation;
 }
@@ -212,6 +214,10 @@ async function startServices(
 		await brokerUp;
 		const [api, engine] = [createMasakariApi(site), createMasakariEngine(site)];
 		await settleAll([start('masakari-api', api), start('masakari-engine', engine)]);
+		for (const [i, engineOptions] of (options.furtherEngines ?? []).entries()) {
+			const name = `masakari-engine-${i + 2}`;
+			await start(name, createMasakariEngine(site, name, engineOptions));
+		}
 	};
 	const setUpDatabaseAndServices = async (brokerUp: Promise<void>) => {
 		await settleAll([startDatabase(), prepareKeystone(site)]);

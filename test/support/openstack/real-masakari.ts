@@ -167,13 +167,21 @@ export function createMasakariApi(site: Site): Service {
 	});
 }
 
-/** Creates the service masakari-engine. It is ready once it has connected to the broker. */
-export function createMasakariEngine(site: Site): Service {
-	const file = site.path('log', 'masakari-engine.log');
-	const earlierPids = new Set<string>();
+/**
+ * Creates a masakari-engine. It is ready once it has connected to the broker. `options` go over those of
+ * masakari.conf.
+ */
+export function createMasakariEngine(
+	site: Site,
+	name = 'masakari-engine',
+	options: Ini[string] = {},
+): Service {
+	const file = site.path('log', `${name}.log`);
+	const ownConfig = site.write(`conf/masakari/${name}-only.conf`, iniText({ DEFAULT: options }));
+	const earlierPids = new Set(readConnectedEnginePids(site));
 	return createService(site, {
-		name: 'masakari-engine',
-		command: [...masakariCommand(site, 'engine'), '--log-file', file],
+		name,
+		command: [...masakariCommand(site, 'engine'), '--config-file', ownConfig, '--log-file', file],
 		env: pythonPathEnv(site),
 		isReady: () => {
 			const pid = readConnectedEnginePids(site).find((one) => !earlierPids.has(one));

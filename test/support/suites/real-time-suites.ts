@@ -61,6 +61,12 @@ const fortyVmsOn = (masakari: 14 | 22): Row => ({
 	exclusive: 'openstack',
 });
 
+const failedEvacuationsOn = (masakari: 14 | 22, engines: 1 | 3): Row => ({
+	...fortyVmsOn(masakari),
+	proves: `Failed evacuations end with one guest for each VM, with Masakari ${masakari} and ${engines === 1 ? 'one engine' : 'three engines'}`,
+	command: `MASAKARI=${masakari} ENGINES=${engines} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'failed-evacuations'))}`,
+});
+
 const pausedUpgradeFrom = (version: string): Row => ({
 	proves: `A cloud is upgraded from ${version} under a pause, while hosts fail`,
 	tier: 'nightly',
@@ -196,6 +202,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'forty-vms': fortyVmsOn(14),
 	'forty-vms/masakari-22': fortyVmsOn(22),
+	'forty-vms/failed': failedEvacuationsOn(14, 1),
+	'forty-vms/failed-three-engines': failedEvacuationsOn(14, 3),
+	'forty-vms/failed-masakari-22': failedEvacuationsOn(22, 3),
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",

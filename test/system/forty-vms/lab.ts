@@ -6,23 +6,38 @@
 import type { VmList } from '#core/model/vm-list.ts';
 import type { NotFound } from '#test/support/clusters/until-found.ts';
 
-/** Each story has one of the `sources` for itself. VMs are evacuated to the `spares`. */
-export const [sources, spares] = [['n1', 'n2', 'n3', 'n4'] as const, ['s1', 's2'] as const];
 export const projects = ['shop', 'bank', 'school'] as const;
 export type Project = (typeof projects)[number];
 
-/** Masakari's `wait_period_after_service_update` and `wait_period_after_evacuation`. */
-export const [masakariWaitSeconds, moveTimeoutSeconds] = [1, 35];
 export const timeoutSeconds = 1200;
 
+/** The cloud that the stories of one file share. */
+export interface LabSetup {
+	/** Each story has one of the `sources` for itself. VMs are evacuated to the `spares`. */
+	readonly sources: readonly string[];
+	readonly spares: readonly string[];
+	/** Masakari's `wait_period_after_service_update` and `wait_period_after_evacuation`. */
+	readonly masakariWaitSeconds: number;
+	readonly moveTimeoutSeconds: number;
+	readonly fencing: 'none' | 'power-off';
+}
+
+export const fortyVms: LabSetup = {
+	sources: ['n1', 'n2', 'n3', 'n4'],
+	spares: ['s1', 's2'],
+	masakariWaitSeconds: 1,
+	moveTimeoutSeconds: 35,
+	fencing: 'none',
+};
+
 /** The grace period outlasts a quick boot, and Nova's `service_down_time`. */
-export const settings = {
+export const settingsOf = ({ masakariWaitSeconds }: LabSetup) => ({
 	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s` },
 	grace_period: '70s',
 	storm: { at_once: 100, per_hour: 100 },
 	start_vms: 'auto',
 	vm_disks: 'shared',
-};
+});
 
 /** An owner makes these requests, apart from `resetState`, by which an administrator sets `ERROR`. */
 export type Request =
@@ -82,7 +97,8 @@ export interface Lab {
 	/** Oldest first. */
 	readEvacuations(): Promise<readonly LabEvacuation[]>;
 
-	crash(): Promise<void>;
+	/** Cuts the power of this host, or of a spare. */
+	crash(spare?: string): Promise<void>;
 	stopAgents(): Promise<void>;
 	/** Undoes either. */
 	start(): Promise<void>;
@@ -90,13 +106,23 @@ export interface Lab {
 	setRoom(hosts: readonly string[]): Promise<void>;
 	/** Lets all rebuilds on a spare hang, until the returned function is called. */
 	holdRebuilds(spare: string): Promise<() => void>;
+	/** Does what `virsh destroy` does, without telling Nova. */
+	destroyGuest(vm: string, spare: string): Promise<void>;
 	restartEngine(): Promise<void>;
+	/** The statuses of the host's notifications in Masakari, oldest first. */
+	readStatuses(): Promise<readonly string[]>;
+	/** Sets the host's notification to `failed`, which is all that its expiry does. */
+	expireNotification(): Promise<void>;
+	/** Has the host's notification retried again, as an engine with an outdated list does. */
+	repeatRetry(): Promise<void>;
+	/** Clears `on_maintenance` as soon as Masakari allows it, and sends another notification. */
+	notifyByHand(): Promise<void>;
 
 	readList(): Promise<VmList | undefined>;
 	readEvents(): readonly LabEvent[];
 	/** Runs a command about the host as an administrator, who presses Ctrl-C at `interruptAt`. */
 	run(
-		command: 'vms' | 'restart-vms',
+		command: 'vms' | 'restart-vms' | 'acknowledge',
 		options?: readonly string[],
 		interruptAt?: RegExp,
 	): Promise<{ readonly ok: boolean; readonly text: string }>;

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
+import { openBmcs } from '#dev/testbed/bmcs.ts';
 import { observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { startCloud } from '#test/support/consul/cloud.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';
@@ -9,14 +10,7 @@ import { passwordOf } from '#test/support/openstack/backends.ts';
 import { type OpenStack, startOpenStack } from '#test/support/openstack/openstack.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { openNova } from '#test/support/openstack/with-consul.ts';
-import {
-	masakariWaitSeconds,
-	moveTimeoutSeconds,
-	projects,
-	settings,
-	sources,
-	spares,
-} from './lab.ts';
+import { type LabSetup, projects, settingsOf } from './lab.ts';
 
 /** Makes the user `owner` a member of each project. Returns its tokens, by the projects' names and ids. */
 async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Map<string, string>> {
@@ -41,11 +35,18 @@ after(async () => {
 	for (const close of closers.reverse()) await close();
 });
 
-async function start() {
+/** With `ENGINES=3`, Masakari has three engines, of which one retries, as the manual recommends. */
+const furtherEngines = Array.from({ length: Number(process.env['ENGINES'] ?? 1) - 1 }, () => ({
+	process_unfinished_notifications_interval: -1,
+}));
+
+async function start(setup: LabSetup) {
+	const { sources, spares, masakariWaitSeconds, moveTimeoutSeconds } = setup;
 	const computes = [...sources, ...spares];
 	const openstack = await startOpenStack({
 		computes,
 		masakariWaitSeconds,
+		furtherEngines,
 		hasDefaultNovaTimeouts: true,
 		novaOptions: { compute_driver: 'file_driver.FileDriver', allow_resize_to_same_host: 'true' },
 		// Nova's API has one worker, which Masakari would otherwise ask about each VM every second.
@@ -59,10 +60,15 @@ async function start() {
 	const [controller = assert.fail()] = cloud.controllers;
 	const eventsFile = openstack.site.write('log/events.jsonl', '');
 	const events = { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] };
-	await cloud.install(controller, { settings: { ...settings, events, cache_dir: 'cache' } });
+	const bmcs = openBmcs(controller.dir, computes, () => {});
+	closers.push(async () => bmcs.close());
+	const fencing = setup.fencing !== 'none' && { fencing: { mode: setup.fencing, file: bmcs.file } };
+	await cloud.install(controller, {
+		settings: { ...settingsOf(setup), ...fencing, events, cache_dir: 'cache' },
+	});
 	const observer = observeCloud(cloud);
 	await observer.untilCheckMatches(controller, healthyPipelinePattern(computes.length));
-	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile };
+	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile, bmcs };
 }
 
 export type RealCloud = Awaited<ReturnType<typeof start>>;
@@ -70,7 +76,7 @@ export type RealCloud = Awaited<ReturnType<typeof start>>;
 let started: Promise<RealCloud> | undefined;
 
 /** Starts the cloud on the first call. */
-export function openRealCloud(): Promise<RealCloud> {
-	started ??= start();
+export function openRealCloud(setup: LabSetup): Promise<RealCloud> {
+	started ??= start(setup);
 	return started;
 }

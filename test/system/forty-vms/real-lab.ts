@@ -8,16 +8,18 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:f
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
+import { generatedTimeAt } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { buildNotification } from '#core/protocol/masakari.ts';
 import { eventually } from '#test/support/eventually.ts';
 import type { OpenStack } from '#test/support/openstack/openstack.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import {
+	fortyVms,
 	type Lab,
 	type LabEvacuation,
 	type LabVm,
 	type Request,
-	spares,
 	timeoutSeconds,
 } from './lab.ts';
 import { openRealCloud, type RealCloud } from './real-cloud.ts';
@@ -48,7 +50,11 @@ async function setTrait(
 }
 
 /** Reads the database, because each request would keep Nova's only worker from Masakari. */
-async function readVms({ sql, site }: OpenStack, source: string): Promise<LabVm[]> {
+async function readVms(
+	{ sql, site }: OpenStack,
+	source: string,
+	spares: readonly string[],
+): Promise<LabVm[]> {
 	const rows = await sql(
 		'nova',
 		`select uuid, task_state, display_name, project_id, vm_state, locked from instances
@@ -97,8 +103,8 @@ async function runCommand(
 	return { ok: exitCode === 0, text: all };
 }
 
-export async function openLab(host: string): Promise<Lab> {
-	const real = await openRealCloud();
+export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
+	const [real, { spares }] = [await openRealCloud(setup), setup];
 	const { openstack, cloud, observer, imageId, tokens, eventsFile } = real;
 	const { rest, novaUrl, site, service } = openstack;
 	const [trait, compute] = [`CUSTOM_${host.toUpperCase()}`, service(`nova-compute-${host}`)];
@@ -116,7 +122,13 @@ export async function openLab(host: string): Promise<Lab> {
 		'openstack-api-version': 'compute 2.53',
 	});
 	const find = async (name: string) =>
-		(await readVms(openstack, host)).find((vm) => vm.name === name) ?? assert.fail(name);
+		(await readVms(openstack, host, spares)).find((vm) => vm.name === name) ?? assert.fail(name);
+	const ofHost = `source_host_uuid in (select uuid from hosts where name = '${host}')`;
+	const setStatus = async (status: string) =>
+		void (await openstack.sql(
+			'masakari',
+			`update notifications set status = '${status}' where ${ofHost}`,
+		));
 	const bodies: Partial<Record<Request, object>> = {
 		stop: { 'os-stop': null },
 		reboot: { reboot: { type: 'HARD' } },
@@ -153,15 +165,17 @@ export async function openLab(host: string): Promise<Lab> {
 		},
 		shutDownFromWithin: async (name) =>
 			void site.write(`state/${host}/power-off/${(await find(name)).id}`, ''),
-		readVms: () => readVms(openstack, host),
+		readVms: () => readVms(openstack, host, spares),
 		readEvacuations: () => readEvacuations(openstack, host),
-		crash: async () => {
-			await Promise.all([cloud.host(host).kill(), compute.kill()]);
-			for (const id of readdirSync(site.path('state', host, 'guests')))
-				site.write(`state/${host}/guests/${id}`, shutDown);
+		crash: async (name = host) => {
+			await Promise.all([cloud.host(name).kill(), service(`nova-compute-${name}`).kill()]);
+			real.bmcs.set(name, 'off');
+			for (const id of readdirSync(site.path('state', name, 'guests')))
+				site.write(`state/${name}/guests/${id}`, shutDown);
 		},
 		stopAgents: () => cloud.host(host).kill(),
 		start: async () => {
+			real.bmcs.set(host, 'on');
 			await cloud.host(host).start();
 			if (compute.pid === undefined) await compute.start();
 		},
@@ -170,12 +184,33 @@ export async function openLab(host: string): Promise<Lab> {
 		},
 		holdRebuilds: async (spare) => {
 			mkdirSync(site.path('state', spare, 'held'), { recursive: true });
-			const files = (await readVms(openstack, host)).map(({ id }) =>
+			const files = (await readVms(openstack, host, spares)).map(({ id }) =>
 				site.write(`state/${spare}/held/${id}`, ''),
 			);
 			return () => {
 				for (const file of files) rmSync(file);
 			};
+		},
+		destroyGuest: async (name, spare) =>
+			void site.write(`state/${spare}/guests/${(await find(name)).id}`, shutDown),
+		readStatuses: async () =>
+			(
+				await openstack.sql(
+					'masakari',
+					`select status from notifications where ${ofHost} order by id`,
+				)
+			).map(([status = '']) => status),
+		expireNotification: () => setStatus('failed'),
+		repeatRetry: () => setStatus('error'),
+		notifyByHand: async () => {
+			await openstack.clearMaintenance(host);
+			// Masakari refuses a notification that is dated within three minutes of the last.
+			const body = () => buildNotification(host, 'STOPPED', generatedTimeAt(Date.now()));
+			await eventually(() => rest('POST', `${openstack.masakariUrl}/notifications`, body()), {
+				what: 'a second notification',
+				timeoutMs: timeoutSeconds * 1000,
+				everyMs: 10_000,
+			});
 		},
 		restartEngine: () => service('masakari-engine').restart(),
 		readList: async () => vmListOf(host, await observer.until('KV', (stored) => stored)),

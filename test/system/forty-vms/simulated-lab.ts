@@ -2,30 +2,28 @@
 
 import assert from 'node:assert/strict';
 import type { Call } from '#cli/cli/command.ts';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { DeadlineError } from '#core/base/errors.ts';
+import { generatedTimeAt } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { buildNotification } from '#core/protocol/masakari.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { finish, untilOn } from '#test/support/simulator/waiting.ts';
-import {
-	type Lab,
-	type LabEvent,
-	masakariWaitSeconds,
-	moveTimeoutSeconds,
-	settings,
-	spares,
-	timeoutSeconds,
-} from './lab.ts';
+import { fortyVms, type Lab, type LabEvent, settingsOf, timeoutSeconds } from './lab.ts';
 
-export async function openLab(host: string): Promise<Lab> {
-	const config = await loadConfigFor({ fencing: 'none', features: [] }, settings);
+const commands = { vms, 'restart-vms': restartVms, acknowledge };
+
+export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
+	const { spares, masakariWaitSeconds, moveTimeoutSeconds, fencing } = setup;
+	const config = await loadConfigFor({ fencing, features: [] }, settingsOf(setup));
 	const cloud = new Cloud(1, [host, ...spares], config.settings);
-	const { nova, engine, networks, kv, time } = cloud;
+	const { nova, masakari, engine, networks, kv, time } = cloud;
 	const [programs, machine] = [new Programs(cloud, config), cloud.machine(host)];
 	const events: LabEvent[] = [];
 	programs.startChecks((event) => event.host === host && events.push(event));
@@ -35,6 +33,8 @@ export async function openLab(host: string): Promise<Lab> {
 	await time.runUntil(120);
 	const find = (name: string) => nova.vms.find((vm) => vm.name === name) ?? assert.fail(name);
 
+	const rowsOfHost = () => masakari.stoppedNotifications.filter((row) => row.host === host);
+
 	const run: Lab['run'] = async (name, options = [], interruptAt) => {
 		const aborter = new AbortController();
 		let isAnyDown = false;
@@ -43,7 +43,7 @@ export async function openLab(host: string): Promise<Lab> {
 				call.printProgress?.(line);
 				if (interruptAt?.test(line)) aborter.abort(new DeadlineError('interrupted by SIGINT'));
 			};
-			const result = await (name === 'vms' ? vms : restartVms).run({
+			const result = await commands[name].run({
 				...call,
 				signal: aborter.signal,
 				printProgress,
@@ -82,7 +82,7 @@ export async function openLab(host: string): Promise<Lab> {
 				const endedAt = status === 'accepted' || status === 'pre-migrating' ? Infinity : updatedAt;
 				return { vm: vm.name, status, to, beganAt: createdAt, endedAt };
 			}),
-		crash: async () => machine.enter('off'),
+		crash: async (name = host) => cloud.machine(name).enter('off'),
 		stopAgents: async () => networks.cut(host, time.seconds, Infinity, undefined, 'hang'),
 		start: async () =>
 			machine.state === 'off'
@@ -94,6 +94,15 @@ export async function openLab(host: string): Promise<Lab> {
 		holdRebuilds: async (spare) => {
 			for (const { id } of nova.vms) nova.heldRebuilds.add(`${id} ${spare}`);
 			return () => nova.heldRebuilds.clear();
+		},
+		destroyGuest: async (name, spare) => void find(name).copies.delete(spare),
+		readStatuses: async () => rowsOfHost().map(({ status }) => status),
+		expireNotification: async () => engine.expireLost(rowsOfHost()),
+		repeatRetry: async () => engine.repeat(rowsOfHost()[0] ?? assert.fail()),
+		notifyByHand: async () => {
+			await time.runUntil(time.seconds + 180);
+			assert.ok(masakari.endMaintenance(host).ok);
+			masakari.post(buildNotification(host, 'STOPPED', generatedTimeAt(time.wallTimeMs)), 'ann');
 		},
 		restartEngine: async () => engine.restart(),
 		readList: async () => vmListOf(host, parseStored(kv.readAll().entries, kv.readAll().index)),

@@ -19,7 +19,7 @@ const stopped: VmCase = {
 	hasMoved: false,
 	host: 'healthy',
 	evacuations: [],
-	hasOverlap: false,
+	mayHaveStrayGuest: false,
 	hasLiveOldCopy: false,
 	masakari: 'not-notified',
 	isWanted: true,

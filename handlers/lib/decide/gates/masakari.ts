@@ -5,7 +5,7 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { closedIncidentsOf } from '../../model/incident.ts';
+import { closedIncidentsOf, finalStatuses } from '../../model/incident.ts';
 import { isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { isOwnNotification } from '../../model/openstack.ts';
@@ -101,11 +101,24 @@ export function ourNotification(
 	);
 }
 
-/** Whether one of our incidents, open or closed, accounts for this notification. */
+/**
+ * Whether one of our incidents accounts for this notification. Either the incident has sent it, or
+ * somebody else has sent it in that incident's outage: it is dated before the host's return, and
+ * Masakari has ended it.
+ */
 function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
 	const open = stored.incidents[host]?.value;
 	const closed = closedIncidentsOf(host, stored).map(([, record]) => record);
-	return [...(open ? [open] : []), ...closed].some(
-		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
+	const isOfEarlierOutage =
+		finalStatuses.includes(row.status) &&
+		closed.some(
+			({ reason, closed_at }) =>
+				reason === 'returned' && Date.parse(row.generated_time) < closed_at,
+		);
+	return (
+		isOfEarlierOutage ||
+		[...(open ? [open] : []), ...closed].some(
+			(record) => record.uuid === row.uuid || isOwnNotification(row, record),
+		)
 	);
 }

@@ -11,6 +11,7 @@ import {
 	hasMovedAllVms,
 	type Incident,
 	isPowerOffCommitted,
+	stillSendsHeartbeats,
 } from '../../model/incident.ts';
 import { generatedTimeAt } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -27,7 +28,6 @@ import { isInServiceInNova, shouldBeSilent } from '../host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt, withheldRecoveryOf } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
-import { stillSendsHeartbeats } from './compute-service.ts';
 import { keepsIncidentOpen } from './early-return.ts';
 
 /**

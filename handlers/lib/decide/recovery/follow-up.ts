@@ -10,10 +10,11 @@ import {
 	type Incident,
 	isEvacuationOver,
 	type NotificationStatus,
+	stillSendsHeartbeats,
 } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
-import { isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
+import { isVerifyingForceDown } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
 /**
@@ -85,3 +86,15 @@ export function withMasakariStatus(
 		status_at: now,
 	};
 }
+
+/**
+ * Whether Masakari's list shows that a recovery whose end we have stored is under way again. If several
+ * engines retry, each works through its own outdated list, so no status is final. Masakari is read in
+ * each cycle while any recovery is unfinished, which is when that happens.
+ */
+export const isReopened = (incident: Incident, { masakari }: Pick<World, 'masakari'>): boolean =>
+	isEvacuationOver(incident) &&
+	masakari?.ok === true &&
+	masakari.rows.some(
+		({ uuid, status }) => uuid === incident.uuid && !finalStatuses.includes(status),
+	);

@@ -114,3 +114,20 @@ export function isLockOfMasakari(log: ActionLog, outageAt: EpochMs): boolean {
 	const isByStranger = lock.user !== log.at(-1)?.user && (lock.at ?? 0) >= outageAt;
 	return log.slice(0, index).some(isForMove) || isByStranger;
 }
+
+/**
+ * Whether Masakari's retry has moved the VM and then stopped it, and nobody has tried to start it since.
+ * A failed evacuation leaves a VM in ERROR. The retry takes that for the VM's state before the failure,
+ * and restores it on the new host.
+ */
+export function isStoppedAfterRetry(log: ActionLog, outageAt: EpochMs): boolean {
+	const index = log.findIndex(({ name }) => name === 'stop' || startingActions.includes(name));
+	const attempts = log.filter(
+		(action) => action.name === 'evacuate' && !isBefore(action, outageAt),
+	);
+	return (
+		log[index]?.name === 'stop' &&
+		follows(log, index, 'evacuate', moveToStopMs) &&
+		attempts.length > 1
+	);
+}

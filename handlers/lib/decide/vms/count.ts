@@ -25,7 +25,10 @@ export function whyLeft({ status }: ListedVm, incident: Incident | undefined): W
 	return masakari_status === 'failed' || masakari_status === 'ignored' ? 'given-up' : 'waits';
 }
 
-/** Returns the count to store in the incident. It is undefined until Nova has listed the VMs. */
+/**
+ * Returns the count to store in the incident. Until Nova has listed the VMs of this outage, that is
+ * the previous count, if any. VMs that their owners have stopped or deleted are not counted.
+ */
 export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCount | undefined {
 	const { vms: previous } = incident;
 	const vms = list.vms?.filter(mustRun);
@@ -35,11 +38,16 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 	const isComplete = previous && previous.running === previous.total;
 	if (isComplete && vms.length === 0) return previous;
 	const running = vms.filter(({ state }) => state === 'running');
+	// These run again on their original host, which is back.
 	const stayed = running.filter(({ on }) => on === undefined).length;
 	const failed = vms.filter(({ status }) => status === 'ERROR');
 	const skipped = vms.filter((vm) => vm.state === 'left' && whyLeft(vm, incident) === 'skipped');
 	const why = [
-		...failed.map(({ name, fault }) => reasons.vmFailed(name, fault ?? null)),
+		...failed.map(({ name, fault, is_stopped_by_masakari }) =>
+			is_stopped_by_masakari
+				? reasons.vmStoppedByMasakari(name)
+				: reasons.vmFailed(name, fault ?? null),
+		),
 		...skipped.map(({ name }) => reasons.vmSkipped(name)),
 	];
 	const moved = running.length - stayed;

@@ -15,14 +15,31 @@ import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
 import { downSinceMs, type VmList } from '../../model/vm-list.ts';
 
-export const isOpenEvacuation = ({ status }: Evacuation): boolean =>
-	status === 'accepted' || status === 'pre-migrating';
+export const isOpenEvacuation = ({ status, isHarmless }: Evacuation): boolean =>
+	(status === 'accepted' || status === 'pre-migrating') && !isHarmless;
+
+export const hasFailed = ({ status }: Pick<Evacuation, 'status'>): boolean =>
+	status === 'error' || status === 'failed';
 
 /** Returns the records that are not older than the outage. Nova's clock may be behind. */
 export function currentEvacuations(evacuations: readonly Evacuation[], list: VmList): Evacuation[] {
 	const since = downSinceMs(list.vms ?? [], list) - timersMs.maxFutureTime;
-	return evacuations.filter(({ createdAt = since }) => createdAt >= since);
+	const current = evacuations.filter(({ createdAt = since }) => createdAt >= since);
+	return withHarmlessMarked(current, list.harmless_records);
 }
+
+export const withHarmlessMarked = (
+	evacuations: readonly Evacuation[],
+	ids: readonly number[] = [],
+): Evacuation[] =>
+	evacuations.map((record) => (ids.includes(record.id) ? { ...record, isHarmless: true } : record));
+
+/**
+ * Whether a VM's last rebuild will never end, because its destination was powered off meanwhile. Nova
+ * keeps the record open and the VM in `REBUILD`, also after that host has started again.
+ */
+export const hasAbandonedRebuild = (vm: string, evacuations: readonly Evacuation[]): boolean =>
+	evacuations.some((record) => record.vm === vm && record.isHarmless && !hasFailed(record));
 
 /** Returns a VM's open records, unless another attempt has moved it, or its host has been cleaned up since. */
 export function openEvacuationsOf(vm: string, evacuations: readonly Evacuation[]): Evacuation[] {
@@ -62,12 +79,13 @@ export function overlappingDestinations(vm: string, evacuations: readonly Evacua
 	// that attempt began, and an older record has its destination. `shift` is the number of the
 	// newest records without a destination, and so the distance between the two.
 	const shift = ofVm.findIndex(({ status, to }) => to !== null || status === 'error');
-	const hosts = ofVm.flatMap(({ to }, i) => {
+	const hosts = ofVm.flatMap(({ to, isHarmless }, i) => {
+		if (isHarmless) return [];
 		const beganAt = ofVm[i - shift]?.createdAt ?? 0;
 		const isUnderWay = (one: Evacuation) => isOpenEvacuation(one) || beganAt < (one.updatedAt ?? 0);
 		return ofVm
 			.slice(i + 1)
-			.filter(isUnderWay)
+			.filter((one) => isUnderWay(one) && !one.isHarmless)
 			.flatMap((one) => (to && one.to && one.to !== to ? [one.to, to] : []));
 	});
 	return [...new Set(hosts)].sort();

@@ -24,7 +24,7 @@ import {
 	isUnsettled,
 	type ListedVm,
 	mayChange,
-	openOverlapsOf,
+	strayGuestsOf,
 	type VmList,
 } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
@@ -76,6 +76,7 @@ export function leftOverFrom(
 ): Partial<VmList> {
 	if (!last) return {};
 	const { at, is_planned, planned_since = at, started_at, paused, overlaps } = last;
+	const { harmless_records } = last;
 	const vms = mayHaveDownVms(host, stored)
 		? downVmsOf(last).map((vm) => carriedOver(vm, last))
 		: [];
@@ -84,6 +85,7 @@ export function leftOverFrom(
 		...(started_at && { started_at }),
 		...(vms.length > 0 && paused && { paused }),
 		...(overlaps && { overlaps }),
+		...(harmless_records && { harmless_records }),
 	};
 }
 
@@ -221,7 +223,7 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const isFollowed = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||
-		openOverlapsOf(list).length > 0 ||
+		strayGuestsOf(list).length > 0 ||
 		(isFollowed && now - back_at < timersMs.followAfterReturn) ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
 		now - started_at < timersMs.repeatedCrash

@@ -20,10 +20,12 @@ export const maxNoProgressMs = 900_000;
  * After `wait_period_after_service_update`, Masakari needs at most this long to begin the first
  * move. Nova may spend a minute of that in a call to the dead host.
  */
-const maxFirstMoveMs = 150_000;
+export const maxFirstMoveMs = 150_000;
 /** Masakari gives a move `wait_period_after_evacuation`, for which the manual advises 360 s. */
-const maxMoveMs = 390_000;
-const defaultWaitMs = 180_000;
+export const maxMoveMs = 390_000;
+
+/** Returns Masakari's `wait_period_after_service_update`, or its default if we were not told. */
+export const masakariWaitMsOf = ({ masakariWaitMs = 180_000 }: Settings): number => masakariWaitMs;
 
 /** Returns how long after its status `running` Masakari must have begun to move VMs. */
 const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: Settings): number =>
@@ -31,18 +33,19 @@ const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: Settings): number =>
 
 /** Returns when a `running` recovery counts as lost, unless Masakari begins another move before. */
 export function lostAtOf(
-	incident: Incident | undefined,
+	incident: Pick<Incident, 'masakari_status' | 'ended_as' | 'status_at'> | undefined,
 	list: VmList | undefined,
 	settings: Settings,
 ): EpochMs {
 	const { masakari_status, ended_as, status_at = Infinity } = incident ?? {};
 	if (masakari_status !== 'running' || !list) return Infinity;
 	const { last = -Infinity } = list.moves ?? {};
-	// Masakari has ended the recovery, and only a rebuild in Nova keeps it `running`.
-	if (ended_as) return Math.max(last, status_at) + timersMs.rebuild;
+	// Masakari has ended the recovery, and only a rebuild or a start in Nova keeps it `running`.
+	const starts = (list.vms ?? []).map(({ tried_at = 0 }) => tried_at);
+	if (ended_as) return Math.max(last, status_at, ...starts) + timersMs.rebuild;
 	// Masakari's retry begins with its whole wait again. That wait is always allowed for, because the
 	// retry may begin before any cycle has seen the status `error`.
-	const nextMoveBy = last + maxMoveMs + (settings.masakariWaitMs ?? defaultWaitMs);
+	const nextMoveBy = last + maxMoveMs + masakariWaitMsOf(settings);
 	// A cycle that sees both the first move and the status `running` dates the move slightly earlier.
 	const hasBegun = last > status_at - timersMs.detectionSkew;
 	return hasBegun ? nextMoveBy : Math.max(nextMoveBy, status_at + maxTimeToBeginMs(settings));

@@ -32,6 +32,8 @@ export interface Circumstances {
 	 * When the recovery counts as lost if Masakari moves no further VM: see `masakari-activity.ts`.
 	 */
 	readonly lostAt: EpochMs;
+	/** Whether the host that has this name in Nova is proven to be off now. */
+	readonly isHostOff: (name: string) => boolean;
 	readonly now: EpochMs;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Decides the state of a listed VM, from its condition in Nova, its action log and its host's
- * outage.
+ * outage. A listed VM ran on a failed host (`model/vm-list.ts`). `left` means left behind there.
  *
  * Nova goes on showing a VM as running while its host is down. It corrects that only after
  * nova-compute has started again, and has compared its records with the hypervisor. So we believe
@@ -14,17 +14,21 @@ import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { isStartedSince, type StopCause, stopCauseIn } from './action-log.ts';
+import { isStartedSince, isStoppedAfterRetry, type StopCause, stopCauseIn } from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
-import { isBeingEvacuated } from './evacuations.ts';
+import { hasAbandonedRebuild, isBeingEvacuated } from './evacuations.ts';
 import { type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 
-/** Masakari stops a VM again right after its move, if the first attempt had failed. */
+/**
+ * How long a VM that has moved is still read. Masakari stops it right after its move, if the first
+ * attempt had failed.
+ */
 const stopAfterMoveMs = 120_000;
 
 export interface Evidence extends Circumstances {
 	readonly list: VmList;
 	readonly reading: VmReading;
+	/** Whether a reboot or their guests have stopped the VMs that this reading first sees stopped. */
 	readonly newStops: StopVerdict;
 }
 
@@ -67,6 +71,7 @@ function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Jud
 	};
 	if (place === 'failed-host') return { state: 'left' };
 	if (place === 'other-host') {
+		// `last.on` is set if the last reading already had the VM on another host.
 		const until = (last.on && last.watched_until) || now + stopAfterMoveMs;
 		// Masakari may still stop a VM that it has moved, so the VM is watched for a while. That also
 		// applies to a locked VM, which the recovery of another host may be working on.
@@ -75,6 +80,8 @@ function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Jud
 	// Only nova-compute can turn a stopped or starting VM into a running one, so that is a proof. A
 	// VM that was in ERROR proves nothing, because an administrator can reset its status.
 	if (last.status === 'SHUTOFF' || last.state === 'starting') return { state: 'running' };
+	// nova-compute checks its VMs within `powerStateSync` of its first heartbeat after the host's
+	// return (`heard_at`), and again within `lastPowerStateSync`.
 	const { heard_at = Infinity } = list;
 	// nova-compute does not check a VM that has a task, so its status may be outdated. A live
 	// migration is the exception: nova-compute would have ended it when it started, so it is new.
@@ -91,7 +98,9 @@ function judgeStarting({ last, place }: VmEvidence): Judgement {
 }
 
 function judgeBroken({ last, place, recovery, now }: VmEvidence): Judgement {
+	// Once Masakari has been notified, such a VM waits for an evacuation, and not for a start.
 	if (place === 'failed-host' && recovery !== 'none') return down('left', last);
+	// `start_vms: auto` has just asked Nova to start the VM, which Nova may not show yet.
 	const isJustTried = Math.abs(now - (last.tried_at ?? -Infinity)) < timersMs.vmStart;
 	return down(isJustTried ? 'starting' : 'stopped', last);
 }
@@ -102,7 +111,7 @@ function judgeStopped(evidence: VmEvidence): Judgement {
 		// The VM has run on its new host, and then stopped without a request. We take that for a
 		// shutdown by its guest. If the new host has rebooted instead, that host's list has the VM.
 		const isByGuest = cause === 'nova' && last.state === 'running';
-		return { state: isByGuest ? 'stopped-by-owner' : 'stopped' };
+		return { state: isByGuest ? 'stopped-by-owner' : judgeBroken(evidence).state };
 	}
 	const verdict = isStopJudged(last) ? null : newStops;
 	if (verdict === 'pending') return { ...undecided(evidence), stopped_at: last.stopped_at ?? now };
@@ -118,7 +127,11 @@ function judgeStopped(evidence: VmEvidence): Judgement {
 const judges: Readonly<Record<VmCondition, Judge>> = {
 	running: judgeRunning,
 	starting: judgeStarting,
-	moving: () => ({ state: 'moving' }),
+	moving: (evidence) =>
+		evidence.place !== 'other-host' &&
+		hasAbandonedRebuild(evidence.vm.id, evidence.reading.evacuations)
+			? judgeBroken(evidence)
+			: { state: 'moving' },
 	stopping: (evidence) =>
 		isStopJudged(evidence.last) || evidence.place === 'other-host'
 			? judgeStopped(evidence)
@@ -131,7 +144,11 @@ const judges: Readonly<Record<VmCondition, Judge>> = {
 	unknown: ({ last }) => down('unknown', last),
 };
 
-/** Returns what the action log says of a VM that does not run, or null if it was not read. */
+/**
+ * Returns why a VM does not run, by its action log. Returns null if the log was not read, or if
+ * nobody has stopped the VM since its last start. The cause `nova` means that no user asked for the
+ * stop.
+ */
 export const stopCauseOf = (
 	{ id, since }: ListedVm,
 	{ at }: VmList,
@@ -169,12 +186,19 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	const isAtRest =
 		status === last.status && !task && !judgement.stopped_at && isStoppedOrBroken(vm);
 	const isLogKnown = isAtRest && (logs.has(id) || last.logged_at === updatedAt);
+	const log = logs.get(id);
+	const isStoppedByMasakari =
+		!onHost &&
+		['stopped', 'starting'].includes(judgement.state) &&
+		(log ? isStoppedAfterRetry(log, since ?? evidence.list.at) : last.is_stopped_by_masakari);
 	return {
 		...namedVmOf(vm),
 		...(project && { project }),
 		...judgement,
 		status,
-		...(status === 'ERROR' && fault && { fault: shorten(fault, 200) }),
+		...(isStoppedByMasakari && { is_stopped_by_masakari: true }),
+		// Nova still shows the fault of the first attempt for such a VM.
+		...(status === 'ERROR' && fault && !isStoppedByMasakari && { fault: shorten(fault, 200) }),
 		...(!onHost && host && { on: host }),
 		...(since && { since }),
 		...(tries && tried_at && { tries, tried_at }),

@@ -20,10 +20,10 @@ import {
 import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
 import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
-import { overlappingDestinations } from './evacuations.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
 import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 import { stopCauseOf, withEvidence } from './states.ts';
+import { strayGuestsAfter } from './stray-guests.ts';
 
 type ReadingWithoutLogs = Omit<VmReading, 'logs'>;
 
@@ -131,24 +131,6 @@ function pausedVmsAfter(
 }
 
 /**
- * Returns the VMs that two hosts have rebuilt at the same time. Such a VM stays listed even if it
- * is deleted, which removes its records in Nova: the second guest is not deleted with it.
- */
-function overlapsAfter(
-	{ overlaps = [] }: VmList,
-	listed: readonly ListedVm[],
-	{ evacuations }: VmReading,
-) {
-	const found = [...new Set(evacuations.map(({ vm }) => vm))].flatMap((id) => {
-		const hosts = overlappingDestinations(id, evacuations);
-		if (hosts.length === 0) return [];
-		const known = overlaps.find((one) => one.id === id && one.hosts.length >= hosts.length);
-		return known ?? { id, name: listed.find((vm) => vm.id === id)?.name ?? id, hosts };
-	});
-	return lastOfEach([...overlaps, ...found]);
-}
-
-/**
  * Returns when nova-compute was first seen to send a heartbeat after its host's return. That time
  * is dropped whenever Nova has the service down, because nova-compute then checks no VM.
  */
@@ -174,7 +156,7 @@ function withService(last: VmList, service: ComputeService, now: EpochMs): VmLis
 	};
 }
 
-/** Returns the list after one reading of Nova: its VMs, Masakari's progress, locks and overlaps. */
+/** Returns the list after one reading of Nova: its VMs, Masakari's progress, locks and stray guests. */
 export function withReading(
 	last: VmList,
 	reading: VmReading,
@@ -186,10 +168,12 @@ export function withReading(
 		stopped_at,
 		paused: _,
 		locked: __,
+		overlaps: ___,
 		...kept
 	} = withService(last, reading.service, now);
 	const { is_partial, is_unlistable, stopped_after, ...list } = kept;
 
+	const harmless = reading.evacuations.flatMap(({ id, isHarmless }) => (isHarmless ? id : []));
 	const listed = withJoiningVms(last, reading, circumstances);
 	const notByOwners = listed.filter((vm) => !isByOwner(stopCauseOf(vm, list, reading)));
 	const newStops = judgeNewStops(notByOwners, list, reading, now);
@@ -203,7 +187,7 @@ export function withReading(
 		circumstances.recovery === 'evacuating' && (moves?.last ?? 0) > (last.moves?.last ?? 0);
 	const locked = !isAtWork && locksAfter(last, reading, circumstances);
 	const paused = pausedVmsAfter(last, listed, reading, circumstances);
-	const overlaps = overlapsAfter(last, vms, reading);
+	const overlaps = strayGuestsAfter(last, vms, reading.evacuations);
 	const hasStopped = stopped_at !== undefined || vms.some(({ state }) => state === 'stopped');
 	return {
 		...list,
@@ -212,6 +196,7 @@ export function withReading(
 		...(locked && { locked }),
 		...(paused.length > 0 && { paused }),
 		...(overlaps.length > 0 && { overlaps }),
+		...(harmless.length > 0 && { harmless_records: harmless }),
 		...(hasStopped && { stopped_at: stopped_at ?? now }),
 		...(!vms.some(isDown) && { running_at: running_at ?? now }),
 	};

@@ -22,6 +22,7 @@ import {
 	type NotificationState,
 	parseNotification,
 	parseNotifications,
+	parseReadableNotifications,
 	parseSegments,
 } from '../../schema/answers/masakari-answers.ts';
 import type { MasakariAddress } from '../../schema/files/config.ts';
@@ -72,6 +73,8 @@ export interface Masakari {
 	 * newest first.
 	 */
 	listNotifications(hostUuid: string | undefined, since: string): Promise<NotificationListResult>;
+	/** Lists the notifications of any host, type and age that are `new`, `running` or in `error`. */
+	listUnfinishedNotifications(): Promise<NotificationListResult>;
 	readNotificationStatus(uuid: string): Promise<NotificationStatusResult>;
 	/**
 	 * Tests whether Masakari would accept a notification. This sends a POST, but creates no
@@ -158,6 +161,24 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			try {
 				const { items } = await readAllPages(get, '/notifications', query, parseNotifications);
 				return { ok: true, rows: items };
+			} catch (error) {
+				return { ok: false, error: messageOf(error) };
+			}
+		},
+		listUnfinishedNotifications: async () => {
+			const rows = new Map<string, NotificationRow>();
+			try {
+				// A notification goes from `running` to `error` and back, and must not slip between two lists.
+				for (const status of ['new', 'error', 'running', 'error']) {
+					const list = await readAllPages(
+						get,
+						'/notifications',
+						{ status },
+						parseReadableNotifications,
+					);
+					for (const row of list.items) rows.set(row.uuid, row);
+				}
+				return { ok: true, rows: [...rows.values()] };
 			} catch (error) {
 				return { ok: false, error: messageOf(error) };
 			}

@@ -1,10 +1,11 @@
 /** Decides what `restart-vms` does with one VM that is down. No rule may let a VM run twice. */
 
+import { hasFailed } from '#core/decide/vms/evacuations.ts';
 import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
 import { isInMigration, vmConditionOf } from '#core/model/vm-condition.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
 import type { HostFacts, Stored } from '#core/model/world.ts';
-import type { MasakariProgress } from '../vms/down-vms.ts';
+import type { MasakariProgress } from '../vms/masakari-work.ts';
 
 /**
  * - `out-of-service`: it is up, but blocked in Ceph or forced down in Nova.
@@ -33,8 +34,8 @@ export interface VmCase {
 	readonly host: HostCondition;
 	/** Its evacuations from the failed host in this outage. */
 	readonly evacuations: readonly Pick<Evacuation, 'status'>[];
-	/** Two of them have overlapped, and no operator has looked for the second guest yet. */
-	readonly hasOverlap: boolean;
+	/** An evacuation may have left a guest on its destination, and no operator has looked for it yet. */
+	readonly mayHaveStrayGuest: boolean;
 	/** A host that is up has not removed its copy from an earlier evacuation. */
 	readonly hasLiveOldCopy: boolean;
 	readonly masakari: MasakariProgress;
@@ -53,7 +54,7 @@ export type Obstacle =
 	| 'migrating'
 	| 'needs-confirmation'
 	| 'needs-reset'
-	| 'overlap'
+	| 'stray-guest'
 	| 'old-copy'
 	| 'stray-bindings'
 	| Exclude<HostCondition, 'healthy'>
@@ -94,9 +95,6 @@ function decideStart({
 const isCleanedUp = (newestFirst: VmCase['evacuations']): boolean =>
 	newestFirst.find((record) => !hasFailed(record))?.status === 'completed';
 
-const hasFailed = ({ status }: Pick<Evacuation, 'status'>) =>
-	status === 'error' || status === 'failed';
-
 /** A task is no obstacle, because a host that is off never ends it. */
 function decideEvacuation({ vm, masakari, evacuations, isWanted, isFenced }: VmCase): Decision {
 	if (masakari === 'not-notified') return leave('not-notified');
@@ -110,9 +108,9 @@ function decideEvacuation({ vm, masakari, evacuations, isWanted, isFenced }: VmC
 }
 
 export function decideRestart(one: VmCase): Decision {
-	const { state, vm, hasMoved, host, masakari, hasOverlap, hasLiveOldCopy } = one;
+	const { state, vm, hasMoved, host, masakari, mayHaveStrayGuest, hasLiveOldCopy } = one;
 	const isOnFailedHost = host === 'failed' && !hasMoved;
-	if (hasOverlap) return leave('overlap');
+	if (mayHaveStrayGuest) return leave('stray-guest');
 	// The power state is judged by `state`, since that of a failed host is out of date.
 	if (vm === undefined || vmConditionOf({ ...vm, power: 'running' }) === 'unknown')
 		return leave('unknown');

@@ -1,28 +1,26 @@
 /** Reads all that `restart-vms` decides on for one host: once for its plan, and again for each batch. */
 
+import type { EpochMs } from '#core/base/time.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { servicesOf } from '#core/decide/host/heartbeats.ts';
 import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
 import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
-import { openOverlapsOf } from '#core/model/vm-list.ts';
+import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
+import type { StrayGuest } from '#core/model/vm-list.ts';
+import { strayGuestsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/observe.ts';
 import { hostsInKv } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import type { OperatorNova } from '../../cli/operator-credentials.ts';
-import {
-	type DownVm,
-	type HostVms,
-	type MasakariProgress,
-	masakariProgressOf,
-	maxHostsAtOnce,
-} from '../vms/down-vms.ts';
+import { type DownVm, type HostVms, maxHostsAtOnce } from '../vms/down-vms.ts';
+import type { MasakariProgress, MasakariWork } from '../vms/masakari-work.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+import { readMasakariState, readNewestLock } from './read-masakari.ts';
 import { readStrayBindings, type StrayBindings } from './stray-bindings.ts';
 
 /** Its `nova` has the operator's own credentials. A simulated one has no ports or volumes. */
@@ -39,6 +37,8 @@ export interface Step extends DownVm {
 	readonly inNova: Vm | undefined;
 	/** The host that is up with an old copy of the VM. */
 	readonly oldCopyOn: string | undefined;
+	/** Where the VM may have a stray guest, and from which host it was evacuated then. */
+	readonly strayGuest?: { readonly source: string; readonly guest: StrayGuest } | undefined;
 	readonly strayBindings?: StrayBindings;
 }
 
@@ -46,6 +46,9 @@ export interface HostPlan {
 	readonly of: HostVms;
 	readonly world: World;
 	readonly masakari: MasakariProgress;
+	readonly work: MasakariWork | undefined;
+	/** When Masakari set the newest lock that a VM of the host still has. */
+	readonly lockedAt: EpochMs | undefined;
 	/** Absent if no decision depends on it. */
 	readonly proof: FencingProof | undefined;
 	readonly steps: readonly Step[];
@@ -96,29 +99,6 @@ function isWantedByMasakari(vm: Vm | undefined, { config: { capacity } }: Restar
 	return vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key) === true;
 }
 
-/** By a clock that is further behind, Masakari's newest moves would look old. */
-const maxNovaLagMs = 120_000;
-
-function isNovasClockBehind({ services, now }: World): boolean {
-	const heartbeats = servicesOf(services).flatMap(
-		([, { isUp, updatedAt }]) => (isUp && updatedAt) || [],
-	);
-	return heartbeats.length > 0 && heartbeats.every((at) => now - at > maxNovaLagMs);
-}
-
-/** A Masakari that does not answer may have begun its retry, so it counts as working. */
-export async function readMasakariProgress(
-	of: HostVms,
-	world: World,
-	{ masakari }: RestartContext,
-): Promise<MasakariProgress> {
-	const [stored, uuid] = [masakariProgressOf(of, world), of.facts.incident?.uuid];
-	if (uuid === undefined || (stored !== 'working' && stored !== 'lost')) return stored;
-	const answer = await masakari.readNotificationStatus(uuid);
-	const progress = answer.ok ? masakariProgressOf(of, world, answer.status) : 'working';
-	return progress === 'lost' && isNovasClockBehind(world) ? 'working' : progress;
-}
-
 const maxBindingReadsAtOnce = 5;
 
 /** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
@@ -130,7 +110,16 @@ export async function planHost(
 ): Promise<HostPlan> {
 	const { facts, list, reading } = of;
 	const evacuations = reading?.evacuations ?? [];
-	const masakari = await readMasakariProgress(of, world, context);
+	const lockedAt = await readNewestLock(of, world, context);
+	const { progress: masakari, work } = await readMasakariState(of, lockedAt, world, context);
+	// This reading is newer than the stored list of its host.
+	const storedStrays = [...allStrayGuests(world.stored)].filter(
+		([, { source }]) => source !== list.name,
+	);
+	const strayGuests = new Map([
+		...storedStrays,
+		...strayGuestsOf(list).map((guest) => [guest.id, { source: list.name, guest }] as const),
+	]);
 	const conditionOfHost = (name: string | undefined) => {
 		const [host, service] = [...services].find(([, one]) => one.host === name) ?? [];
 		return host ? conditionOf(evaluateHost(host, world), service, world.stored) : 'unready';
@@ -149,12 +138,12 @@ export async function planHost(
 				? conditionOf(facts, reading?.service, world.stored)
 				: conditionOfHost(inNova?.host),
 			evacuations: evacuations.filter(({ vm }) => vm === id),
-			hasOverlap: openOverlapsOf(list).some((overlap) => overlap.id === id),
+			mayHaveStrayGuest: strayGuests.has(id),
 			hasLiveOldCopy: oldCopyOn !== undefined,
 			masakari,
 			isWanted: isWantedByMasakari(inNova, context),
 		};
-		return { vmCase, step: { ...one, inNova, oldCopyOn } };
+		return { vmCase, step: { ...one, inNova, oldCopyOn, strayGuest: strayGuests.get(id) } };
 	});
 	// An evacuation binds ports and volumes anew, so only a start depends on them.
 	const strays = await mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
@@ -177,5 +166,13 @@ export async function planHost(
 		needsProof || isDeclaredOff
 			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
 			: undefined;
-	return { of, world, masakari, proof, steps: stepsIf({ isFenced: isProven(proof) }) };
+	return {
+		of,
+		world,
+		masakari,
+		work,
+		lockedAt,
+		proof,
+		steps: stepsIf({ isFenced: isProven(proof) }),
+	};
 }

@@ -1,16 +1,21 @@
 /** Asks Nova to start or evacuate one VM, after a last look at it, and waits for the result. */
 
 import { isByOwner, stopCauseIn } from '#core/decide/vms/action-log.ts';
-import { currentEvacuations, isBeingEvacuated } from '#core/decide/vms/evacuations.ts';
+import {
+	currentEvacuations,
+	isBeingEvacuated,
+	openEvacuationsOf,
+} from '#core/decide/vms/evacuations.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
-import type { Vm } from '#core/model/openstack.ts';
+import type { Evacuation, Vm } from '#core/model/openstack.ts';
 import { vmConditionOf } from '#core/model/vm-condition.ts';
 import { isSameJson } from '#core/model/world.ts';
 import { printable } from '../vms/vm-texts.ts';
-import { type HostPlan, type RestartContext, readMasakariProgress, type Step } from './plan.ts';
-import { resetText } from './texts.ts';
+import type { HostPlan, RestartContext, Step } from './plan.ts';
+import { readMasakariState } from './read-masakari.ts';
+import { deadDestinationText, resetText } from './texts.ts';
 
-const pollIntervalMs = 3000;
+const [pollIntervalMs, pollsPerDestinationCheck] = [3000, 10];
 /** How long Nova may work on a VM, and how long it may show no sign of that. */
 const [maxWorkSeconds, maxIdleSeconds] = [600, 30];
 
@@ -42,8 +47,9 @@ export async function readLastObjection(
 	const { nova } = context;
 	const { vm, of, inNova, decision } = step;
 	const isEvacuation = decision.kind === 'evacuate';
-	if (isEvacuation && (await readMasakariProgress(of, batch.world, context)) !== batch.masakari)
-		return 'changed';
+	const masakari =
+		isEvacuation && (await readMasakariState(of, batch.lockedAt, batch.world, context));
+	if (masakari && masakari.progress !== batch.masakari) return 'changed';
 	const [shown, log, all] = await Promise.all([
 		nova.readVm(vm.id),
 		nova.readActions(vm.id),
@@ -56,13 +62,27 @@ export async function readLastObjection(
 	if (!all.ok) return stillDown(failureText(all));
 	const records = currentEvacuations(all.value, of.list);
 	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at))) return { kind: 'gone' };
+	const isOfVm = (record: Evacuation) => record.vm === vm.id;
+	const statusesOf = (all: readonly Evacuation[]) =>
+		all.filter(isOfVm).map(({ id, status }) => [id, status]);
+	// An attempt that has begun or failed since the plan may have left a guest.
+	if (!isSameJson(statusesOf(records), statusesOf(of.reading?.evacuations ?? []))) return 'changed';
 	if (!isEvacuation) return isBeingEvacuated(shown.value, records) ? 'changed' : null;
 	const known = new Set(of.reading?.evacuations.map(({ id }) => id));
 	const isOfBatch = (id: string) => batch.steps.some((other) => other.vm.id === id);
-	const hasOtherMover = records.some(
-		(record) => !known.has(record.id) && (record.vm === vm.id || !isOfBatch(record.vm)),
-	);
+	const hasOtherMover = records.some((record) => !known.has(record.id) && !isOfBatch(record.vm));
 	return hasOtherMover ? 'changed' : null;
+}
+
+/** Returns the destination of a VM's current rebuild, if Nova has that host down. */
+async function readDeadDestination({ vm, of }: Step, { nova }: RestartContext) {
+	const records = await nova.readEvacuations(of.list.name);
+	const open = records.ok
+		? openEvacuationsOf(vm.id, currentEvacuations(records.value, of.list))
+		: [];
+	const destination = open.find(({ to }) => to !== null)?.to;
+	const service = destination ? await nova.readService(destination) : null;
+	return service?.ok && service.value && !service.value.isUp ? service.value.host : null;
 }
 
 type Result = Outcome | 'arrived-stopped';
@@ -105,9 +125,13 @@ export async function request(
 		return stillDown(`Nova refuses because of its task. To end that, ${resetText(id)}`);
 	if (!answer.ok) return stillDown(failureText(answer));
 	const askedAt = clock.uptime();
-	for (let workedAt = askedAt; clock.uptime() - askedAt < maxWorkSeconds; ) {
+	for (let [workedAt, polls] = [askedAt, 1]; clock.uptime() - askedAt < maxWorkSeconds; polls++) {
 		await clock.sleep(pollIntervalMs, signal);
 		const result = await readResult(step, context);
+		const isCheckDue =
+			isEvacuation && result === 'working' && polls % pollsPerDestinationCheck === 0;
+		const deadHost = isCheckDue && (await readDeadDestination(step, context));
+		if (deadHost) return stillDown(deadDestinationText(deadHost));
 		if (result === 'working') workedAt = clock.uptime();
 		else if (result !== 'idle') return result;
 		else if (clock.uptime() - workedAt >= maxIdleSeconds)

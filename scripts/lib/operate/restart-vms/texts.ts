@@ -1,11 +1,12 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
+import { retryQueueOf } from '#checks/report/findings/retry-queue.ts';
 import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
-import { lostAtOf } from '#core/decide/vms/masakari-activity.ts';
+import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import { countText, fixes } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
-import { printable, stoppedText, type VmNamer } from '../vms/vm-texts.ts';
+import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
 import type { Obstacle } from './decision.ts';
 import type { HostPlan, Step } from './plan.ts';
 import { strayBindingsText } from './stray-bindings.ts';
@@ -23,23 +24,39 @@ function movingText(
 ): string {
 	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
 	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
+	const deadHost = open
+		.flatMap(({ to }) => to ?? [])
+		.find((to) => hostByNovaName(to, world)?.verdict === 'recovery');
+	if (deadHost && world.settings.fencing.mode !== 'none') return deadDestinationText(deadHost);
 	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
 	if (leftMs > 0)
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
 	if (on)
 		return `its rebuild on or from ${printable(on)} hangs. To see where, run: openstack server event list ${id}`;
 	if (!hosts)
-		return `its rebuild hangs in Nova, and no other host has begun it. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
+		return `its rebuild hangs in Nova, and no host has begun this attempt. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
 	return `its rebuild hangs on ${hosts}. Unless that host is off, restart its nova-compute, and check with virsh that it has no guest of this VM. Only then, and if ${list.name} is off and the owner has not stopped the VM, run \`${resetCommand(id)} && ${evacuateCommand(id)}\`. Acknowledge the alert evacuated-twice that follows.`;
 }
 
-function masakariText({ of: { facts, list }, world }: HostPlan): string {
-	const leftMs = lostAtOf(facts.incident, list, world.settings) - world.now;
-	if (leftMs <= 0)
-		return "its stall is not confirmed. Check that masakari-api answers, and that Nova's clock is right.";
-	if (leftMs === Infinity)
+export const deadDestinationText = (host: string): string =>
+	`its rebuild cannot end, because its destination ${printable(host)} is down. Once that host is proven off, run this command again. To see how far that is, run: ${fixes.explain({ name: host })}`;
+
+/** Says what Masakari is waited for, and about how long. */
+function masakariText({ of, work, world }: HostPlan): string {
+	const queue = retryQueueOf(of.facts.host, world);
+	if (work?.kind === 'waiting' && queue)
+		return `it retries one host at a time, and is working on ${queue.behind}. This host's turn can take ${queue.minutes} min. Try again in 5 min.`;
+	if (work?.kind === 'waiting')
 		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine.';
-	return `wait for the end of its recovery. That counts as stalled if it begins no further move for ${minutesText(leftMs)}.`;
+	if (work?.kind === 'may-repeat')
+		return 'several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery while Masakari works on other hosts or does not answer. Try again in 5 min.';
+	if (work === undefined || work.kind === 'unconfirmed')
+		return "its stall is not confirmed. Check that masakari-api answers, and that Nova's clock is right.";
+	if (work.until === Infinity) return 'it has just taken the recovery up. Try again in 2 min.';
+	const left = minutesText(work.until - world.now);
+	return work.kind === 'running'
+		? `wait for the end of its recovery. That counts as stalled if it begins no further move for ${left}.`
+		: `its notification has ended, but the engine may still be at work, as it is after the notification has expired. Try again in ${left}.`;
 }
 
 /** Why a VM is left down, and what to do about it. */
@@ -61,7 +78,9 @@ export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): st
 		migrating: `it was being migrated (${task}). \`openstack server migration list --server ${id}\` names the other host. Only if virsh lists no guest of it there, ${resetText(id)}`,
 		'needs-confirmation': `Nova cannot start it before its resize is confirmed. If its owner agrees, run \`openstack server resize confirm ${id}\`, and then this command again.`,
 		'needs-reset': `Nova does not evacuate it while its resize is unconfirmed. To keep the new size, as Masakari would, ${resetText(id)}`,
-		overlap: `two hosts may have a guest of it. Use virsh to destroy any that is not on ${host}. Then run \`${fixes.acknowledge({ name })}\`, and this command again.`,
+		'stray-guest': step.strayGuest
+			? `an evacuation may have left a guest of it behind. ${strayGuestStep(step.strayGuest.guest, step.strayGuest.source)}, and this command again.`
+			: '',
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed its old copy. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
 		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',
 		'out-of-service': isRecoveryOpen

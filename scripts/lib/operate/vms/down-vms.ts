@@ -5,7 +5,6 @@ import type { Context } from '#core/context.ts';
 import { runsUnseenByConsul } from '#core/decide/gates/nova.ts';
 import { evaluateHost, evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { currentVmList } from '#core/decide/vms/lifecycle.ts';
-import { lostAtOf } from '#core/decide/vms/masakari-activity.ts';
 import type { VmReading } from '#core/decide/vms/reading.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { isAcknowledged, vmLists } from '#core/model/stored-vm-lists.ts';
@@ -21,25 +20,6 @@ export interface HostVms {
 	readonly sendsHeartbeats: boolean;
 	readonly reading?: VmReading;
 	readonly error?: string;
-}
-
-/**
- * What Masakari does about a host's current outage. `lost`: its engine has dropped the recovery, as
- * it does when it is restarted.
- */
-export type MasakariProgress = 'not-notified' | 'working' | 'finished' | 'given-up' | 'lost';
-
-/** `status` is that of Masakari's notification, if the caller has just read it. */
-export function masakariProgressOf(
-	{ facts: { incident }, list }: HostVms,
-	{ settings, now }: World,
-	status = incident?.ended_as ?? incident?.masakari_status,
-): MasakariProgress {
-	if (incident?.state !== 'notified') return 'not-notified';
-	if (status === 'finished') return status;
-	if (status === 'failed' || status === 'ignored') return 'given-up';
-	// A notification that is `new` or in `error` is taken up as soon as an engine runs.
-	return status === 'running' && now >= lostAtOf(incident, list, settings) ? 'lost' : 'working';
 }
 
 /** The monitor finds no lock if it may not read action logs, so a command searches again. */

@@ -1,19 +1,17 @@
 /** Says in plain words why a VM is down. */
 
-import { shorten } from '#core/messages/text.ts';
+import { fixes, shorten } from '#core/messages/text.ts';
+import type { StrayGuest } from '#core/model/vm-list.ts';
 import {
 	isHitByFailure,
 	type ListedVm,
-	openOverlapsOf,
 	stoppedPausedVmsOf,
+	strayGuestsOf,
 } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import {
-	type DownVm,
-	type HostVms,
-	type MasakariProgress,
-	masakariProgressOf,
-} from './down-vms.ts';
+import type { DownVm, HostVms } from './down-vms.ts';
+import type { MasakariProgress } from './masakari-work.ts';
+import { masakariStateOf } from './masakari-work.ts';
 
 /** Users choose the names of their VMs, and Nova quotes them in its errors. */
 export const printable = (text: string, maxLength = 200): string => shorten(text, maxLength);
@@ -48,9 +46,9 @@ export function otherVmLines(hosts: readonly HostVms[]): string[] {
 				`Masakari has left ${locked.map(nameOf).join(', ')} locked, which no owner can undo. Unless you want that, run: openstack server unlock ${locked.map(({ id }) => id).join(' ')}`,
 		];
 		return [
-			...openOverlapsOf(list).map(
+			...strayGuestsOf(list).map(
 				(vm) =>
-					`${nameOf(vm)} was evacuated twice at once, and may run on ${printable(vm.hosts.join(' and '))}.`,
+					`${nameOf(vm)} ${vm.hosts.length > 1 ? 'was evacuated more than once' : 'had an evacuation that failed halfway'}, and may run on ${printable(vm.hosts.join(' and '))}.`,
 			),
 			...(isAcknowledged ? [] : lines.filter((line) => line !== false)),
 		];
@@ -73,10 +71,15 @@ function leftText({ vm, of }: DownVm, world: World): string {
 	if (vm.status === 'ERROR') return `left on the failed host, ${errorText(vm)}`;
 	if (facts.verdict === 'none') return 'its host is up again, but its incident is still open';
 	if (!isHitByFailure(vm, list)) return 'left on its host, which was shut down';
-	return `left on the failed host: ${leftTexts[masakariProgressOf(of, world)]}`;
+	return `left on the failed host: ${leftTexts[masakariStateOf(of, world).progress]}`;
 }
 
+/** Says how to look for a VM's stray guest. `source` is the host from which it was evacuated. */
+export const strayGuestStep = ({ id, hosts }: StrayGuest, source: string): string =>
+	`On ${printable(hosts.join(' and '))}, look for the guest with \`virsh domstate ${id}\`. If Nova has the VM on another host, remove that guest with \`virsh destroy\`. Only then, run \`${fixes.acknowledge({ name: source })}\``;
+
 export function stoppedText({ vm, of: { list } }: DownVm): string {
+	if (vm.is_stopped_by_masakari) return `moved from ${list.name}, and then stopped by Masakari`;
 	if (vm.status === 'ERROR') return errorText(vm);
 	if (vm.on) return `moved from ${list.name}, and stopped`;
 	const cause = isHitByFailure(vm, list) ? 'the failure' : "its host's shutdown";

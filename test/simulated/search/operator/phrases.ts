@@ -163,6 +163,11 @@ async function disableUntilRepaired({ world, text, command, run }: Task, names =
 	if (command && text.includes('Nothing was changed')) await run(command);
 }
 
+function destroyStrayGuests({ world }: Task, names = '') {
+	for (const host of names.match(/n\d\d/g) ?? [])
+		for (const vm of world.nova.vms) if (vm.host !== host) vm.copies.delete(host);
+}
+
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
 	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
@@ -229,6 +234,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),
 	],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
+	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
 	[/check (its VMs' disks for damage|that its VMs work)/, checkVms],
 	[
 		/still out of service: (.*?)\. For each .* run: hostmonitor (\w+) HOST/,

@@ -41,6 +41,7 @@ function firstVmAfter(shown: readonly Shown[], state: ListedVm['state'], reading
 		list = withReading(list, reading, {
 			recovery: 'over',
 			lostAt: Infinity,
+			isHostOff: () => false,
 			now: now + i * 120_000,
 		});
 	return list.vms?.[0] ?? assert.fail();

@@ -1,0 +1,51 @@
+/** Failed evacuations on the simulator: the stories of the real lab, and some that need exact timing. */
+
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { testFailedEvacuations } from '#test/system/forty-vms/failed-evacuations.ts';
+import { pagesOf } from '#test/system/forty-vms/full-host.ts';
+import { fortyVms, type Lab } from '#test/system/forty-vms/lab.ts';
+import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
+
+describe('a failed evacuation', () => testFailedEvacuations(openLab));
+
+const untilStatus = (lab: Lab, status: string) =>
+	lab.until(status, async () => (await lab.readStatuses())[0] === status);
+const untilPage = (lab: Lab, code: string) =>
+	lab.until(code, () => pagesOf(lab).find((page) => page.code === code));
+const readGuests = async (lab: Lab) => (await lab.readVms()).flatMap(({ runsOn }) => runsOn);
+
+test('without a proof, start_vms leaves the VMs that a retry has moved and stopped', async () => {
+	const lab = await openLab('n1', { ...fortyVms, masakariWaitSeconds: 20 });
+	await lab.createVms('db', 'bank', 1);
+	await lab.crash();
+	await untilStatus(lab, 'error');
+	await lab.setRoom(['s1']);
+	const { text } = await untilPage(lab, 'recovery-failed');
+	assert.match(text, /Masakari has moved it, and then stopped it.* to start the VMs/);
+	assert.doesNotMatch(text, /No valid host|fix that cause/);
+	assert.deepEqual(await readGuests(lab), []);
+});
+
+test('a retry that works elsewhere gets no all-clear and no start while the first guest may run', async () => {
+	const lab = await openLab('n1', { ...fortyVms, masakariWaitSeconds: 20, fencing: 'power-off' });
+	await lab.createVms('db', 'bank', 1);
+	await lab.setRoom(['s1']);
+	const release = await lab.holdRebuilds('s1');
+	await lab.crash();
+	await lab.until('the rebuild', async () => (await lab.readEvacuations())[0]?.to);
+	await lab.request('db', 'resetState');
+	release();
+	await lab.setRoom(['s2']);
+	await untilPage(lab, 'evacuated-twice');
+	await untilPage(lab, 'recovery-failed');
+	assert.deepEqual(await readGuests(lab), ['s1']);
+
+	await lab.request('db', 'reboot');
+	await lab.until('a running VM', async () => (await lab.readList())?.running_at);
+	const isResolved = () => lab.readEvents().some(({ level }) => level === 'info');
+	await assert.rejects(lab.until('an all-clear', isResolved));
+	await lab.destroyGuest('db', 's1');
+	await lab.run('acknowledge');
+	await lab.until('the all-clear', isResolved);
+});
