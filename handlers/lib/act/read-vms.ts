@@ -16,7 +16,14 @@ import { vmConditionOf } from '../model/vm-condition.ts';
 import { awaitsListing, isUnsettled, type VmList } from '../model/vm-list.ts';
 import { failureReasonOf } from '../observe/observe.ts';
 
-/** `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it. */
+/**
+ * A reading of Nova, or why there is none. `service` is the host's service, if that could be read.
+ *
+ * - `slow`: a request has timed out.
+ * - `refused`: Nova does not accept our credentials, or is not in the catalog.
+ * - `unlisted`: Nova has no such host, or cannot reach its cell, and then lists no VMs for it.
+ * - `away`: any other failure.
+ */
 export type VmReadResult =
 	| { readonly ok: true; readonly value: VmReading }
 	| {
@@ -129,6 +136,7 @@ export async function readVms(
 	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([
 		...[...vms.filter(isUnsettled), ...(list.locked ?? [])].map(({ id }) => id),
+		// A `completed` record without a date may belong to an earlier outage.
 		...evacuations.flatMap(({ vm, status, createdAt }) =>
 			needsAllMoved && (status !== 'completed' || createdAt) ? vm : [],
 		),

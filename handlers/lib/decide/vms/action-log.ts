@@ -116,9 +116,9 @@ export function isLockOfMasakari(log: ActionLog, outageAt: EpochMs): boolean {
 }
 
 /**
- * Whether Masakari's retry has moved the VM and then stopped it, and nobody has tried to start it since.
- * A failed evacuation leaves a VM in ERROR. The retry takes that for the VM's state before the failure,
- * and restores it on the new host.
+ * Whether Masakari's retry has moved the VM and then stopped it, and nobody has tried to start it
+ * since. A failed evacuation leaves a VM in ERROR. The retry takes that for the VM's state before
+ * the failure, and restores it on the new host.
  */
 export function isStoppedAfterRetry(log: ActionLog, outageAt: EpochMs): boolean {
 	const index = log.findIndex(({ name }) => name === 'stop' || startingActions.includes(name));

@@ -2,6 +2,9 @@
  * `start_vms: auto`: decides which VMs hostmonitor starts (I21). These are the VMs of a host that
  * has crashed and is back, and those that Masakari has moved and then stopped. It starts a VM only
  * where Nova has it, and evacuates none.
+ *
+ * A listed VM has `on`, its new host, only if it has left the failed host. An incident has
+ * `served_at` once its host has been returned to service in Nova and Masakari.
  */
 
 import type { EpochMs } from '../../base/time.ts';
@@ -46,7 +49,7 @@ function mayAnyHostRunOldCopies(stored: Stored): boolean {
 	);
 }
 
-/** Whether any VM of the list may have a stray guest, from this outage or from that of another host. */
+/** Whether any VM of the list may have a stray guest, from this outage or from another host's. */
 function mayHaveStrayGuest(list: VmList, stored: Stored): boolean {
 	const elsewhere = allStrayGuests(stored);
 	return strayGuestsOf(list).length > 0 || !!list.vms?.some(({ id }) => elsewhere.has(id));
@@ -70,6 +73,7 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	if (!isHealthy(facts) || list.back_at === undefined) return 'unhealthy';
 	if (stored.annotations.blocked[host]) return 'blocked';
 	const record = recoveryOf(host, list, stored)?.record;
+	// An incident has `nova` once we have begun to force its host down.
 	if (record?.nova && !record.served_at) return 'forced-down';
 	// We have not notified Masakari, and yet the host is disabled in Nova. So an operator is working
 	// on it, or another monitor has begun an evacuation.
@@ -79,7 +83,7 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 	// The host has crashed soon after we started its VMs. One of those VMs may be the cause.
 	const { at, started_at = -Infinity } = list;
 	if (started_at < at && at - started_at < timersMs.repeatedCrash) return 'crashed-again';
-	// This objection comes last, because it is the only one that ends without an operator.
+	// This objection comes last, because it ends by itself, and must not hide one that does not.
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return 'evacuating';
 	return null;
 }
@@ -92,8 +96,8 @@ function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
 }
 
 /**
- * Whether the failed host cannot run the old copies of its VMs: it is off, it is blocked in Ceph, or it is
- * back in service, for which it must have removed them.
+ * Whether the failed host cannot run the old copies of its VMs: it is off, it is blocked in Ceph,
+ * or it is back in service, for which it must have removed them.
  */
 function hasNoOldCopies(facts: HostFacts, list: VmList, world: World): boolean {
 	const { host, incident } = facts;
@@ -117,13 +121,14 @@ function objectionToMovedVm(
 	if (!destination || !isHealthy(destination)) return 'unhealthy';
 	if (!hasNoOldCopies(source, list, world) || mayAnyHostRunOldCopies(world.stored))
 		return 'old-copies';
-	// Even if an operator has destroyed a stray guest, the VM's disk may need a repair first.
+	// Even if an operator has destroyed a stray guest, the VM's disk may need a repair first. So all
+	// the list's entries for stray guests (`overlaps`) count, also the acknowledged ones.
 	const hasHadStrayGuest = list.overlaps?.some((entry) => entry.id === id);
 	if (hasHadStrayGuest || allStrayGuests(world.stored).has(id)) return 'stray-guest';
 	return tries >= maxTries ? 'tries-used-up' : null;
 }
 
-/** Returns each stopped VM of a list with the reason why it is not started, or with null if it may be. */
+/** Returns each stopped VM of a list with the reason why it is not started. Null allows a start. */
 function judgeStoppedVms(facts: HostFacts, list: VmList, world: World) {
 	const stopped = (list.vms ?? []).filter(({ state }) => state === 'stopped');
 	const toHost = stopped.length > 0 ? objectionToHost(facts, list, world) : null;
@@ -151,12 +156,16 @@ function isConfirmedBy(
 	// Without the action log, we would not see that the owner has just asked for a stop.
 	if (log === undefined) return false;
 	if (on === undefined) return reading.service.isUp;
-	// Masakari locks a VM for as long as it works on it. An owner's lock hides that until the recovery ends.
+	// Masakari locks a VM for as long as it works on it. An owner's lock hides that until the
+	// recovery ends.
 	const vm = reading.elsewhere.get(id);
 	return !!vm && !vm.task && !(vm.isLocked && (isEvacuating || isLockOfMasakari(log, list.at)));
 }
 
-/** Returns the VMs to start now, first those with the fewest tries. `list` already has this reading. */
+/**
+ * Returns the VMs to start now, first those with the fewest tries. `list` has already been updated
+ * with this reading.
+ */
 export function vmsToStart(
 	{ facts, list }: { readonly facts: HostFacts; readonly list: VmList },
 	reading: VmReading,
@@ -172,8 +181,9 @@ export function vmsToStart(
 }
 
 /**
- * Whether all that is left of a recovery is our start of the VMs that Masakari has moved and stopped.
- * The recovery then counts as running, so that nobody is alerted for VMs that are about to run.
+ * Whether all that is left of a recovery is our start of the VMs that Masakari has moved and
+ * stopped. The recovery then counts as running, so that nobody is alerted for VMs that are about to
+ * run.
  */
 export function isFinishingByStarts(list: VmList | undefined): boolean {
 	const down = downVmsOf(list);

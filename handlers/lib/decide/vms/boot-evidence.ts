@@ -67,7 +67,9 @@ export function judgeNewStops(
 	// The host may never have been down, or all these VMs were seen running after its return.
 	const hasOutlastedOutage = is_doubtful || stopped.every(({ state }) => state === 'running');
 	if (kept.length > 0) {
+		// After a boot, nova-compute finds all its stopped VMs within `powerStateSync`, a minute.
 		if (Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
+		// A VM that has changed since the outage may have been started, unless its log was read.
 		const proven = kept.filter(({ id, updatedAt = 0 }) => updatedAt < at || logs.has(id));
 		return hasOutlastedOutage && proven.length >= stopped.length ? 'guest' : 'unclear';
 	}

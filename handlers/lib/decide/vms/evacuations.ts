@@ -7,6 +7,9 @@
  *
  * When nova-compute starts on the evacuated host, it removes the old copies of the VMs that have
  * moved. It then marks only one record of each VM as `completed`.
+ *
+ * `isHarmless` is our own mark on a record that cannot have left a guest on its destination (`to`).
+ * `stray-guests.ts` has that rule.
  */
 
 import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
@@ -35,13 +38,16 @@ export const withHarmlessMarked = (
 	evacuations.map((record) => (ids.includes(record.id) ? { ...record, isHarmless: true } : record));
 
 /**
- * Whether a VM's last rebuild will never end, because its destination was powered off meanwhile. Nova
- * keeps the record open and the VM in `REBUILD`, also after that host has started again.
+ * Whether a rebuild of the VM will never end, because its destination was powered off meanwhile.
+ * Nova keeps the record open and the VM in `REBUILD`, also after that host has started again.
  */
 export const hasAbandonedRebuild = (vm: string, evacuations: readonly Evacuation[]): boolean =>
 	evacuations.some((record) => record.vm === vm && record.isHarmless && !hasFailed(record));
 
-/** Returns a VM's open records, unless another attempt has moved it, or its host has been cleaned up since. */
+/**
+ * Returns a VM's open records, unless another attempt has moved the VM, or its old host has been
+ * cleaned up since.
+ */
 export function openEvacuationsOf(vm: string, evacuations: readonly Evacuation[]): Evacuation[] {
 	const ofVm = evacuations.filter((record) => record.vm === vm);
 	const isOvertaken = (open: Evacuation) =>
@@ -91,7 +97,10 @@ export function overlappingDestinations(vm: string, evacuations: readonly Evacua
 	return [...new Set(hosts)].sort();
 }
 
-/** Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says (I17). */
+/**
+ * Returns the status of a recovery. It is not over while Nova moves a VM, whatever Masakari says
+ * (I17).
+ */
 export const statusWith = (
 	masakariStatus: NotificationStatus,
 	isMoving: boolean,

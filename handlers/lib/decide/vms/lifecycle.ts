@@ -54,6 +54,8 @@ function hasCrashedInMaintenance(facts: HostFacts, { snapshots }: World): boolea
  * controller sees the opposite: the two would otherwise open and close the host's list in turns.
  */
 function conditionOf({ host, verdict, vector, incident }: HostFacts, world: World) {
+	// The verdict is the matrix's: `recovery` means that the host has failed, and `none` that it
+	// needs no recovery.
 	if (incident || verdict === 'recovery') return 'down';
 	const ofPeers = otherViews(world).flatMap(([, { hosts }]) => hosts.get(host) ?? []);
 	if (verdict === 'none')
@@ -62,7 +64,10 @@ function conditionOf({ host, verdict, vector, incident }: HostFacts, world: Worl
 	return isUpNowhere(vector) && !isUpForPeer ? 'down' : null;
 }
 
-/** Returns a VM as the list of its host's next outage has it. */
+/**
+ * Returns a VM as the list of its host's next outage has it. The state `left` means left behind on
+ * the failed host. `since` keeps the time of the failure that first stopped the VM.
+ */
 function carriedOver({ tries, tried_at, stopped_at, ...vm }: ListedVm, last: VmList): ListedVm {
 	const state = vm.state === 'stopped' ? vm.state : 'left';
 	return { ...vm, state, ...(!last.is_planned && { since: vm.since ?? last.at }) };
@@ -96,7 +101,8 @@ function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world:
 	const isPlanned = isDownOnPurpose && !incident && !hasCrashedInMaintenance(facts, world);
 	const isOpen = last && mayHaveDownVms(host, world.stored);
 	// If the outage began soon after a period in which the controllers observed nothing, the host may
-	// have rebooted in that period. Nova may then have stopped its VMs already.
+	// have rebooted in that period. Nova may then have stopped its VMs already, so those that it has
+	// stopped since `stopped_after` are listed too.
 	const gap = lastHubGap(world);
 	const isAfterGap = gap !== undefined && at - gap.ended < timersMs.stormWindow;
 	const stopped_after =

@@ -1,11 +1,11 @@
 /**
  * Decides where an evacuated VM may be running, apart from the host on which Nova has it (I23).
  *
- * A destination starts the guest first, and saves the VM afterwards. If that fails, as it does after
- * Masakari's retry has reset the VM, Nova records the evacuation as `failed`, and the guest goes on
- * running. Nova never stops such a stray guest. So each destination that an evacuation of this outage
- * has named may have one, until that host is proven off or an operator has looked. Only an evacuation
- * that found no destination cannot have left a guest.
+ * A destination starts the guest first, and saves the VM afterwards. If that fails, as it does
+ * after Masakari's retry has reset the VM, Nova records the evacuation as `failed`, and the guest
+ * goes on running. Nova never stops such a stray guest. So each destination that an evacuation of
+ * this outage has named may have one, until that host is proven off or an operator has looked. Only
+ * an evacuation that found no destination cannot have left a guest.
  */
 
 import { isUpNowhere } from '../../model/health.ts';
@@ -19,8 +19,8 @@ import { hostsOfConsul } from '../network/masakari-names.ts';
 import { hasFailed, isOpenEvacuation, overlappingDestinations } from './evacuations.ts';
 
 /**
- * Whether the host has no guest now: it is proven to be off, or to run its crash kernel, and nothing
- * has contradicted that. A block in Ceph is not enough, because the guests outlast it.
+ * Whether the host has no guest now: it is proven to be off, or to run its crash kernel, and
+ * nothing has contradicted that. A block in Ceph is not enough, because the guests outlast it.
  */
 export function isProvenOff({ host, incident, vector }: HostFacts, { stored }: World): boolean {
 	if (incident?.fencing?.proven_at === undefined || nonPowerProofOf(incident) === 'block')
@@ -31,16 +31,16 @@ export function isProvenOff({ host, incident, vector }: HostFacts, { stored }: W
 	return !isContradicted && isUpNowhere(vector);
 }
 
-/** Returns the facts of the host that has this name in Nova, or null unless exactly one host has it. */
+/** Returns the facts of the host that has this name in Nova. Null if no host or several match. */
 export function hostByNovaName(name: string, world: World): HostFacts | null {
 	const [host, ...others] = hostMatcher(hostsOfConsul(world))(name);
 	return host !== undefined && others.length === 0 ? evaluateHost(host, world) : null;
 }
 
 /**
- * Returns the ids of the records that did not succeed, and cannot have left a stray guest. Either their
- * destination is off, or the VM has since arrived on that very host, which can have only one guest of it.
- * The ids are stored, because neither shows any more once the hosts are back in service.
+ * Returns the ids of the records that did not succeed, and cannot have left a stray guest. Either
+ * their destination is off, or the VM has arrived on that very host, which can have only one guest
+ * of it. The ids are stored, because neither shows any more once the hosts are back in service.
  */
 export function harmlessRecords(
 	evacuations: readonly Evacuation[],
@@ -55,7 +55,7 @@ export function harmlessRecords(
 	return evacuations.filter(isHarmless).map(({ id }) => id);
 }
 
-/** Returns a VM's evacuations that have failed on their destination, or have overlapped with another. */
+/** Returns a VM's evacuations that have failed on their destination, or have overlapped another. */
 function suspectRecords(vm: string, evacuations: readonly Evacuation[]) {
 	const overlapping = overlappingDestinations(vm, evacuations);
 	return evacuations.flatMap((record) => {
@@ -65,6 +65,11 @@ function suspectRecords(vm: string, evacuations: readonly Evacuation[]) {
 	});
 }
 
+/**
+ * Returns a VM's entry after a reading, or undefined if it needs none. `last` is its stored entry.
+ * A suspect record that the entry does not have yet ends an operator's acknowledgement. An entry of
+ * release 0.7.0 has no `records`, so its hosts are compared instead.
+ */
 function entryAfter(
 	vm: Pick<StrayGuest, 'id' | 'name'>,
 	last: StrayGuest | undefined,
@@ -90,7 +95,7 @@ function entryAfter(
 	return { ...vm, hosts: [...hosts].sort(), records: [...records] };
 }
 
-/** Returns the list's entries for the VMs that may have a stray guest, after a reading of Nova. */
+/** Returns the list's new `overlaps`: an entry for each VM that may have a stray guest. */
 export function strayGuestsAfter(
 	{ overlaps: entries = [] }: VmList,
 	listed: readonly ListedVm[],

@@ -51,11 +51,16 @@ export function currentSweep(world: World): VmSweep | undefined {
 	const gap = sharedGap(world) ?? recentLossOfKv(world);
 	if (!gap) return running;
 	if (!running) return { version: 1, at: gap.began, stopped_after: gap.stoppedAfter };
+	// The end was set `lastPowerStateSync` ahead. If that was before the gap ended, the end is
+	// removed, and the next run that reads Nova sets a new one.
 	const { until = Infinity, ...open } = running;
 	return until - timersMs.lastPowerStateSync < gap.ended ? open : running;
 }
 
-/** What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. */
+/**
+ * What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. `marker`
+ * is the VM after which the next run goes on reading Nova's pages.
+ */
 export type SweepProgress =
 	| { readonly kind: 'unanswered' | 'refused' }
 	| { readonly kind: 'read'; readonly marker?: string | undefined; readonly hasFoundHost: boolean };

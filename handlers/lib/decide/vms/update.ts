@@ -87,6 +87,7 @@ export function logsToRead(
 ): string[] {
 	const listed = withJoiningVms(list, reading, circumstances);
 	const unsettled = new Map(listed.filter(isUnsettled).map((vm) => [vm.id, vm]));
+	// `logged_at` is the `updatedAt` that the VM had when its log was last read.
 	const mayHaveNewStop = (vm: Vm) =>
 		unsettled.has(vm.id) &&
 		isStoppedOrBroken(vm) &&
@@ -146,6 +147,7 @@ function withService(last: VmList, service: ComputeService, now: EpochMs): VmLis
 	const list = { ...rest, name: service.host };
 	if (last.back_at === undefined) return list;
 	const heard_at = heardAt(last, service, now);
+	// `readable_at` is when Nova began to answer these readings again, after it had not for a while.
 	const followsGap =
 		now - (last.checked_at ?? 0) >= timersMs.vmReadingAge && last.running_at === undefined;
 	return {
@@ -156,7 +158,10 @@ function withService(last: VmList, service: ComputeService, now: EpochMs): VmLis
 	};
 }
 
-/** Returns the list after one reading of Nova: its VMs, Masakari's progress, locks and stray guests. */
+/**
+ * Returns the list after one reading of Nova: its VMs, Masakari's progress (`moves`), its locks,
+ * and the stray guests (`overlaps`).
+ */
 export function withReading(
 	last: VmList,
 	reading: VmReading,
