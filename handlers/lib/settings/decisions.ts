@@ -41,20 +41,20 @@ const hosts = section({
 		inDigest: 'always',
 		mayBeBlank: true,
 		description:
-			'The hosts that are monitored. An entry is a short or fully qualified name, a pattern such as `rack1-*`, or a range such as `n[01:12]`.',
+			'The hosts that hostmonitor monitors. Each entry is a short or fully qualified host name, a pattern such as `rack1-*`, or a range such as `n[01:12]`.',
 	}),
 	exclude: setting(plain(hostPatterns), {
 		default: [],
 		inDigest: 'always',
 		mayBeBlank: true,
 		description:
-			'Hosts that are not monitored, even if `include` matches them. In both lists, `validate` refuses an entry that [can match no host](findings.md#entry-invalid). Write `?` for a character that Masakari does not accept in a name.',
+			"The hosts that hostmonitor does not monitor, even if `include` matches them. In both lists, `validate` refuses an entry that [can match no host](findings.md#entry-invalid). If a host's name has a character that Masakari does not accept, write `?` in its place.",
 	}),
 	servers: setting(boolean, {
 		default: false,
 		inDigest: 'always',
 		description:
-			'Whether hosts that run Consul servers are monitored. Set `true` if controllers are also compute hosts.',
+			'Whether hostmonitor also monitors the hosts that run Consul servers, which are normally the controllers. Set it to `true` if your controllers are also compute hosts.',
 	}),
 });
 
@@ -69,17 +69,17 @@ const storm = section({
 		default: 1,
 		inDigest: 'always',
 		description:
-			'How many hosts may fail within `2m` of each other and still be evacuated. If more fail, that looks like a switch failure, and they are held.',
+			'How many hosts may fail within two minutes of each other and still be evacuated. If more hosts fail, a switch has probably failed and their VMs still run, so hostmonitor holds them all.',
 	}),
 	per_hour: setting(hostCount, {
 		default: 2,
 		inDigest: 'always',
 		description:
-			'How many hosts may be reported within an hour. Further hosts are held. Hosts of a rack that is proven to be without power, or that `recover_after` releases, do not count.',
+			'For how many hosts hostmonitor may start a recovery within an hour. It holds any further host, because a VM may be crashing each host that it is moved to. [Some recoveries do not count](../tuning.md#storm-simultaneous-failures-and-the-hourly-limit), such as those of a rack that is proven to be without power, and those that `recover_after` starts.',
 	}),
 	recover_after: setting(stormHold, {
 		description:
-			'After this time, hosts that have failed together are [fenced and evacuated](../rack-failure.md). Needs `fencing.mode: power-off` and Keystone.',
+			'How long hostmonitor holds hosts that have failed together, before it [fences them and has them evacuated](../rack-failure.md) without an operator. Choose a time longer than your slowest switch needs to reboot. This setting needs `fencing.mode: power-off` and Keystone.',
 	}),
 	// Compat 0.1.0: its limits allowed whole racks to be evacuated, so they never raise a current one.
 	max_hosts: deprecated(
@@ -107,41 +107,42 @@ const fencing = section({
 		default: 'none',
 		inDigest: 'always',
 		description:
-			'`none`: no fencing. `power-off`: a failed host is powered off, and proven to be off, before Masakari is notified. `verify`: the same proof is required, but hostmonitor does not switch the power off. `off` is an older name of `power-off`: it **enables** fencing.',
+			'How hostmonitor makes sure that a failed host has stopped, before it notifies Masakari. With `none`, it does not. With `power-off`, it powers the host off, and waits until the BMC confirms that. With `verify`, it waits for the same confirmation, but never switches the power itself. The value `off` is an older name of `power-off`, so it **enables** fencing.',
 	}),
 	file: setting(pathOf('a YAML file'), {
 		default: 'fencing.yaml',
-		description: "The file with [each host's fence agent](#fencingyaml).",
+		description:
+			"The file that tells hostmonitor [how to reach each host's BMC](#fencingyaml), and with which fence agent.",
 	}),
 	readings: setting(wholeNumber(1, 10), {
 		default: 3,
 		inDigest: 'always',
 		description:
-			'How many consecutive readings of the BMC must be "off" to prove that a host is off.',
+			'How many times in a row the BMC must answer "off" before hostmonitor believes that the host is off. A single answer can be wrong, because a BMC may say "off" for a moment during a reset.',
 	}),
 	timeout: setting(duration('2s', '2m'), {
 		default: '10s',
 		inDigest: 'always',
 		description:
-			'The time for one reading of one BMC or outlet. A device that answers within it then gets up to two minutes for a power-off. See [Slow devices](../fence-devices.md#slow-devices).',
+			"How long hostmonitor waits for a BMC or a PDU's outlet to tell its power state. If the device answers in time, hostmonitor then allows it up to two minutes for the power-off. See [Slow devices](../fence-devices.md#slow-devices).",
 	}),
 	force_down: setting(boolean, {
 		ifUnset: '`true`, unless `masakari.endpoint` is set',
 		description:
-			"Whether the compute service of a host that is proven off is forced down in Nova, so that the evacuation need not wait for Nova's own timeout.",
+			"Whether hostmonitor sets `forced_down` on the host's compute service in Nova, once the host is proven to be off. Nova then accepts the evacuation at once. Otherwise Nova accepts it only after its own timeout, `service_down_time`.",
 	}),
 	block: setting(text('the network on which the hosts reach Ceph'), {
 		description:
-			'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../ceph-block.md). Needs `fencing.mode: power-off`.',
+			"Set this to the network on which the hosts reach Ceph, to fence hosts whose BMC has failed too. If such a host is down on all networks, hostmonitor puts its address in that network [on Ceph's blocklist](../ceph-block.md), so that its VMs cannot write. This setting needs `fencing.mode: power-off`.",
 	}),
 	block_after: setting(stormHold, {
 		description:
-			'The form of `storm.recover_after` that [only blocks](../rack-failure.md#only-block-block_after), and never powers a host off. Needs `fencing.block`.',
+			"How long hostmonitor holds hosts that have failed together with their BMCs, before it [puts them on Ceph's blocklist](../rack-failure.md#only-block-block_after) and has them evacuated. Unlike `storm.recover_after`, this never powers a host off. This setting needs `fencing.block`.",
 	}),
 	kdump: setting(boolean, {
 		default: false,
 		description:
-			'Whether a message of `fence_kdump_send` proves that a failed host runs no VMs. It is then reported at once, and keeps its power. See [Crash dumps](../kdump.md).',
+			'Whether hostmonitor listens for `fence_kdump_send`, with which a host announces that its kernel has crashed. Such a host runs no VMs. So hostmonitor shortens its grace period to 4 s, and leaves its power on while it writes its dump. The safety rules still apply. See [Crash dumps](../kdump.md).',
 	}),
 	// Compat 0.1.0: a key of that release.
 	unproven: deprecated(
@@ -155,47 +156,48 @@ export const decisionSettings = section({
 		default: 'act',
 		inDigest: 'never',
 		description:
-			'`act`: failed hosts are reported to Masakari. `observe`: hostmonitor only shows what it would do. No host is powered off, and neither Masakari nor Nova is notified. The example configuration sets `observe`.',
+			'With `act`, hostmonitor notifies Masakari of failed hosts. With `observe`, it only shows what it would do: it powers no host off, and notifies neither Masakari nor Nova. The example configuration sets `observe`.',
 	}),
 	hub: setting(text('the name of a network'), {
 		ifUnset: 'the first network',
 		description:
-			"The network whose Consul cluster stores [hostmonitor's state](kv.md) and runs its checks.",
+			"The network whose Consul cluster stores [hostmonitor's state](kv.md) and runs its health checks. That is normally the management network.",
 	}),
 	matrix_file: setting(pathOf('a YAML file'), {
 		ifUnset: 'a host has failed if `storage` is down',
-		description: 'A [matrix file](#matrix-file), which defines when a host has failed.',
+		description:
+			'A [matrix file](#matrix-file), which says on which networks a host must be down to count as failed.',
 	}),
 	confirm: setting(duration('1s', '10m'), {
 		description:
-			'The grace period of a host that is down on all networks. If it is not set, that is `45s`, and `1m` for a host that is still up on some network. If it is set, the latter waits 4 times `confirm`. See [all of its effects](../failure-handling.md#grace-periods).',
+			'The grace period, which is how long a host must stay failed before hostmonitor acts. If you set it, a host that is down on all networks gets this time, and a host that is still up on some network gets four times as long. If you do not, they get `45s` and `1m`. It has [further effects](../failure-handling.md#grace-periods), and setting it disables [faster gossip](../tuning.md#faster-gossip).',
 	}),
 	grace_period: setting(duration('1s', '10m'), {
 		ifUnset: 'as `confirm` says',
 		description:
-			'How long a host that is down on all networks waits, unless its BMC or its crash kernel shows that it has stopped. Unlike `confirm`, it [changes nothing else](../tuning.md#grace_period-only-the-wait-of-a-silent-host).',
+			"The grace period of a host that is down on all networks. hostmonitor acts sooner if the host's BMC or crash kernel shows that it has stopped. It waits at least four times `confirm` (`1m` by default) if the host's kernel still accepts TCP connections. Unlike `confirm`, this setting [changes nothing else](../tuning.md#grace_period-only-the-wait-of-a-silent-host).",
 	}),
 	storm,
 	agent_probe: setting(boolean, {
 		default: true,
 		inDigest: 'always',
 		description:
-			"Whether controllers send a TCP probe to the gossip port of a host that Consul reports as failed. A host that answers is not down on that network. Set `false` if a firewall would answer in the host's place.",
+			'Whether the controllers try to connect to the gossip port of a host that Consul has lost. If the host answers, only its Consul agent has failed, so hostmonitor counts the host as up on that network. Set it to `false` if a firewall would answer in place of a dead host.',
 	}),
 	hosts,
 	fencing,
 	vm_disks: setting(choice('shared', 'local', 'ask'), {
 		description:
-			'Where VMs that boot from an image have their disks. `shared`: on Ceph or NFS. `local`: on their host, so that an evacuation rebuilds them from the image and loses their data. `ask`: as `local`, and a failed host with a VM that boots from an image is held until you run `hostmonitor recover`; this needs Keystone. Only `ask` changes a decision. See [VM disks](../storage.md).',
+			'Where VMs that boot from an image have their disks. Set `shared` if the disks are on Ceph or NFS. Set `local` if they are on the compute host, where an evacuation loses their data, because Nova rebuilds them from the image. Set `ask` if they are local, and hostmonitor should hold a failed host that has such a VM until you run `hostmonitor recover`. Only `ask` changes what hostmonitor does, and it needs Keystone. See [VM disks](../storage.md).',
 	}),
 	start_vms: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:
-			'Who starts the VMs of a host that has crashed, and is back without an evacuation. `manual`: you run `hostmonitor restart-vms`. `auto`: hostmonitor [starts them](../vms.md#start-vms-automatically), for which its credential needs a further right. It never evacuates a VM.',
+			'If a host crashes and boots again before it is evacuated, Nova leaves its VMs stopped. With `manual`, you start them with `hostmonitor restart-vms`. With `auto`, hostmonitor [starts them](../vms.md#start-vms-automatically), for which its OpenStack credential needs an additional permission. Even then, hostmonitor never evacuates a VM itself.',
 	}),
 	return_to_service: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:
-			'How an evacuated host gets VMs again. `manual`: you run `hostmonitor return`. `auto`: hostmonitor does that once the host has been back for `10m`.',
+			'Masakari disables a host when it evacuates it, so the host gets no VMs after its repair. With `manual`, you enable it again with `hostmonitor return`. With `auto`, hostmonitor does that once the host has been back for ten minutes.',
 	}),
 });

@@ -42,16 +42,17 @@ const nodeNamePattern = matching(
 const network = section({
 	http_addr: setting(text('an address such as unix:///run/consul/management.sock'), {
 		ifUnset: 'required, unless `same_as` is set',
-		description: "The HTTP API of this controller's Consul agent on that network.",
+		description:
+			"The address at which hostmonitor reaches this controller's Consul agent for that network.",
 	}),
 	same_as: setting(text('the name of a network that has http_addr'), {
 		description:
-			"The network shares its physical link with that one, and has no Consul cluster of its own. It always has the other network's health. No other key may be set with it.",
+			'Set this if the network uses the same cable or bond as another network, and so has no Consul cluster of its own. hostmonitor then gives each host the same state on both networks. You may set no other key for this network.',
 	}),
 	node_names: setting(plain(nodeNamePattern), {
 		ifUnset: "the host's name",
 		description:
-			'For Consul nodes whose names differ from network to network. With `*-stor`, the node `n1-stor` is the host `n1`.',
+			"Set this if a host's Consul node has a different name on this network. With `*-stor`, hostmonitor treats the node `n1-stor` as the host `n1`.",
 	}),
 	token_file: setting(tokenFile, {
 		description: 'The Consul ACL token that hostmonitor sends to this agent.',
@@ -75,13 +76,15 @@ export const expectedMasakariText = '{ cloud: NAME }, {} or { endpoint: URL, aut
 export const masakariAddressKeys = {
 	cloud: setting(text('the name of a cloud in clouds.yaml'), {
 		description:
-			"The entry in `clouds.yaml` that has the credentials and the TLS settings. Masakari, Nova and Placement are looked up in Keystone's catalog.",
+			"The entry in `clouds.yaml` from which hostmonitor takes its credentials and TLS settings. It finds Masakari, Nova and Placement in Keystone's catalog.",
 	}),
 	endpoint: setting(text('an address such as http://masakari:15868/v1'), {
-		description: "The address of Masakari's API. Only with `auth: none`.",
+		description:
+			"The address of Masakari's API, for a cloud without Keystone. You must also set `auth: none`.",
 	}),
 	auth: setting(choice('none'), {
-		description: 'Masakari requires no authentication. Only with `endpoint`.',
+		description:
+			'Tells hostmonitor that Masakari requires no authentication. You must also set `endpoint`.',
 	}),
 	...tlsKeys('`endpoint`'),
 };
@@ -91,11 +94,11 @@ const masakari = section(
 		...masakariAddressKeys,
 		wait: setting(duration('0s', '24h'), {
 			description:
-				'The value of `wait_period_after_service_update` in `masakari.conf`, which no API shows. It may be added to each form. [The checklist](../checklist.md) uses it, and with it [a stalled evacuation](../runbook.md#recovery-stalled) is noticed sooner.',
+				'Copy the value of `wait_period_after_service_update` from `masakari.conf` here, because no API shows it. [The checklist](../checklist.md) then tells you whether that wait is safe, and hostmonitor notices [a stalled evacuation](../runbook.md#recovery-stalled) sooner. This does not change how long Masakari waits. You may add the key to each of the three forms.',
 		}),
 		retrying_engines: setting(wholeNumber(0, 100), {
 			description:
-				'How many masakari-engine processes retry failed recoveries, which no API shows. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one should](../recommended.md). The playbook sets this value. With more than one, `restart-vms` also waits while Masakari works on any other host.',
+				'How many masakari-engine processes retry failed recoveries. No API shows that, so the playbook sets this value. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one engine should retry](../recommended.md), because several can start a VM twice. If the value is above 1, `restart-vms` also waits while Masakari works on any other host.',
 		}),
 	},
 	{ description: expectedMasakariText },
@@ -110,16 +113,16 @@ const hostNames = plain({
 const nova = section({
 	service_down_time: setting(duration('1s', '24h'), {
 		description:
-			"The option of that name in nova-api's `nova.conf`. [The checklist](../checklist.md) compares it with `masakari.wait`. The playbook sets all keys of this section.",
+			"The value of `service_down_time` in nova-api's `nova.conf`. [The checklist](../checklist.md) compares it with `masakari.wait`, because Nova refuses to evacuate a host that it still shows as up. The playbook sets all keys in `nova`, which only the checklist uses.",
 	}),
 	shared_disks_verified: setting(boolean, {
 		default: false,
 		description:
-			'Every compute host was seen to keep its disks in the same Ceph pool or shared file system. Without it, `vm_disks: shared` is a note in the checklist.',
+			"Set this once you have verified that all compute hosts keep their VMs' disks in the same Ceph pool or shared file system. Until then, the checklist reminds you to verify `vm_disks: shared`.",
 	}),
 	local_disks: setting(hostNames, {
 		description:
-			'Compute hosts that were seen to have local disks, which contradicts `vm_disks: shared`.',
+			"The compute hosts that keep their VMs' disks locally. If there are any, the checklist objects to `vm_disks: shared`.",
 	}),
 	disk_stores: setting(
 		plain({
@@ -128,11 +131,12 @@ const nova = section({
 		}),
 		{
 			description:
-				'The shared stores in which compute hosts were seen to keep their disks. Two or more contradict `vm_disks: shared`, unless you also set `shared_disks_verified`. The name of an export ends in `(NFS 3)` or `(NFS 4)`, by which the checklist judges `masakari.wait`.',
+				"The Ceph pools and shared file systems in which the compute hosts keep their VMs' disks. An evacuation from one store to another erases the disks. So if there are several, the checklist objects to `vm_disks: shared`, unless you also set `shared_disks_verified`. End the name of an NFS export with `(NFS 3)` or `(NFS 4)`, because the checklist needs the version to judge `masakari.wait`.",
 		},
 	),
 	resumes_guests: setting(hostNames, {
-		description: 'Compute hosts with `resume_guests_state_on_host_boot = true`.',
+		description:
+			'The compute hosts that have `resume_guests_state_on_host_boot = true`. The checklist warns of them, because their VMs run twice if such a host boots during its evacuation.',
 	}),
 });
 
@@ -141,7 +145,7 @@ const room = section({
 	evacuate_all_instances: setting(boolean, {
 		ifUnset: 'assumed to be `true`, with a note in the checklist',
 		description:
-			'If `false`, Masakari evacuates only the VMs that are marked by the metadata key below.',
+			'If `false`, Masakari evacuates only the VMs that have the metadata key in `ha_enabled_instance_metadata_key`.',
 	}),
 	ignore_instances_in_error_state: setting(boolean, {
 		default: false,
@@ -157,17 +161,18 @@ const room = section({
 	}),
 	add_reserved_host_to_aggregate: setting(boolean, {
 		default: false,
-		description: "If `true`, a reserved host joins the failed host's availability zone.",
+		description:
+			"If `true`, Masakari adds the reserved host to the failed host's aggregates, and so to its availability zone.",
 	}),
 	max_instances_per_host: setting(wholeNumber(1), {
 		ifUnset: 'no limit',
 		description:
-			"The option of that name in `nova.conf`. Set it if the scheduler uses `NumInstancesFilter` or `AggregateNumInstancesFilter`, as with openstack-ansible, where it is 50. An aggregate's property of that name takes precedence.",
+			"The value of `max_instances_per_host` in `nova.conf`. Set it if Nova's scheduler uses `NumInstancesFilter` or `AggregateNumInstancesFilter`. openstack-ansible does, with a value of 50. If an aggregate has a property of that name, the forecast uses that property instead.",
 	}),
 	zones: setting(choice('pinned', 'free', 'unknown'), {
 		default: 'unknown',
 		description:
-			"Whether VMs must stay in their availability zones. Used only before Nova 2024.1, whose API does not show that. Set `pinned` if your users request a zone, and `free` if they do not. With `unknown`, VMs count as free, and the forecast's range covers both cases.",
+			'Whether VMs must stay in their availability zones. hostmonitor needs this only before Nova 2024.1, because older releases do not show it in their API. Set `pinned` if your users request a zone for their VMs, and `free` if they do not. With `unknown`, the forecast counts VMs as free, and gives a range that covers both cases.',
 	}),
 });
 
@@ -180,7 +185,7 @@ const commandLine = {
 const events = section({
 	run: setting(plain(commandLine), {
 		description:
-			'The program that is run for each [event](../events.md), with the event as JSON on stdin. Without it, no events are sent.',
+			'The program that sends your alerts. hostmonitor runs it for each [event](../events.md), and passes the event as JSON on stdin. If you name no program, hostmonitor sends no events.',
 	}),
 });
 
@@ -202,7 +207,8 @@ const port = {
 
 const agent = section({
 	interface: setting(plain(interfaceName), {
-		description: 'The network interface to whose address the agent binds.',
+		description:
+			"The host's interface on this network. The Consul agent binds to that interface's address.",
 	}),
 	join: setting(plain(joinAddresses), {
 		mayBeBlank: true,
@@ -211,7 +217,8 @@ const agent = section({
 	}),
 	port: setting(plain(port), {
 		ifUnset: '`8300`, `8310`, `8320` and so on, in the order of the networks that have an agent',
-		description: "The servers' RPC port. Gossip uses the next port.",
+		description:
+			"The RPC port of this network's Consul servers. The agents gossip on the next higher port.",
 	}),
 	gossip_key_file: setting(pathOf('a file that contains the output of consul keygen'), {
 		ifUnset: 'derived from the secret in `--keys`, if that is given',
@@ -219,7 +226,7 @@ const agent = section({
 	}),
 	reaches_token_file: setting(tokenFile, {
 		description:
-			"The ACL token that registers a host's reachability checks on this network. Not needed with `hostmonitor installer`.",
+			"The ACL token with which a host's agent registers its reachability checks on this network. You do not need it if you use `hostmonitor installer`.",
 	}),
 });
 
@@ -227,26 +234,27 @@ const agents = section({
 	consul: setting(plain(matching('^\\d+\\.\\d+\\.\\d+$', 'a version such as 1.14.11')), {
 		ifUnset: 'that of the installed `consul`',
 		description:
-			"Consul's version on all hosts. It determines which settings the rendered files may contain.",
+			"The version of Consul that the hosts run. hostmonitor writes only those settings into the agents' files that this version accepts.",
 	}),
 	controllers: setting(wholeNumber(1, 7), {
 		ifUnset: '`3`, or the length of the longest `join` if that is more',
-		description: 'How many Consul servers each cluster has: their `bootstrap_expect`.',
+		description:
+			'How many Consul servers each cluster has. hostmonitor writes this number into their `bootstrap_expect`.',
 	}),
 	tls: setting(boolean, {
 		default: true,
 		description:
-			'Whether the agents use mutual TLS for RPC. Without it, anyone who can reach the RPC port of a server can take over its cluster, and `hostmonitor-pipeline` warns of that.',
+			"Whether the agents use mutual TLS for RPC. Without TLS, anyone who can reach a server's RPC port can take over its cluster, so the check `hostmonitor-pipeline` warns of that.",
 	}),
 	// This path is on other hosts, so it is not relative to the configuration.
 	directory: setting(text('the path of a directory'), {
 		default: '/etc/consul.d',
 		description:
-			"The absolute path of the directory that contains a folder for each network's agent, on every host.",
+			"The directory for the agents' configuration on every host, as an absolute path. Each network's agent has its own folder in it.",
 	}),
 	service_token_file: setting(tokenFile, {
 		description:
-			'The ACL token that registers the service `hostmonitor`. Not needed with `hostmonitor installer`, which derives its own tokens.',
+			"The ACL token with which a controller's agent registers the service `hostmonitor`. You do not need it if you use `hostmonitor installer`, which derives its own tokens.",
 	}),
 	networks: byName(agent),
 });
@@ -269,16 +277,16 @@ export const siteSettings = section({
 	cache_dir: setting(pathOf('a directory'), {
 		default: '/var/cache/hostmonitor',
 		description:
-			"Where the Keystone token and the capacity forecast are cached, and where events and the time of the outage are kept while KV is unavailable. Its file `nova-has-answered` keeps hosts held for Nova if KV is lost. The directory must belong to the agents' user, and be writable by no other.",
+			"The directory in which each controller caches its Keystone token and the capacity forecast. While Consul's KV store is unavailable, the controller also keeps unsent events and the time of that outage there. The file `nova-has-answered` records that this cloud has a Nova, so that hosts stay held if KV is lost while Nova is down. The directory must belong to the user of the Consul agents, and no other user may be able to write to it.",
 	}),
 	metrics_dir: setting(pathOf('a directory'), {
 		description:
-			"Where the checks write [metrics](metrics.md) for node_exporter's textfile collector. Without it, none are written.",
+			"The directory into which the checks write their [metrics](metrics.md), for node_exporter's textfile collector. If you set none, they write no metrics.",
 	}),
 	measure_links: setting(boolean, {
 		default: true,
 		description:
-			'Whether controllers ping the hosts with `fping`, to find [links that are up but lose packets](../links.md). That causes findings, and never an evacuation.',
+			'Whether the controllers ping the hosts with `fping`, to find [links that are up but lose packets](../links.md). Such a link causes an alert, but never an evacuation.',
 	}),
 	events,
 	agents,

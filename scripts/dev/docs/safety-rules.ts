@@ -64,7 +64,7 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	'hourly-limit': {
 		condition:
-			'`storm.per_hour` other hosts (2 by default) were fenced or reported in the last hour',
+			'`storm.per_hour` other hosts (2 by default) were fenced or sent for evacuation in the last hour',
 		reason: 'A VM may be crashing each host that it is moved to',
 		end: 'one of those recoveries is an hour old',
 	},

@@ -68,8 +68,8 @@ export function overviewOf(
 	const parts: HelpPart[] = [
 		'usage: hostmonitor [--config FILE] COMMAND [ARGUMENTS]',
 		[
-			'hostmonitor detects failed compute hosts with Consul and reports them to OpenStack Masakari, which',
-			'evacuates their VMs. Run this command on a controller.',
+			'hostmonitor detects failed compute hosts with Consul, and notifies OpenStack Masakari,',
+			'which evacuates their VMs. Run this command on a controller.',
 		],
 		...lists,
 		{ heading: 'Options', terms: termsOf(programOptions) },

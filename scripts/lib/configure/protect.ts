@@ -295,14 +295,14 @@ const options = {
 	},
 	renew: {
 		help: [
-			'with --keys: create a new credential if the existing one is from 0.5.0, and so cannot',
-			'read who has stopped a VM',
+			'with --keys: replace a credential that hostmonitor 0.5.0 has created. Such a',
+			'credential may not read who has stopped a VM',
 		],
 	},
 	revoke: {
 		help: [
-			'delete that credential. Only after uninstalling: controllers that still use it can no',
-			'longer report failed hosts',
+			'delete the credential that --keys has created. Do this only after you have uninstalled',
+			'hostmonitor, because controllers that still use it can no longer notify Masakari',
 		],
 	},
 	'dry-run': { help: 'print what would be done, and change nothing' },

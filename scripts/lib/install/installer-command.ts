@@ -202,9 +202,10 @@ export const installer = defineCommand({
 			'CHECK=yes in its environment, the script only prints what it would change.',
 		],
 		[
-			'The script writes nothing if a port is in use, an interface or the package is missing,',
-			'the running cluster has another CA or (on a controller) another gossip key, or a',
-			"controller would get a compute host's files. See docs/install-manual.md.",
+			'The script changes nothing if a port is in use, if an interface or the package is',
+			'missing, or if it would give a controller the files of a compute host. Nor does it if',
+			'the running cluster has another CA or, on a controller, another gossip key. See',
+			'docs/install-manual.md.',
 		],
 	],
 	run,

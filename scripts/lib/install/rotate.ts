@@ -222,9 +222,9 @@ const options = {
 	},
 	yes: {
 		help: [
-			'continue although hosts missed the last step, or a controller is down. Use it only for',
-			'hosts that are powered off: they are cut off from the clusters until their installer has',
-			'run',
+			'continue although some hosts have missed the last step, or a controller is down. Use',
+			'this only if those hosts are powered off, because they are cut off from the clusters',
+			'until you have run their installer script',
 		],
 	},
 } as const satisfies Options;

@@ -219,10 +219,11 @@ export const tokens = defineCommand({
 	deadlineSeconds: slowDeadlineSeconds,
 	help: [
 		[
-			'Creates, on all networks, the ACL policies and tokens that the files of `hostmonitor',
-			'installer` refer to. Run it on a controller. It waits briefly for a new cluster to elect',
-			"a leader. It also writes Consul's management token to DIR/management.token, which you",
-			'can use as CONSUL_HTTP_TOKEN_FILE.',
+			'Creates the ACL policies and tokens that the agents of these hosts need, in the Consul',
+			'clusters of all networks. These are the tokens that `hostmonitor installer` puts into',
+			"the agents' files. Run the command on a controller. If a cluster is new, it waits",
+			"briefly for a leader to be elected. It also writes Consul's management token to",
+			'DIR/management.token, which you can use as CONSUL_HTTP_TOKEN_FILE.',
 		],
 	],
 	run,

@@ -170,7 +170,7 @@ async function refuseUnseenStrayGuests(host: string, world: World, operator: Ope
 const readingLimitSeconds = 20;
 
 const acknowledgeOptions = {
-	reason: { value: '"TEXT"', help: 'why; stored in the history' },
+	reason: { value: '"TEXT"', help: 'your reason, which is stored in the history' },
 	yes: { help: 'do not ask' },
 } as const satisfies Options;
 
@@ -217,15 +217,26 @@ export const acknowledge = defineCommand({
 	isAudited: true,
 	help: [
 		[
-			'For an evacuation that has failed or is stuck, also after the host is back or may have',
-			'failed again. Also for a fenced host that still sends heartbeats, or that came back',
-			'before its VMs were moved, and for a host that is back with stopped VMs. The finding is',
-			'no longer critical. No VM is moved or started, and the incident stays open until the',
-			'host is back. A fenced host that boots during its evacuation is then no longer powered',
-			'off again. It first lists the VMs that are still down, and on a terminal then asks.',
-			'Those VMs leave the list of `vms`, so run `restart-vms` first if they should run.',
-			'While the host has the alert `evacuated-twice`, the command ends only that one. You',
-			'thereby state that no host named in the alert has a stray guest any more.',
+			"Tells hostmonitor that you are handling a host's problem, so that its alert is no",
+			'longer critical. The command moves and starts no VM, and the incident stays open until',
+			'the host is back.',
+		],
+		[
+			'Use it if an evacuation has failed or is stuck, even if the host is back by now or may',
+			'have failed again. You can also use it if a fenced host still sends heartbeats, if a',
+			'fenced host came back before its VMs were moved, or if a host is back with stopped',
+			'VMs.',
+		],
+		[
+			'The command first lists the VMs that are still down. On a terminal, it then asks',
+			'before it acts. Afterwards `hostmonitor vms` no longer lists those VMs, so run',
+			'`hostmonitor restart-vms` first if they should run. hostmonitor also no longer powers',
+			'the host off again if it boots during its evacuation.',
+		],
+		[
+			'If the host has the alert `evacuated-twice`, the command ends only that alert. By',
+			'running it, you confirm that no host named in the alert still has a stray guest, that',
+			'is, a second copy of the VM.',
 		],
 	],
 	run: runAcknowledge,

@@ -166,12 +166,15 @@ async function requireNoBlock(host: string, stored: Stored, operator: OperatorCo
 const forgetOptions = {
 	address: {
 		help: [
-			'forget only its old address, which another machine now has. If the host is unreachable',
-			'at its new address, it is then evacuated',
+			"forget only the host's old address, which another machine now has. If the host is",
+			'unreachable at its new address, it is then evacuated',
 		],
 	},
-	network: { value: 'NAME', help: 'forget it only on this network. It keeps its maintenance' },
-	reason: { value: '"TEXT"', help: 'why; stored in the history' },
+	network: {
+		value: 'NAME',
+		help: 'forget the host only on this network, and keep its maintenance',
+	},
+	reason: { value: '"TEXT"', help: 'your reason, which is stored in the history' },
 	'dry-run': dryRunOption,
 } as const satisfies Options;
 
@@ -213,10 +216,13 @@ export const forget = defineCommand({
 	isAudited: true,
 	help: [
 		[
-			'For a host that has left Consul or is no longer listed there, and that will not come',
-			'back, such as the old name of a renamed host. Its incident is closed, and its',
-			'maintenance and any pending `recover` are deleted. The command is refused while Consul',
-			'lists the host as up or down, or while it is blocked in Ceph.',
+			'Makes hostmonitor forget a host that will not come back, such as a retired host, or',
+			"the old name of a renamed host. The command closes the host's incident, and deletes",
+			'its maintenance and any pending `recover`.',
+		],
+		[
+			'The host must have left Consul, or no longer be listed there. The command refuses a',
+			"host that Consul still lists as up or down, or that is on Ceph's blocklist.",
 		],
 	],
 	run: runForget,

@@ -166,34 +166,35 @@ async function carryOut(
 }
 
 const options = {
-	all: { replacesOperands: true, help: 'all hosts that have VMs down' },
+	all: { replacesOperands: true, help: 'work on all hosts that have VMs down' },
 	vm: {
 		value: 'VM',
 		isRepeatable: true,
 		help: [
-			'only these VMs, in this order, even if they are acknowledged. VM is a name, an id, a',
-			"pattern such as 'db-*', or a list with commas",
+			'bring back only these VMs, in this order, even if you have acknowledged them. VM is a',
+			"name, an id, a pattern such as 'db-*', or a list with commas",
 		],
 	},
 	project: {
 		value: 'ID',
 		isRepeatable: true,
-		help: 'only the VMs of these projects, after those of --vm',
+		help: 'bring back only the VMs of these projects, after any that --vm names',
 	},
 	except: { value: 'VM', isRepeatable: true, help: 'leave these VMs down' },
 	'is-off': {
 		help: [
-			'you have seen that the host has no power. This replaces the confirmation of its BMC. It',
-			'is refused if the host is up on any network, sends heartbeats, or its BMC reports on',
+			'confirm that you have seen that the host has no power, so that its BMC need not',
+			'confirm it. The command refuses this if the host is up on any network, sends',
+			'heartbeats, or its BMC says that it is on',
 		],
 	},
 	yes: {
 		help: [
-			"do not ask. Without a terminal it is needed only if HOST is a pattern such as 'rack1-*',",
-			'or if VMs would lose disks (vm_disks: ask)',
+			'do not ask. Without a terminal, you need this only if HOST is a pattern such as',
+			"'rack1-*', or if VMs would lose disks (vm_disks: ask)",
 		],
 	},
-	reason: { value: '"TEXT"', help: 'why; logged to the journal' },
+	reason: { value: '"TEXT"', help: 'your reason, which is logged to the journal' },
 	'dry-run': { help: 'print the plan, and change nothing' },
 } as const satisfies Options;
 
@@ -271,17 +272,23 @@ export const restartVms = defineCommand({
 	isAudited: true,
 	help: [
 		[
-			'Brings back the VMs that `hostmonitor vms` lists. On a healthy host it starts them. From',
-			'a failed host it evacuates those that Masakari has given up or lost, but only while that',
-			'host is proven off by its BMC or blocked in Ceph. It leaves a VM that is being moved,',
-			'that may run elsewhere, or that Masakari skips on purpose, and prints the step that helps.',
+			'Brings back the VMs that `hostmonitor vms` lists. If their host is healthy, the',
+			'command starts them there. If their host has failed, it evacuates the VMs that',
+			"Masakari has given up or lost. It does so only while the host's BMC confirms that it",
+			"is off, or while the host is on Ceph's blocklist, because the VMs could otherwise run",
+			'twice.',
 		],
 		[
-			'It shows its plan, and asks on a terminal. It does not ask if its input or output is piped,',
-			'as with `| tee log`. It works on five VMs of a host at a time, and is safe to interrupt and',
-			'to repeat. The exit code is 1 if a chosen VM is still down. The command',
-			'needs the credentials of an OpenStack administrator, in OS_CLOUD or the other OS_*',
-			'variables.',
+			'The command leaves a VM alone if it is being moved, if it may be running elsewhere, or',
+			'if Masakari skips it on purpose. For such a VM, it prints what you can do.',
+		],
+		[
+			'On a terminal, the command shows its plan, and asks before it acts. If its input or',
+			'output is piped, as with `| tee log`, it shows the plan but does not ask. It works on',
+			'five VMs of a host at a time, and you can safely interrupt and repeat it. The exit',
+			'code is 1 if a chosen VM is still down, or if the VMs of a host could not be listed.',
+			'The command needs the credentials of an OpenStack administrator, in OS_CLOUD or the',
+			'other OS_* variables.',
 		],
 		{ examples: ['OS_CLOUD=admin hostmonitor restart-vms compute-1'] },
 	],

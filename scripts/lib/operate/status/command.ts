@@ -198,12 +198,15 @@ export const status = defineCommand({
 	printsData: ({ json, html }) => json || html === '-',
 	help: [
 		[
-			'A host is protected if Masakari would be notified if it alone failed now, unless Ceph',
-			'shows that its VMs could not write afterwards. The findings follow that count, the worst',
-			'first. The [code] of each is an entry of the runbook, docs/runbook.md. Hosts in trouble',
-			'have a row each. The line `capacity:` shows whether the VMs of a failed host would fit',
-			'on the other hosts, and is updated every 10 min. For one host, use `hostmonitor explain',
-			'HOST`.',
+			'Shows how many hosts are protected. A host is protected if hostmonitor would notify',
+			'Masakari, should that host alone fail now. It does not count as protected if Ceph',
+			'shows that its VMs could not write after an evacuation.',
+		],
+		[
+			'Any problems follow, the worst first. Each has a [code], which you can look up in the',
+			'runbook, docs/runbook.md. Each host that has a problem also gets a row. The line',
+			'`capacity:` shows whether the VMs of a failed host would fit on the other hosts, and',
+			'is updated every 10 min. For the details of one host, run `hostmonitor explain HOST`.',
 		],
 	],
 	run,

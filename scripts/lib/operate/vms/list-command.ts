@@ -188,13 +188,14 @@ export const vms = defineCommand({
 	printsData: ({ json }) => json,
 	help: [
 		[
-			'A VM that ran on a host when that failed is listed until Nova shows it running, or until',
-			'it is deleted, stopped by its owner or acknowledged. The command reads Nova, and changes',
-			'nothing. Where Nova does not answer, it shows the stored list and says so.',
+			'Lists the VMs that were running when their host failed, and do not run again yet. A VM',
+			'leaves the list when Nova shows it running, when it is deleted, when its owner stops',
+			'it, or when you run `hostmonitor acknowledge`. The command queries Nova, and changes',
+			'nothing. If Nova does not answer, it shows the stored list, and says so.',
 		],
 		[
-			'As with `status`, the exit code is 0 also if VMs are down. If a list in KV cannot be',
-			'parsed, it is named on stderr, and the exit code is 65.',
+			'As with `status`, the exit code is 0 even if VMs are down. If the command cannot parse',
+			"a list in Consul's KV store, it names that list on stderr, and exits with 65.",
 		],
 	],
 	run,

@@ -5,8 +5,8 @@
 hostmonitor_state: present
 # Set it to `true` to let `absent` delete Consul's KV store without asking.
 hostmonitor_delete_kv: false
-# Set it to `true` to confirm that no host is blocked in Ceph, if `hostmonitor status` cannot tell. Only
-# a run that removes hostmonitor or disables the block needs that.
+# Set it to `true` to confirm that no host is blocked in Ceph, if `hostmonitor status` cannot tell. You
+# need this only for a run that removes hostmonitor, or that disables fencing by Ceph's blocklist.
 hostmonitor_blocks_lifted: false
 # The controllers' names in the inventory. To choose others for the playbook, set it with `-e`.
 hostmonitor_controllers: >-
@@ -17,8 +17,8 @@ hostmonitor_computes: "{{ groups.get('compute') or groups.get('compute_hosts') o
 # `user_*.yml`. `auto` finds it if the inventory is one of theirs. With `""`, no files are read.
 hostmonitor_deployment_dir: auto
 
-# The path of a .deb or .rpm on the control node. Required in a checkout. The collection contains
-# the packages.
+# The path of a .deb or .rpm on the control node. You must set it if you run the playbook from a
+# checkout. The Ansible collection already contains the packages.
 hostmonitor_package: ""
 # The path of a `consul` binary on the control node, which is copied to all hosts. A value without a
 # slash is the name of the package to install instead.
@@ -32,7 +32,8 @@ hostmonitor_keys: "{{ inventory_dir }}/hostmonitor.keys"
 # Set it with `-e` for one run, to take the next step of rotating `keys`, `certificates` or `ca`.
 hostmonitor_rotate: ""
 # Set it with `-e` to rotate `keys` or `ca` although `--limit` excludes hosts. It adds `--yes` to
-# `hostmonitor rotate`, which then checks for no host that it has the previous step.
+# `hostmonitor rotate`, which then no longer checks that every host has received the previous step. A
+# host that misses a step is cut off until the playbook has run on it.
 hostmonitor_rotate_force: false
 
 # The interface of the management network. It can be set per host. The default is that of
@@ -59,15 +60,16 @@ hostmonitor_clouds: ""
 # credential for the controllers, and to add compute hosts to failover segments. The administrator's
 # password is not kept on any host.
 hostmonitor_admin: ""
-# Replaces a credential of 0.5.0, which cannot read who has stopped a VM. With `start_vms: auto` in
-# `hostmonitor_config`, it is replaced anyway.
+# Set it to `true` to replace an OpenStack credential that hostmonitor 0.5.0 has created. Such a
+# credential may not read who has stopped a VM. With `start_vms: auto` in `hostmonitor_config`, the
+# playbook replaces it anyway.
 hostmonitor_renew_credential: false
 # The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
 hostmonitor_segment: hostmonitor
 # How the controllers reach Masakari: `{ cloud: NAME }`, or `{ endpoint: URL, auth: none }`.
 hostmonitor_masakari: { cloud: monitor }
-# `act`: failed hosts are evacuated as soon as the playbook has finished. `observe`: no host is
-# powered off, and neither Masakari nor Nova is notified.
+# With `act`, hostmonitor has failed hosts evacuated as soon as the playbook has finished. With
+# `observe`, it powers no host off, and notifies neither Masakari nor Nova.
 hostmonitor_mode: act
 # The fencing mode: `none`, `verify` or `power-off`.
 hostmonitor_fencing: none
@@ -82,8 +84,9 @@ hostmonitor_bmc: {}
 # The section `defaults` of fencing.yaml: the fence agent and the options that all hosts share. Take
 # passwords from a vault. Without an agent, it is `fence_ipmilan` with `lanplus`.
 hostmonitor_bmc_defaults: {}
-# If `true`, a host that runs its crash kernel is reported at once: the setting `fencing.kdump`. Compute
-# hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself.
+# Sets `fencing.kdump`. If `true`, hostmonitor shortens the grace period of a host whose crash kernel
+# announces itself, and leaves its power on. The playbook installs the program that sends this message
+# on compute hosts with Debian or Ubuntu. The playbook does not install kdump itself.
 hostmonitor_kdump: false
 # The section `block` of fencing.yaml, with the key from a vault. If it is set, a host whose BMC
 # fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`.
@@ -91,7 +94,8 @@ hostmonitor_block: {}
 # With `hostmonitor_block`: the time after which hosts that have failed together with their BMCs are
 # blocked and evacuated, such as `10m`. If it is empty, they wait for an operator.
 hostmonitor_block_after: ""
-# How long a host that is down on all networks waits for its recovery, such as `110s`. Empty means 45 s.
+# How long a host must stay down on all networks before hostmonitor acts, such as `110s`. If it is
+# empty, that is 45 s.
 hostmonitor_grace_period: ""
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC.
 # By default they are those of the agents in use, such as `fence-agents-ipmilan`, without recommended packages.
@@ -114,6 +118,7 @@ hostmonitor_batch: 20
 # Evacuations are paused while the playbook changes an existing installation. If the playbook fails,
 # the pause expires after this time.
 hostmonitor_pause: 30m
-# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, a BMC is another host's
-# or would stop working, or a failed host has not been reported yet. `false` is only for a run that repairs an installation.
+# If `true`, the playbook first checks an existing installation. It changes nothing if `hostmonitor
+# validate --online` fails, if a BMC belongs to another host or would stop working, or if Masakari has
+# not yet been notified of a failed host. Set it to `false` only for a run that repairs an installation.
 hostmonitor_look_first: true

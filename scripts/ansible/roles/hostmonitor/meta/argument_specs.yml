@@ -15,8 +15,8 @@ argument_specs:
         type: bool
         default: false
       hostmonitor_blocks_lifted:
-        description: Set it to C(true) to confirm that no host is blocked in Ceph, if C(hostmonitor status) cannot tell. Only a
-          run that removes hostmonitor or disables the block needs that.
+        description: Set it to C(true) to confirm that no host is blocked in Ceph, if C(hostmonitor status) cannot tell. You
+          need this only for a run that removes hostmonitor, or that disables fencing by Ceph's blocklist.
         type: bool
         default: false
       hostmonitor_controllers:
@@ -31,7 +31,8 @@ argument_specs:
         type: str
         default: auto
       hostmonitor_package:
-        description: The path of a .deb or .rpm on the control node. Required in a checkout. The collection contains the packages.
+        description: The path of a .deb or .rpm on the control node. You must set it if you run the playbook from a checkout.
+          The Ansible collection already contains the packages.
         type: str
       hostmonitor_consul:
         description: The path of a C(consul) binary on the control node, which is copied to all hosts. A value without a slash
@@ -56,7 +57,8 @@ argument_specs:
           - ca
       hostmonitor_rotate_force:
         description: Set it with C(-e) to rotate C(keys) or C(ca) although C(--limit) excludes hosts. It adds C(--yes) to
-          C(hostmonitor rotate), which then checks for no host that it has the previous step.
+          C(hostmonitor rotate), which then no longer checks that every host has received the previous step. A host that
+          misses a step is cut off until the playbook has run on it.
         type: bool
         default: false
       hostmonitor_management_interface:
@@ -84,8 +86,9 @@ argument_specs:
           on any host.
         type: str
       hostmonitor_renew_credential:
-        description: "Replaces a credential of 0.5.0, which cannot read who has stopped a VM. With C(start_vms: auto) in
-          C(hostmonitor_config), it is replaced anyway."
+        description: "Set it to C(true) to replace an OpenStack credential that hostmonitor 0.5.0 has created. Such a credential
+          may not read who has stopped a VM. With C(start_vms: auto) in C(hostmonitor_config), the playbook replaces it
+          anyway."
         type: bool
         default: false
       hostmonitor_segment:
@@ -98,8 +101,8 @@ argument_specs:
         default:
           cloud: monitor
       hostmonitor_mode:
-        description: "C(act): failed hosts are evacuated as soon as the playbook has finished. C(observe): no host is powered
-          off, and neither Masakari nor Nova is notified."
+        description: With C(act), hostmonitor has failed hosts evacuated as soon as the playbook has finished. With C(observe),
+          it powers no host off, and notifies neither Masakari nor Nova.
         type: str
         default: act
         choices:
@@ -110,8 +113,9 @@ argument_specs:
         type: raw
         default: none
       hostmonitor_kdump:
-        description: "If C(true), a host that runs its crash kernel is reported at once: the setting C(fencing.kdump). Compute
-          hosts with Debian or Ubuntu get the sender. The playbook does not install kdump itself."
+        description: Sets C(fencing.kdump). If C(true), hostmonitor shortens the grace period of a host whose crash kernel
+          announces itself, and leaves its power on. The playbook installs the program that sends this message on
+          compute hosts with Debian or Ubuntu. The playbook does not install kdump itself.
         type: bool
         default: false
       hostmonitor_block_after:
@@ -119,7 +123,8 @@ argument_specs:
           blocked and evacuated, such as C(10m). If it is empty, they wait for an operator."
         type: str
       hostmonitor_grace_period:
-        description: How long a host that is down on all networks waits for its recovery, such as C(110s). Empty means 45 s.
+        description: How long a host must stay down on all networks before hostmonitor acts, such as C(110s). If it is empty,
+          that is 45 s.
         type: str
       hostmonitor_fence_packages:
         description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC. By
@@ -152,9 +157,9 @@ argument_specs:
         type: str
         default: 30m
       hostmonitor_look_first:
-        description: If C(true), the playbook changes nothing while C(hostmonitor validate --online) fails, a BMC is another
-          host's or would stop working, or a failed host has not been reported yet. C(false) is only for a run that
-          repairs an installation.
+        description: If C(true), the playbook first checks an existing installation. It changes nothing if C(hostmonitor
+          validate --online) fails, if a BMC belongs to another host or would stop working, or if Masakari has not yet
+          been notified of a failed host. Set it to C(false) only for a run that repairs an installation.
         type: bool
         default: true
   fencing-file:

@@ -19,6 +19,6 @@
     that: _hostmonitor_comparison.rc | default(1) == 0 or not hostmonitor_look_first | bool
     fail_msg: >-
       {{ 'hostmonitor_bmc:' if '[bmc-foreign]' in _hostmonitor_comparison.stderr | default('') else 'The BMCs could not be compared with their hosts.' }}
-      {{ _hostmonitor_comparison | hostmonitor_failure }} Nothing was changed. See docs/bmc-identity.md.
+      {{ _hostmonitor_comparison | hostmonitor_failure }} Nothing was changed. See docs/fence-devices.md.
     success_msg: "{{ _hostmonitor_comparison.stdout_lines | default([]) + _hostmonitor_comparison.stderr_lines | default([]) }}"
   run_once: true
