@@ -1824,8 +1824,8 @@
 
 - name: failed-record-has-no-guest
   breaks: "An evacuation that failed on its destination counts as having left no guest."
-  find: "hasFailed(record) || overlapping.includes(to) ?"
-  replace: "overlapping.includes(to) ?"
+  find: "hasFailed(record) || overlapping.includes(to) ||"
+  replace: "overlapping.includes(to) ||"
   test: "a VM whose failed evacuation has left a guest is moved only after an operator has looked"
 
 - name: block-ends-stray-guest

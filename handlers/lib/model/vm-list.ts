@@ -68,8 +68,12 @@ export type StrayGuest = shape.TypeOf<typeof strayGuestShape>;
 const strayGuestShape = shape.object({
 	...vmIdentity,
 	hosts: shape.listOf(shape.name),
-	/** The ids of Nova's records of those evacuations. Compat 0.7.0: that release stores none. */
+	/**
+	 * The ids of Nova's records of those evacuations. `open_records` are those that had not ended
+	 * yet. Compat 0.7.0: that release stores neither.
+	 */
 	records: shape.optional(shape.listOf(shape.integer)),
+	open_records: shape.optional(shape.listOf(shape.integer)),
 	/** An operator has looked at those hosts. */
 	acknowledged: shape.optional(commandRecordShape),
 });

@@ -19,7 +19,7 @@ import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/st
 import { fixes } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import { stillSendsHeartbeats } from '#core/model/incident.ts';
-import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { downVmsOn, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import type { StrayGuest } from '#core/model/vm-list.ts';
 import { strayGuestsOf } from '#core/model/vm-list.ts';
 import type { Stored, World } from '#core/model/world.ts';
@@ -184,9 +184,18 @@ async function runAcknowledge(
 	const acknowledged = createOverride(operator, call.env, why);
 	const world = await observe(operator, { reads: {}, masakari: null });
 	const { stored } = world;
-	const host = resolveOneHost(name, hostsInKv(stored));
+	const host = resolveOneHost(
+		name,
+		new Set([...hostsInKv(stored), ...vmLists(stored).map(([one]) => one)]),
+	);
 	const strayGuests = strayGuestsOf(vmListOf(host, stored));
 	if (strayGuests.length > 0) {
+		const places = strayGuests.map(
+			({ name, id, hosts }) => `  ${printable(name)} (${id}) on ${printable(hosts.join(' and '))}`,
+		);
+		call.printToStderr(['You state that none of these VMs has a stray guest any more:', ...places]);
+		if (!values.yes && (await call.screen?.confirm?.('Have you looked for each? [y/N] ')) === false)
+			throw new InputError('Nothing was changed.');
 		await acknowledgeStrayGuests(host, strayGuests, acknowledged, operator);
 		return {
 			output: 'Acknowledged: the alert evacuated-twice ends. Any other alert of the host stays.',

@@ -128,6 +128,7 @@ export function isStoppedAfterRetry(log: ActionLog, outageAt: EpochMs): boolean 
 	return (
 		log[index]?.name === 'stop' &&
 		follows(log, index, 'evacuate', moveToStopMs) &&
+		hasMasakariEvacuated(log, 1) &&
 		attempts.length > 1
 	);
 }

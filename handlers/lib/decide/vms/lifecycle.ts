@@ -218,6 +218,8 @@ export function listsToRead(
  */
 export function isVmListNeeded(list: VmList, host: string, world: World): boolean {
 	const { stored, snapshots, now } = world;
+	// A stray guest runs on another host, so it also outlasts the removal of this host.
+	if (strayGuestsOf(list).length > 0) return true;
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
 	if (!isListed) return false;
 	const { back_at, running_at = 0, started_at = 0 } = list;
@@ -229,7 +231,6 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const isFollowed = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||
-		strayGuestsOf(list).length > 0 ||
 		(isFollowed && now - back_at < timersMs.followAfterReturn) ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
 		now - started_at < timersMs.repeatedCrash

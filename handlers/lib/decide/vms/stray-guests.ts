@@ -17,6 +17,7 @@ import type { HostFacts, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hostsOfConsul } from '../network/masakari-names.ts';
 import { hasFailed, isOpenEvacuation, overlappingDestinations } from './evacuations.ts';
+import type { VmReading } from './reading.ts';
 
 /**
  * Whether the host has no guest now: it is proven to be off, or to run its crash kernel, and
@@ -50,61 +51,95 @@ export function harmlessRecords(
 		evacuations.some((other) => other.vm === vm && other.to === to && other.status === 'done');
 	const isHarmless = (record: Evacuation) =>
 		record.to !== null &&
-		(hasFailed(record) || isOpenEvacuation(record)) &&
+		record.status !== 'done' &&
+		!record.isHarmless &&
 		(isHostOff(record.to) || (hasFailed(record) && hasArrivedThere(record)));
 	return evacuations.filter(isHarmless).map(({ id }) => id);
 }
 
-/** Returns a VM's evacuations that have failed on their destination, or have overlapped another. */
-function suspectRecords(vm: string, evacuations: readonly Evacuation[]) {
-	const overlapping = overlappingDestinations(vm, evacuations);
+interface VmHistory {
+	readonly vm: Pick<StrayGuest, 'id' | 'name'>;
+	/** Its stored entry. */
+	readonly last: StrayGuest | undefined;
+	/** It ran on the failed host, and Nova has never shown it anywhere else. */
+	readonly hasNeverLeft: boolean;
+	readonly evacuations: readonly Evacuation[];
+}
+
+const recordsOf = (entry: StrayGuest | undefined): number[] => [
+	...(entry?.records ?? []),
+	...(entry?.open_records ?? []),
+];
+
+/** Returns the VM's evacuations whose destinations may have a stray guest of it. */
+function suspectRecords({ vm, last, hasNeverLeft, evacuations }: VmHistory) {
+	const overlapping = overlappingDestinations(vm.id, evacuations);
 	return evacuations.flatMap((record) => {
-		const { id, to, isHarmless } = record;
-		if (record.vm !== vm || to === null || isHarmless) return [];
-		return hasFailed(record) || overlapping.includes(to) ? [{ id, to }] : [];
+		const { id, to, status, isHarmless } = record;
+		if (record.vm !== vm.id || to === null || isHarmless) return [];
+		// When the failed host boots, it marks a record as `completed` even if the rebuild never ended.
+		const isCutShort = status === 'completed' && hasNeverLeft;
+		const wasSuspect = recordsOf(last).includes(id) && status !== 'done';
+		const isSuspect = hasFailed(record) || overlapping.includes(to) || isCutShort || wasSuspect;
+		return isSuspect ? [{ ...record, to }] : [];
 	});
 }
 
 /**
- * Returns a VM's entry after a reading, or undefined if it needs none. `last` is its stored entry.
- * A suspect record that the entry does not have yet ends an operator's acknowledgement. An entry of
- * release 0.7.0 has no `records`, so its hosts are compared instead.
+ * Whether the entry already stands for this record. A rebuild that was open may start its guest at any
+ * moment, also after an operator has looked, so its end counts as news.
  */
-function entryAfter(
-	vm: Pick<StrayGuest, 'id' | 'name'>,
-	last: StrayGuest | undefined,
-	evacuations: readonly Evacuation[],
-): StrayGuest | undefined {
-	const suspects = suspectRecords(vm.id, evacuations);
-	const isKnown = ({ id, to }: (typeof suspects)[number]) =>
-		last?.records?.includes(id) ?? last?.hosts.includes(to);
+function isCovered(record: Evacuation & { readonly to: string }, entry: StrayGuest): boolean {
+	const { id, to, createdAt = 0 } = record;
+	// Compat 0.7.0: its entries name no records.
+	if (entry.records === undefined)
+		return entry.hosts.includes(to) && createdAt <= (entry.acknowledged?.at ?? Infinity);
+	return (isOpenEvacuation(record) ? recordsOf(entry) : entry.records).includes(id);
+}
+
+/**
+ * Returns a VM's entry after a reading, or undefined if it needs none. A suspect record that the entry
+ * does not cover yet ends an operator's acknowledgement.
+ */
+function entryAfter(history: VmHistory): StrayGuest | undefined {
+	const { vm, last, evacuations } = history;
+	const suspects = suspectRecords(history);
 	// Nova deletes the records with their VM, but not a stray guest. So only records that Nova still
 	// lists can take a host off the entry.
 	const isStillListed = (id: number) => evacuations.some((record) => record.id === id);
-	const isSuspect = (host: string) =>
-		!last?.records?.every(isStillListed) || suspects.some(({ to }) => to === host);
-	const lastHosts = last?.hosts.filter(isSuspect) ?? [];
-	const news = suspects.filter((record) => !isKnown(record));
+	const mayShrink = last?.records !== undefined && recordsOf(last).every(isStillListed);
+	const lastHosts = (last?.hosts ?? []).filter(
+		(host) => !mayShrink || suspects.some(({ to }) => to === host),
+	);
+	const news = suspects.filter((record) => !last || !isCovered(record, last));
 	if (news.length === 0) {
 		if (last?.acknowledged) return last;
 		return last && lastHosts.length > 0 ? { ...last, hosts: lastHosts } : undefined;
 	}
 	// An operator has already looked at the hosts of an acknowledged entry.
 	const hosts = new Set([...(last?.acknowledged ? [] : lastHosts), ...news.map(({ to }) => to)]);
-	const records = new Set([...(last?.records ?? []), ...suspects.map(({ id }) => id)]);
-	return { ...vm, hosts: [...hosts].sort(), records: [...records] };
+	const open = suspects.filter(isOpenEvacuation).map(({ id }) => id);
+	const all = new Set([...recordsOf(last), ...suspects.map(({ id }) => id)]);
+	return {
+		...vm,
+		hosts: [...hosts].sort(),
+		records: [...all].filter((id) => !open.includes(id)),
+		...(open.length > 0 && { open_records: open }),
+	};
 }
 
 /** Returns the list's new `overlaps`: an entry for each VM that may have a stray guest. */
 export function strayGuestsAfter(
 	{ overlaps: entries = [] }: VmList,
 	listed: readonly ListedVm[],
-	evacuations: readonly Evacuation[],
+	{ evacuations, onHost }: Pick<VmReading, 'evacuations' | 'onHost'>,
 ): StrayGuest[] {
 	const ids = new Set([...entries.map(({ id }) => id), ...evacuations.map(({ vm }) => vm)]);
 	return [...ids].flatMap((id) => {
 		const last = entries.find((entry) => entry.id === id);
-		const name = last?.name ?? listed.find((vm) => vm.id === id)?.name ?? id;
-		return entryAfter({ id, name }, last, evacuations) ?? [];
+		const listedVm = listed.find((vm) => vm.id === id);
+		const vm = { id, name: last?.name ?? listedVm?.name ?? id };
+		const hasNeverLeft = !!listedVm && !listedVm.on && onHost.some((one) => one.id === id);
+		return entryAfter({ vm, last, hasNeverLeft, evacuations }) ?? [];
 	});
 }

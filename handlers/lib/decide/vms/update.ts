@@ -192,7 +192,7 @@ export function withReading(
 		circumstances.recovery === 'evacuating' && (moves?.last ?? 0) > (last.moves?.last ?? 0);
 	const locked = !isAtWork && locksAfter(last, reading, circumstances);
 	const paused = pausedVmsAfter(last, listed, reading, circumstances);
-	const overlaps = strayGuestsAfter(last, vms, reading.evacuations);
+	const overlaps = strayGuestsAfter(last, vms, reading);
 	const hasStopped = stopped_at !== undefined || vms.some(({ state }) => state === 'stopped');
 	return {
 		...list,

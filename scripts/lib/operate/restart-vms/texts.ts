@@ -6,6 +6,7 @@ import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import { countText, fixes } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
+import { expiryAdvice } from '../vms/masakari-work.ts';
 import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
 import type { Obstacle } from './decision.ts';
 import type { HostPlan, Step } from './plan.ts';
@@ -24,11 +25,12 @@ function movingText(
 ): string {
 	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
 	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
+	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
 	const deadHost = open
 		.flatMap(({ to }) => to ?? [])
 		.find((to) => hostByNovaName(to, world)?.verdict === 'recovery');
-	if (deadHost && world.settings.fencing.mode !== 'none') return deadDestinationText(deadHost);
-	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
+	// If fencing has not proven that host off by then, the operator gets the steps below.
+	if (leftMs > 0 && deadHost) return deadDestinationText(deadHost);
 	if (leftMs > 0)
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
 	if (on)
@@ -39,7 +41,7 @@ function movingText(
 }
 
 export const deadDestinationText = (host: string): string =>
-	`its rebuild cannot end, because its destination ${printable(host)} is down. Once that host is proven off, run this command again. To see how far that is, run: ${fixes.explain({ name: host })}`;
+	`its rebuild cannot end, because its destination ${printable(host)} is down. Try again in 5 min. If fencing has proven that host off by then, this command evacuates the VM again, and otherwise it prints the steps for you.`;
 
 /** Says what Masakari is waited for, and about how long. */
 function masakariText({ of, work, world }: HostPlan): string {
@@ -48,11 +50,13 @@ function masakariText({ of, work, world }: HostPlan): string {
 		return `it retries one host at a time, and is working on ${queue.behind}. This host's turn can take ${queue.minutes} min. Try again in 5 min.`;
 	if (work?.kind === 'waiting')
 		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine.';
+	const ifLost = `If it stays running although no VM moves, a restarted engine has lost it. ${expiryAdvice}`;
 	if (work?.kind === 'may-repeat')
-		return 'several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery while Masakari works on other hosts or does not answer. Try again in 5 min.';
+		return `several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery once it has ended the notification ${work.uuid}. Try again in 5 min. ${ifLost}`;
+	if (work?.kind === 'undated')
+		return `its notification ${work.uuid} is running. Try again in 5 min. ${ifLost}`;
 	if (work === undefined || work.kind === 'unconfirmed')
-		return "its stall is not confirmed. Check that masakari-api answers, and that Nova's clock is right.";
-	if (work.until === Infinity) return 'it has just taken the recovery up. Try again in 2 min.';
+		return "it is not confirmed that it has stopped. Check that masakari-api answers, and that Nova's clock is right.";
 	const left = minutesText(work.until - world.now);
 	return work.kind === 'running'
 		? `wait for the end of its recovery. That counts as stalled if it begins no further move for ${left}.`

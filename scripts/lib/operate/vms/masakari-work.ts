@@ -25,12 +25,14 @@ import type { HostVms } from './down-vms.ts';
 export type MasakariWork =
 	/** A notification of the host is `new`, or in `error` and waiting for its retry. */
 	| { readonly kind: 'waiting' }
-	/** A notification of the host is `running`. */
+	/** Our notification is `running`. */
 	| { readonly kind: 'running'; readonly until: EpochMs }
+	/** This notification of the host is `running`, and we do not know since when. */
+	| { readonly kind: 'undated'; readonly uuid: string }
 	/** The notification has ended, but an engine has locked a VM, or may still be in its first wait. */
 	| { readonly kind: 'unstopped'; readonly until: EpochMs }
-	/** Several engines retry, and one is busy. Our notification may be next on its outdated list. */
-	| { readonly kind: 'may-repeat' }
+	/** Several engines retry, and one works on this notification. Ours may be next on its outdated list. */
+	| { readonly kind: 'may-repeat'; readonly uuid: string }
 	/** Masakari does not answer, or Nova's clock is too far behind to date its moves. */
 	| { readonly kind: 'unconfirmed' };
 
@@ -45,7 +47,8 @@ export interface MasakariEvidence {
 	readonly others?: readonly NotificationRow[];
 	/** When Masakari set the newest of its locks that a VM of the host still has. */
 	readonly lockedAt?: EpochMs;
-	readonly mayRepeat?: boolean;
+	/** If several engines retry: another host's notification on which one of them is working. */
+	readonly busyWith?: string;
 	readonly isUnreadable?: boolean;
 	readonly isNovasClockBehind?: boolean;
 }
@@ -62,7 +65,7 @@ type Outage = Pick<HostVms, 'facts' | 'list' | 'reading'>;
 function workAfterEnd(
 	{ facts: { incident }, reading }: Outage,
 	{ settings, now }: World,
-	{ status, lockedAt = -Infinity, mayRepeat, isNovasClockBehind }: MasakariEvidence,
+	{ status, lockedAt = -Infinity, busyWith, isNovasClockBehind }: MasakariEvidence,
 ): MasakariWork | null {
 	// A notification can expire while its engine waits before the first move, and has locked nothing yet.
 	const mayBeWaiting =
@@ -71,7 +74,7 @@ function workAfterEnd(
 	const until = Math.max(lockedAt + maxMoveMs, mayBeWaiting ? firstMoveBy : -Infinity);
 	if (now < until) return { kind: 'unstopped', until };
 	if (lockedAt > -Infinity && isNovasClockBehind) return { kind: 'unconfirmed' };
-	return mayRepeat ? { kind: 'may-repeat' } : null;
+	return busyWith ? { kind: 'may-repeat', uuid: busyWith } : null;
 }
 
 export function masakariStateOf(
@@ -83,21 +86,19 @@ export function masakariStateOf(
 	if (incident?.state !== 'notified') return { progress: 'not-notified' };
 	const working = (work: MasakariWork) => ({ progress: 'working', work }) as const;
 	const { status = incident.ended_as ?? incident.masakari_status ?? 'new', others = [] } = evidence;
-	// If we have stored an end, and the notification runs again, nothing dates that run yet.
-	const oursLostAt = incident.ended_as ? Infinity : lostAtOf(incident, list, settings);
-	const unfinished = [
-		...(finalStatuses.includes(status) ? [] : [{ status, lostAt: oursLostAt }]),
-		...others.map(({ status, generated_time }) => {
-			const run = { masakari_status: status, status_at: Date.parse(generated_time) };
-			return { status, lostAt: lostAtOf(run, list, settings) };
-		}),
-	];
-	if (unfinished.some((one) => one.status !== 'running')) return working({ kind: 'waiting' });
-	const until = Math.max(...unfinished.map(({ lostAt }) => lostAt));
-	if (now < until) return working({ kind: 'running', until });
-	const isLost = unfinished.length > 0;
-	// A Masakari that does not answer may have begun its retry.
-	if (isLost && (evidence.isUnreadable || evidence.isNovasClockBehind))
+	const isOursOver = finalStatuses.includes(status);
+	if (others.some((row) => row.status !== 'running') || status === 'new' || status === 'error')
+		return working({ kind: 'waiting' });
+	// Only a run that the cycles have dated can count as stalled. They date neither another sender's
+	// notification, nor always one of ours that had ended and runs again.
+	const lostAt = incident.ended_as ? Infinity : lostAtOf(incident, list, settings);
+	const undated =
+		others[0]?.uuid ?? (!isOursOver && lostAt === Infinity ? incident.uuid : undefined);
+	if (undated !== undefined) return working({ kind: 'undated', uuid: undated });
+	if (!isOursOver && now < lostAt) return working({ kind: 'running', until: lostAt });
+	const isLost = !isOursOver;
+	// A Masakari that does not answer may have begun a retry, or may have another notification.
+	if (evidence.isUnreadable || (isLost && evidence.isNovasClockBehind))
 		return working({ kind: 'unconfirmed' });
 	const work = workAfterEnd(outage, world, { ...evidence, status });
 	if (work) return working(work);
@@ -120,3 +121,7 @@ export function isLostNotification(uuid: string, { stored, settings, now }: Worl
 			now >= lostAtOf(record, vmListOf(host, stored), settings),
 	);
 }
+
+/** Masakari's API cannot end a notification, so only its expiry can. */
+export const expiryAdvice =
+	'To end it sooner, lower notifications_expired_interval in masakari.conf below its age, and restart masakari-engine while it evacuates nothing. The engine looks for expired notifications after check_expired_notifications_interval, 10 min by default. Then restore the old value and restart the engine again, or later evacuations expire while they run.';

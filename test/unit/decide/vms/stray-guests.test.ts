@@ -6,6 +6,7 @@ import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { withHarmlessMarked } from '#core/decide/vms/evacuations.ts';
 import { harmlessRecords, isProvenOff, strayGuestsAfter } from '#core/decide/vms/stray-guests.ts';
 import type { Fencing } from '#core/model/incident.ts';
+import type { Vm } from '#core/model/openstack.ts';
 import { strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';
 import { healthyExcept, worldOf } from '#test/support/memory/world.ts';
@@ -17,7 +18,8 @@ import { healthyExcept, worldOf } from '#test/support/memory/world.ts';
  */
 function suspectHostsAfter(...steps: readonly string[]): string[] {
 	let list: VmList = { version: 1, name: 'n1', at: 0 };
-	let harmless: number[] = [];
+	const listed = { id: 'a', name: 'a', state: 'left', status: 'ERROR' } as const;
+	let [harmless, hasMoved]: [number[], boolean] = [[], false];
 	for (const step of steps) {
 		if (step === 'acknowledge') {
 			const acknowledged = { who: 'ann@c1', why: '', at: 1 };
@@ -33,8 +35,17 @@ function suspectHostsAfter(...steps: readonly string[]): string[] {
 					: { id, vm: 'a', status, to, createdAt: 2 * id, updatedAt: 2 * id + 1 };
 			})
 			.reverse();
+		const onHost: Vm[] =
+			words.some((word) => word.startsWith('done')) || hasMoved ? [] : [{ ...listed, fault: null }];
+		hasMoved = onHost.length === 0;
 		harmless = [...harmless, ...harmlessRecords(records, (host) => words.includes(`off:${host}`))];
-		list = { ...list, overlaps: strayGuestsAfter(list, [], withHarmlessMarked(records, harmless)) };
+		list = {
+			...list,
+			overlaps: strayGuestsAfter(list, [listed], {
+				evacuations: withHarmlessMarked(records, harmless),
+				onHost,
+			}),
+		};
 	}
 	return strayGuestsOf(list).flatMap(({ hosts }) => hosts);
 }
@@ -65,6 +76,13 @@ const histories: readonly (readonly [
 	[
 		'has failed again since an operator has looked',
 		['failed:s1', 'acknowledge', 'failed:s1 failed:s1'],
+		['s1'],
+	],
+	['was open when its failed host booted', ['pre-migrating:s1', 'completed:s1'], ['s1']],
+	['has worked before its failed host booted', ['done:s1', 'completed:s1'], []],
+	[
+		'has ended only after an operator had looked',
+		['pre-migrating:s1 done:s2', 'acknowledge', 'failed:s1 done:s2'],
 		['s1'],
 	],
 	['another has overtaken', ['pre-migrating:s1 done:s2'], ['s1', 's2']],
