@@ -57,7 +57,7 @@ export interface Settings
 	readonly hasSharedDisks?: true;
 	/** `start_vms: auto`. */
 	readonly startsVms?: true;
-	/** `masakari.wait`. Only findings use it, and it is not part of the digest. */
+	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
 	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */
 	readonly retryingEngines?: number;
