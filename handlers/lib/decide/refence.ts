@@ -52,10 +52,12 @@ export function reasonNotToRefence(
 	if (incident.fencing?.proven_at === undefined) return reasons.neverProvenOff;
 	const isStalled = Math.abs(world.now - (incident.notified_at ?? 0)) >= timersMs.maxKeepOff;
 	if (!mustStayOff(incident) || isStalled) return reasons.evacuationOver;
-	// Compat 0.3.0: that release closes the incident of a host that is up.
+	// Compat 0.3.0: that release closes the incident of a host that is up. A report then passes the
+	// closed record as `incident`, while `facts` has only an open one.
 	if (facts.incident === undefined) return reasons.incidentClosed;
 	if (world.settings.fencing.mode !== 'power-off') return reasons.modeSwitchesNothing;
 	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
+	// The host went on running long after its BMC had reported off, so it may be another host's BMC.
 	if (earlyReturn.doubt) return reasons.bmcForeign();
 	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
 	// The gates are asked about this host alone, as if no other host had failed.

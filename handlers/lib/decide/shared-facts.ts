@@ -1,6 +1,7 @@
 /**
- * Computes the facts that need a pass over all hosts or records (`model/shared-facts.ts`). Each is
- * computed on first use and at most once, so that the decision about each host need not repeat it.
+ * Computes the facts that need a pass over all hosts or records. Each is computed on first use and
+ * at most once, so that the decision about each host need not repeat it. `model/shared-facts.ts`
+ * says what each fact means.
  */
 
 import { racksByName } from '../model/racks.ts';
@@ -39,6 +40,7 @@ export function withSharedFacts(world: World): SharedWorld {
 		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),
 		unpairedNames: once(() => unpairedNames(masakari?.ok ? masakari.hosts : new Map(), snapshots)),
 		foreignBmcOwners: once(() => foreignBmcOwners(stored, self)),
+		// These are returns from a held outage, and not the early returns of fenced hosts.
 		recordedReturns: once(() => recordedReturns(world)),
 		tooManyHostsDown: once(() => tooManyHostsDown(world)),
 		sharedAddresses: once(() => sharedAddresses(world)),

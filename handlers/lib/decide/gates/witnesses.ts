@@ -52,8 +52,9 @@ interface Candidate {
 type Pair = readonly [ofCandidate: Outage, ofNeighbour: Outage];
 
 /**
- * Returns the host's current and recent outages from the ledger. If the host has no current outage
- * there, as when `status` asks what would happen if it failed, returns one that begins now.
+ * Returns the host's current outage from the ledger, and its unplanned failures shortly before it.
+ * If the host has no current outage there, as when `status` asks what would happen if it failed,
+ * returns one that begins now.
  */
 export function outagesOfFailedHost(host: string, context: PlanContext): readonly Outage[] {
 	const [state, entry] = [context.states.get(host), context.ledger.get(host)];

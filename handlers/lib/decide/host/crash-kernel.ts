@@ -62,6 +62,8 @@ export function kdumpCandidatesByAddress(world: World): ReadonlyMap<string, Kdum
 	for (const host of down) {
 		const outage = outageOnAllNetworks(host, world);
 		const isNotified = stored.incidents[host]?.value.state === 'notified';
+		// `addressChanges` has the networks on which the host has moved to another address, or on which
+		// a live Consul member has taken its address.
 		if (outage === null || isNotified || addressChanges(host, world).length > 0) continue;
 		for (const network of settings.networks) {
 			const agentAddress = addressIn(snapshots[network], host);
@@ -89,6 +91,7 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 	if (Math.abs(now - message.at) > timersMs.crashKernelProofLifetime) return null;
 	const outage = outageOnAllNetworks(host, world);
 	if (outage === null || hasRecentHeartbeat(host, world)) return null;
+	// `away` means that Nova is not working, and not that it is only slow or refuses our credentials.
 	const isNovaAway = services?.ok === false && services.reason === 'away';
 	const isConsistent = (network: string) => {
 		// If a network cannot be read and no address of the host is known there, no probe can be sent.
@@ -100,7 +103,8 @@ export function crashKernelNetwork(host: string, world: World): string | null {
 		const probe = found === 'unsent' && isUnknown ? 'silent' : found;
 		// A refusal is expected on the network that the crash kernel sends from. On another network it
 		// could also come from the normal kernel. There it is tolerated only if Nova has to confirm
-		// first that the host sends no heartbeats, which `runsCrashKernel` demands.
+		// first that the host sends no heartbeats, which `runsCrashKernel` demands. That is the case if
+		// the host's heartbeats are being tracked, or if Nova is away and the proof has to wait for it.
 		const mayRefuse = network === message.network || heartbeats.has(host) || isNovaAway;
 		// The indexes must be equal. A network that lacks one of the two contradicts nothing.
 		const isSameOutage =

@@ -46,6 +46,7 @@ import { vectorWithUpFromPeers } from './vote.ts';
  * any other host in the ledger is evaluated here. The entries keep their order, the oldest first.
  */
 export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World): Ledger {
+	// This is the stored ledger, completed with any dates that only this controller's view has.
 	const last = lastLedger(world);
 	const withoutProbes = { ...world, probes: {} };
 	const ledger = new Map<string, LedgerEntry>();
@@ -162,6 +163,7 @@ function undecidedEntry(last: LedgerEntry, facts: HostFacts, world: World): Ledg
 	const mayHaveBeenBack = marks.length > 0 && marks.every((mark) => mark === 'regained');
 	// A confirmed outage goes on unchanged, unless the host may have been back in between.
 	if (currentOutagesOf(last).length > 0 && !mayHaveBeenBack) return last;
+	// If the ledger has no confirmed outage, as on a new controller, the host's incident dates it.
 	const recorded = last.outages.some(isConfirmed) ? null : dateFromIncident(facts, world);
 	if (recorded) return { ...last, outages: [recorded] };
 	// A suspicion is dropped if the host is seen back on all networks that it was about, even though
@@ -189,6 +191,8 @@ function lostWhileUndecided({ lost }: LedgerEntry, { vector }: HostFacts): Ledge
 // The verdict `recovery`
 
 function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerEntry {
+	// Consul's catalog indexes identify the outage on each network. A network that shows no index now
+	// keeps the one in `last.lost`.
 	const indexes = outageIndexes(facts, world, last.lost);
 	const isNew =
 		currentOutagesOf(last).length === 0 || isNewOutage(facts, indexes, last.lost, world);
@@ -220,7 +224,8 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 }
 
 /**
- * Returns the kind of a confirmed outage. `left` has the networks that the host left gracefully.
+ * Returns the kind of a confirmed outage. `left` has the networks that the host left gracefully. A
+ * host is out of service if it was evacuated earlier, and nothing suggests that it has VMs again.
  */
 function kindOfOutage({ host, left, maintenance }: HostFacts, world: World): Outage['kind'] {
 	if (left.length > 0 || isShutdownMaintenance(maintenance)) return 'shutdown';

@@ -26,6 +26,8 @@ const hasFreshOffReadings: Source = (facts, context) => {
 /** For each source, whether it provides a proof now. The first source that does is recorded. */
 const sources: Readonly<Record<Proof, Source>> = {
 	// The host has lost its power by itself: its BMC reports off, and we have committed no power-off.
+	// Either this controller has just read it as off several times, or a majority of the controllers
+	// has read it as off for a long time, as in a storm.
 	'power-loss': (facts, context) =>
 		!facts.incident?.fencing?.offs &&
 		(hasFreshOffReadings(facts, context) || isProvenOffInStorm(facts.host, context)),
@@ -92,9 +94,12 @@ export function withProof(
 			start,
 			fencing.mode === 'power-off' ? 'power-off' : 'verify',
 		);
-	// A force-down that is repeated keeps the time of the first proof.
-	const isRepeated = incident.state === 'fencing' && incident.fencing !== undefined;
-	if (proof === 'power-loss' && fencing.mode !== 'none' && !isRepeated)
+	// The state is `fencing` for a force-down, and `notifying` for a notification. A force-down keeps
+	// any fencing record that the incident has, so a repeated one keeps the time of the first proof.
+	const keepsFencingRecord = incident.state === 'fencing' && incident.fencing !== undefined;
+	if (proof === 'power-loss' && fencing.mode !== 'none' && !keepsFencingRecord)
 		return { ...incident, fencing: powerLossProof(fencing, start) };
+	// A fencing round has recorded its proof already. So unless an operator has declared the host
+	// off, the incident stays as it is.
 	return withDeclaredOff(incident, host, world);
 }

@@ -36,6 +36,8 @@ export const isStopJudged = ({ state, is_stopped_by_nova }: ListedVm): boolean =
  * now, and those that still run.
  */
 export function newStopsOn(listed: readonly ListedVm[], onHost: readonly Vm[]) {
+	// A VM is unsettled while it counts as down, or while it runs but may still be stopped by Nova or
+	// Masakari.
 	const watched = new Map(
 		listed.filter((vm) => isUnsettled(vm) && !isStopJudged(vm)).map((vm) => [vm.id, vm]),
 	);
@@ -63,11 +65,14 @@ export function judgeNewStops(
 	const { stopped, running } = newStopsOn(listed, onHost);
 	// A VM that has run through the outage shows that the host has not rebooted.
 	const kept = running.filter(({ id }) => !isStartedSince(logs.get(id) ?? [], at));
+	// `stopped_at` is not Nova's date of the stop. It is when a reading first saw the VM stopped with
+	// the verdict `pending`, so a VM that is first seen stopped in this reading has none.
 	const lastStopAt = Math.max(0, ...stopped.map(({ stopped_at = now }) => stopped_at));
 	// The host may never have been down, or all these VMs were seen running after its return.
 	const hasOutlastedOutage = is_doubtful || stopped.every(({ state }) => state === 'running');
 	if (kept.length > 0) {
 		// After a boot, nova-compute finds all its stopped VMs within `powerStateSync`, a minute.
+		// The verdict waits twice as long.
 		if (Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
 		// A VM that has changed since the outage may have been started, unless its log was read.
 		const proven = kept.filter(({ id, updatedAt = 0 }) => updatedAt < at || logs.has(id));

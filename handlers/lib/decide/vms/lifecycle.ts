@@ -60,6 +60,7 @@ function conditionOf({ host, verdict, vector, incident }: HostFacts, world: Worl
 	const ofPeers = otherViews(world).flatMap(([, { hosts }]) => hosts.get(host) ?? []);
 	if (verdict === 'none')
 		return ofPeers.some((state) => phaseOf(state) === 'failed') ? null : 'back';
+	// The host is up for a peer whose last verdict is that it needs no recovery.
 	const isUpForPeer = ofPeers.some((state) => isSeenAlive(state) && phaseOf(state) !== 'unknown');
 	return isUpNowhere(vector) && !isUpForPeer ? 'down' : null;
 }
@@ -73,7 +74,12 @@ function carriedOver({ tries, tried_at, stopped_at, ...vm }: ListedVm, last: VmL
 	return { ...vm, state, ...(!last.is_planned && { since: vm.since ?? last.at }) };
 }
 
-/** Returns what the list of a host's next outage takes over, above all the VMs that are still down. */
+/**
+ * Returns what the list of a host's next outage takes over, above all the VMs that are still down.
+ * `is_partial` means that Nova has yet to list the others. `paused` has the VMs that were paused or
+ * in rescue, and `overlaps` those that may have a stray guest on another host. `harmless_records`
+ * are Nova's records of evacuations that cannot have left such a guest.
+ */
 export function leftOverFrom(
 	last: VmList | undefined,
 	host: string,
@@ -133,13 +139,13 @@ function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World
 	const { stored, now } = world;
 	// The last list's outage is over if the host came back, or if its incident was closed. An
 	// incident can be closed while Consul has the host down, if Nova has the host in service again
-	// (I17).
+	// (I17). The open incidents are hidden here, so that only a closed one is found.
 	const closedAt = recoverySince(last?.at ?? now, host, { ...stored, incidents: {} })?.record
 		.closed_at;
 	const endedAt = last?.back_at ?? (last && closedAt && closedAt >= last.at ? closedAt : undefined);
 	if (last && endedAt === undefined) return withHeartbeats(last, facts, world);
 	// An evacuation that ended long ago gets no list, because what its VMs do today says nothing
-	// about it.
+	// about it. Nor does one that has just ended, if Nova has shown that all its VMs run.
 	if (!last && incident && isEvacuationOver(incident) && !lacksVmCount(incident, now))
 		return undefined;
 	const failedAt = (incident ? failureTimeMs(incident) : failedAtMs(facts.last)) ?? now;
