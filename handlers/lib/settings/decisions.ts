@@ -137,7 +137,7 @@ const fencing = section({
 	}),
 	block_after: setting(stormHold, {
 		description:
-			"How long hostmonitor holds hosts that have failed together with their BMCs, before it [puts them on Ceph's blocklist](../rack-failure.md#only-block-block_after) and has them evacuated. Unlike `storm.recover_after`, this never powers a host off. This setting needs `fencing.block`.",
+			"This applies if several hosts fail together, and their BMCs do not answer either. hostmonitor holds them for this time, and then [puts them on Ceph's blocklist](../rack-failure.md#only-block-block_after) and has them evacuated. Unlike `storm.recover_after`, this never powers a host off. This setting needs `fencing.block`.",
 	}),
 	kdump: setting(boolean, {
 		default: false,
@@ -182,7 +182,7 @@ export const decisionSettings = section({
 		default: true,
 		inDigest: 'always',
 		description:
-			'Whether the controllers try to connect to the gossip port of a host that Consul has lost. If the host answers, only its Consul agent has failed, so hostmonitor counts the host as up on that network. Set it to `false` if a firewall would answer in place of a dead host.',
+			'Whether the controllers try to connect to the gossip port of a host that Consul shows as down. If the host answers, only its Consul agent has failed, so hostmonitor counts the host as up on that network. Set it to `false` if a firewall would answer in place of a dead host.',
 	}),
 	hosts,
 	fencing,

@@ -98,7 +98,7 @@ const masakari = section(
 		}),
 		retrying_engines: setting(wholeNumber(0, 100), {
 			description:
-				'How many masakari-engine processes retry failed recoveries. No API shows that, so the playbook sets this value. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one engine should retry](../recommended.md), because several can start a VM twice. If the value is above 1, `restart-vms` also waits while Masakari works on any other host.',
+				'How many masakari-engine processes retry failed evacuations. No API shows that, so the playbook counts them. Without the playbook, set this value yourself. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one engine should retry](../recommended.md#let-only-one-masakari-engine-retry), because several can start a VM twice. With any other value, the checklist does not say `ready to act`. If the value is above 1, `restart-vms` also waits while Masakari works on any other host.',
 		}),
 	},
 	{ description: expectedMasakariText },
@@ -167,7 +167,7 @@ const room = section({
 	max_instances_per_host: setting(wholeNumber(1), {
 		ifUnset: 'no limit',
 		description:
-			"The value of `max_instances_per_host` in `nova.conf`. Set it if Nova's scheduler uses `NumInstancesFilter` or `AggregateNumInstancesFilter`. openstack-ansible does, with a value of 50. If an aggregate has a property of that name, the forecast uses that property instead.",
+			"The value of `max_instances_per_host` in `nova.conf`. Set it if Nova's scheduler uses `NumInstancesFilter` or `AggregateNumInstancesFilter`. openstack-ansible enables such a filter, with a limit of 50. If an aggregate has a property of that name, the forecast uses that property instead.",
 	}),
 	zones: setting(choice('pinned', 'free', 'unknown'), {
 		default: 'unknown',

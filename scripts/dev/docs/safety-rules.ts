@@ -58,7 +58,7 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	gap: {
 		condition:
-			'it failed around a time when the controllers could not observe its networks, as [without a quorum](failure-handling.md#the-management-cluster-loses-its-quorum)',
+			'the controllers could not observe its networks at about the time of its failure, for example [without a quorum](failure-handling.md#the-management-cluster-loses-its-quorum)',
 		reason: 'Many hosts may have failed unseen, and this one may just be the last to come back',
 		end: `the controllers have been able to observe again for ${minutes(timers.stormCooldown)}`,
 	},
@@ -109,7 +109,7 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	masakari: {
 		condition:
-			'Masakari does not answer, or would refuse or ignore the notification, as for a host in no failover segment',
+			'Masakari does not answer, or would refuse or ignore the notification, for example because the host is in no failover segment',
 		reason: 'A power-off would stop the VMs, and nothing would restart them',
 		end: 'Masakari would accept the notification',
 	},

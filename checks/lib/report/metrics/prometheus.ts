@@ -5,14 +5,14 @@ export const helpTexts = {
 	hosts_unrecovered:
 		'Number of hosts that have or may have failed, are not being evacuated, and need an operator.',
 	outage_hosts:
-		'Number of hosts that need an operator, for each group that failed together and each single host.',
+		'Number of hosts that need an operator. Hosts that failed together share one series.',
 	vms_down:
 		'Number of VMs that ran when their host failed and are not known to run again, by state.',
 	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
-		'Unix time at which an incident was opened, for each that is open or still needs an operator.',
+		'Unix time at which an incident was opened. Only incidents that are open or still need an operator have a series.',
 	links_degraded:
-		'Number of links that are up, but lose packets, for each finding. Several on one network have no label host.',
+		'Number of links that are up, but lose packets. Links that share a finding share one series, without the label host.',
 	link_loss_ratio: 'Share of the pings that a degraded link loses, from 0 to 1.',
 	build_info: 'Always 1. The labels are the running version and the digest of its configuration.',
 	network_readable: "1 if this controller can query the network's Consul cluster, else 0.",
