@@ -203,7 +203,11 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 		expireNotification: () => setStatus('failed'),
 		repeatRetry: () => setStatus('error'),
 		notifyByHand: async () => {
-			await openstack.clearMaintenance(host);
+			// Masakari allows that only once the other stories' notifications have ended.
+			await eventually(() => openstack.clearMaintenance(host).then(() => 'cleared'), {
+				what: 'a quiet segment',
+				timeoutMs: timeoutSeconds * 1000,
+			});
 			// Masakari refuses a notification that is dated within three minutes of the last.
 			const body = () => buildNotification(host, 'STOPPED', generatedTimeAt(Date.now()));
 			await eventually(() => rest('POST', `${openstack.masakariUrl}/notifications`, body()), {
