@@ -60,8 +60,10 @@ export class Workers {
 		return outcome;
 	}
 
+	/** The threads end by themselves, because a terminated one could not record its coverage. */
 	async close(): Promise<void> {
-		await Promise.all(this.#all.map((worker) => worker.terminate()));
+		for (const worker of this.#all) worker.postMessage(null);
+		await Promise.all(this.#all.map((worker) => once(worker, 'exit')));
 	}
 }
 
@@ -82,7 +84,10 @@ export async function* inOrder<Item, Result>(
 }
 
 async function serve(jobs: MessagePort): Promise<void> {
-	for await (const [job] of on(jobs, 'message')) job.reply.postMessage(await work(job));
+	for await (const [job] of on(jobs, 'message')) {
+		if (job === null) process.exit();
+		job.reply.postMessage(await work(job));
+	}
 }
 
 if (parentPort) void serve(parentPort);

@@ -144,6 +144,14 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		covers: [...core('decide/', 'act/', 'kv/')],
 		cores: 2,
 	},
+	coverage: {
+		proves: 'Prints the branches of `decide/` and `act/` that no unit test or simulation takes',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'node24'],
+		command: `${tsx} test/coverage/run.ts`,
+		covers: [],
+		cores: 2,
+	},
 	'search/mutants': {
 		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
 		tier: 'nightly',
