@@ -369,6 +369,15 @@ test('a partly reachable host without reach checks is held by masked neighbours 
 	assert.deepEqual(closedGatesOf(planAfter(60, withMaskedNeighbour(noStorage, []))), []);
 });
 
+test('such a host is also held by a neighbour that is masked half a minute later (I6)', () => {
+	const cycles = [
+		[0, healthyExcept({ n1: noStorage })],
+		[30, withMaskedNeighbour(noStorage)],
+		[60, withMaskedNeighbour(noStorage)],
+	] as const;
+	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['together']);
+});
+
 for (const host of ['n1', 'n2']) {
 	test(`a failed switch holds both hosts, even if the port of ${host} flapped before (I6)`, () => {
 		const result = planAfterTimeline([

@@ -110,3 +110,40 @@ for (const [what, fencing, reportedAt, meanwhile, isReleased] of [
 		assert.deepEqual([isHeldFor(299), isHeldFor(300)], [true, !isReleased]);
 	});
 }
+
+// The ledger's index has periods of 120 s, and one of them ends 40 s into these stories.
+for (const [first, second] of [
+	['n1', 'n2'],
+	['n2', 'n1'],
+] as const) {
+	test(`${second} is tied to ${first}, which has failed in the previous period of the index`, () => {
+		const cycles: Cycle[] = [
+			[30, { [first]: down }],
+			[50, { n1: down, n2: down }],
+		];
+		assert.ok(isHeldAfter(cycles));
+	});
+}
+
+const storageDown = 'up/up/down';
+for (const [what, n1, n2, later, failsAt] of [
+	['lost only storage, like the host itself', storageDown, storageDown, storageDown, 30],
+	[
+		'lost storage, and is on no other network',
+		down,
+		'absent/absent/down',
+		'absent/absent/down',
+		30,
+	],
+	['lost storage, and cannot be evaluated now', down, storageDown, 'up/suspect/suspect', 30],
+	['may have lost storage in the same moment', down, 'up/up/suspect', 'up/up/suspect', 1],
+] as const) {
+	test(`a neighbour that ${what} is a witness`, () => {
+		const cycles: Cycle[] = [
+			[0, { n2 }],
+			[failsAt, { n1, n2 }],
+			[60, { n1, n2: later }],
+		];
+		assert.ok(isHeldAfter(cycles));
+	});
+}
