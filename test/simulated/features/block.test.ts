@@ -282,6 +282,14 @@ test('a block that Ceph does not confirm is no proof, and the BMC is tried again
 	assert.equal(nonPowerProofOf(incidentIn(sandbox) ?? {}), null);
 });
 
+test('a block that Ceph accepts, but does not list, is no proof', async () => {
+	const sandbox = createCephSandbox();
+	const { blocked } = sandbox.cluster;
+	blocked.add = () => blocked;
+	await assertNeverBlocked(sandbox);
+	assert.equal(blockOf(sandbox)?.listed, false);
+});
+
 test('a block that was confirmed over a minute ago is set again before the notification', async () => {
 	const sandbox = await blockedSandbox();
 	sandbox.cluster.blocked.clear();
@@ -322,6 +330,41 @@ test('return keeps the block while an old copy is left, or Nova cannot tell', as
 	assert.equal((await tryReturn(sandbox, { nova: null })).kind, 'refuse');
 	assert.equal(sandbox.cluster.blocked.size, 1);
 });
+
+/** Each leaves the block in Ceph, so its record must stay in KV. */
+const obstaclesToLifting: Readonly<Record<string, (sandbox: CephSandbox) => void>> = {
+	'Ceph does not list its blocks': ({ cluster }) => {
+		cluster.onRequest = (action) => (action === 'blocks' ? 'timed out' : undefined);
+	},
+	'Ceph refuses to lift it': ({ cluster }) => {
+		cluster.onRequest = (action) => (action === 'unblock' ? 'EACCES' : undefined);
+	},
+	'Ceph still lists it afterwards': ({ cluster }) => {
+		cluster.blocked.delete = () => false;
+	},
+	"Nova does not list the host's evacuations": ({ nova }) => {
+		nova.refusal = 'Nova: 503';
+	},
+	'KV is too slow to record the lifting': (sandbox) => {
+		sandbox.cluster.onRequest = () => void sandbox.after('putCas', () => sandbox.advanceSeconds(9));
+	},
+	'a new incident of the host has taken the block over': (sandbox) => {
+		const block = { ...blockOf(sandbox), opened_at: sandbox.open().clock.now() };
+		sandbox.cluster.onRequest = () => void putInKv(sandbox, 'blocked/n1/', block);
+	},
+};
+for (const [obstacle, arrange] of Object.entries(obstaclesToLifting)) {
+	test(`return waits, and keeps the block and its record, if ${obstacle}`, async () => {
+		const sandbox = await evacuatedSandbox();
+		sandbox.nova.evacuations = [];
+		arrange(sandbox);
+		const { kind } = await tryReturn(sandbox);
+		assert.deepEqual(
+			[kind, blockOf(sandbox)?.address, [...sandbox.cluster.blocked]],
+			['wait', 'n1', ['n1']],
+		);
+	});
+}
 
 test('return refuses a blocked host once fencing is disabled', async () => {
 	const sandbox = await evacuatedSandbox();

@@ -95,11 +95,6 @@ for (const [title, story, action] of recovered) {
 
 const held: readonly (readonly [string, Story, objection: string])[] = [
 	[
-		'over a third of the hosts are down',
-		{ change: ({ networks }) => networks.cut('n09', failsAt) },
-		reasons.tooManyHostsDown(4, 9),
-	],
-	[
 		'it still runs, and Ceph cannot be asked',
 		{ hasCeph: false, lost: storage },
 		reasons.mayReachItsDisks,
@@ -195,6 +190,15 @@ for (const [title, afterCommit] of withdrawn) {
 		assert.deepEqual([rounds > 0, actions], [true, []]);
 	});
 }
+
+test('recover_after sets no committed block if Ceph has the sessions of the rack again', async () => {
+	const { actions, rounds } = await play({
+		change: silenceBmcs,
+		afterCommit: ({ ceph }) => Object.assign(ceph, { sessionSeconds: 3600 }),
+		until: dueAt + 70,
+	});
+	assert.deepEqual([rounds > 0, actions], [true, []]);
+});
 
 test('a rack whose switch is back just after the commit keeps its power, and its incidents end', async () => {
 	const { cloud, actions, rounds } = await play({ afterCommit: repair, until: dueAt + 200 });

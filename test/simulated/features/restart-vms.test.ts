@@ -229,7 +229,10 @@ test('a VM that was evacuated twice is started only after that is acknowledged',
 		evacuate(nova, vm, 'admin');
 	}
 	await wait(60);
-	assert.match((await run(restartVms, 'n01')).text, /leave vm1: an evacuation may have left a guest.* n02 and n03/);
+	assert.match(
+		(await run(restartVms, 'n01')).text,
+		/leave vm1: an evacuation may have left a guest.* n02 and n03/,
+	);
 	assert.ok((await run(acknowledge, 'n01')).ok);
 	assert.match((await run(restartVms, 'n01')).text, /^1 of 1 VM runs again/m);
 });
