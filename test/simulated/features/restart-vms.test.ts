@@ -31,6 +31,16 @@ test('the VMs of a host that has crashed and booted are listed, and started', as
 	assert.deepEqual(await run(restartVms, 'n01'), { ok: true, text: 'No VM is listed as down.' });
 });
 
+test('after acknowledge, restart-vms prints the command that brings the VMs back', async () => {
+	const { run, copies } = await afterReboot();
+	assert.ok((await run(acknowledge, 'n01')).ok);
+	const { text } = await run(restartVms, 'n01');
+	assert.doesNotMatch(text, /No VM is listed as down/);
+	const [, printed = ''] = /run: hostmonitor restart-vms (.*)/.exec(text) ?? [];
+	await run(restartVms, printed.replaceAll("'", ''));
+	assert.deepEqual(copies(), [1, 1]);
+});
+
 test('nothing is started if the operator declines, or by a pattern without --yes', async () => {
 	const { run, copies } = await afterReboot();
 	const declines = onTerminal(async () => false);

@@ -226,7 +226,8 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	];
 	const shown: Output = spaced([...plans.map((plan) => planOutput(plan, namerOf(plans))), notes]);
 	if (count === 0) {
-		const last = steps.length + leftOut > 0 ? 'Nothing was changed.' : 'No VM is listed as down.';
+		const hasDownVms = steps.length + leftOut > 0 || acknowledgedLines(hosts).length > 0;
+		const last = hasDownVms ? 'Nothing was changed.' : 'No VM is listed as down.';
 		return { output: spaced([shown, last]), ...exitIf(steps.length > 0) };
 	}
 	const needsYes = conditions.length > 0 && !values.yes;

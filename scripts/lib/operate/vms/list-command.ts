@@ -5,7 +5,7 @@ import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { namedVmOf } from '#core/decide/vms/reading.ts';
 import { currentSweep } from '#core/decide/vms/sweep.ts';
-import { countText, nameListText, timeText } from '#core/messages/text.ts';
+import { countText, nameListText, shellQuote, timeText } from '#core/messages/text.ts';
 import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { observe, readServices } from '#core/observe/observe.ts';
@@ -75,9 +75,11 @@ export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
 		({ list, isAcknowledged }) =>
 			isAcknowledged && (awaitsListing(list) || downVmsOf(list).length > 0),
 	);
-	return hidden.length > 0
-		? [`The VMs of ${namesOf(hidden)} are acknowledged, and no longer listed.`]
-		: [];
+	if (hidden.length === 0) return [];
+	const hostArguments = hidden.map(({ list }) => shellQuote(list.name)).join(' ');
+	return [
+		`The VMs of ${namesOf(hidden)} are acknowledged, and may still be down. To bring them back all the same, run: hostmonitor restart-vms ${hostArguments} --vm '*'`,
+	];
 }
 
 /** Nova is asked once first, so that a Nova that is away costs one timeout, and not one for each host. */

@@ -252,8 +252,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 			(task.command === null && task.run('status', name)),
 	],
 	[
-		/run(?:: | `)hostmonitor ([\w-]+(?: (?:n\d\d|--[\w-]+|"TEXT"|\d+h))*)/,
-		({ run }, line) => run(line),
+		/run(?:: | `)hostmonitor ([\w-]+(?: (?:n\d\d|--[\w-]+|"TEXT"|'\*'|\d+h))*)/,
+		({ run }, line = '') => run(line.replaceAll("'", '')),
 	],
 	[
 		/openstack server set --state error (\w+)/,
