@@ -111,6 +111,18 @@ for (const [what, fencing, reportedAt, meanwhile, isReleased] of [
 	});
 }
 
+test('a reported neighbour that is back on one network holds a host for over five minutes', () => {
+	const n2 = notifiedIncidentOf('n2', 60, { fencing: poweredOff, failed_at: now });
+	const both = { n1: down, n2: 'up/down/down' };
+	const cycles: Cycle[] = [
+		[0, { n2: down }],
+		[90, { n1: down, n2: down }],
+		[200, both],
+		[390, both],
+	];
+	assert.ok(isHeldAfter(cycles, { incidents: { n2 } }));
+});
+
 // The ledger's index has periods of 120 s, and one of them ends 40 s into these stories.
 for (const [first, second] of [
 	['n1', 'n2'],
