@@ -1834,11 +1834,11 @@
   replace: "undefined) return false; const hasBooted"
   test: "a destination that is only blocked in Ceph may have a stray guest"
 
-- name: all-clear-despite-stray-guest
-  breaks: "A recovery is resolved while a VM may run twice."
-  find: "if (strayGuestsOf(vmListOf(host, stored)).length > 0) return [];"
-  replace: ""
-  test: "a retry that works elsewhere gets no all-clear and no start while the first guest may run"
+- name: all-clear-before-masakaris-stop
+  breaks: "A VM that a second notification has moved gets an all-clear just before Masakari stops it."
+  find: "isEvacuationOver(incident) && !hasMovedAllVms(incident); if (isMovedLater"
+  replace: "false; if (isMovedLater"
+  test: "a VM that arrives locked after Masakari has given up gets no all-clear while it may be stopped again"
 
 - name: start-despite-stray-guest
   breaks: "start_vms starts a moved VM that may have a guest on another host."

@@ -5,6 +5,7 @@
  */
 
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 import { commandRecordShape } from './incident.ts';
 import { serviceReadingShape } from './openstack.ts';
 
@@ -184,6 +185,10 @@ export const mayChange = (list: VmList): boolean =>
 
 export const hasMovingVm = (list: VmList | undefined): boolean =>
 	list?.vms?.some(({ state }) => state === 'moving') === true;
+
+/** Whether a VM runs on its new host, but Masakari may be about to stop it there. */
+export const mayStopMovedVm = (list: VmList | undefined, now: EpochMs): boolean =>
+	list?.vms?.some(({ on, watched_until = 0 }) => on !== undefined && now < watched_until) === true;
 
 /** Returns since when these VMs of a list are down. */
 export const downSinceMs = (vms: readonly ListedVm[], { at }: VmList): number =>

@@ -7,7 +7,8 @@ import { pagesOf } from '#test/system/forty-vms/full-host.ts';
 import { fortyVms, type Lab } from '#test/system/forty-vms/lab.ts';
 import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
 
-describe('a failed evacuation', () => testFailedEvacuations(openLab));
+describe('a failed evacuation', () =>
+	testFailedEvacuations(openLab, (title, story) => void test(title, story)));
 
 const untilStatus = (lab: Lab, status: string) =>
 	lab.until(status, async () => (await lab.readStatuses())[0] === status);
@@ -48,4 +49,19 @@ test('a retry that works elsewhere gets no all-clear and no start while the firs
 	await lab.destroyGuest('db', 's1');
 	await lab.run('acknowledge');
 	await lab.until('the all-clear', isResolved);
+});
+
+test('a VM that arrives locked after Masakari has given up gets no all-clear while it may be stopped again', async () => {
+	const lab = await openLab('n1', { ...fortyVms, fencing: 'power-off' });
+	await lab.createVms('db', 'bank', 1);
+	await lab.crash();
+	await untilPage(lab, 'recovery-failed');
+	await lab.request('db', 'lock');
+	await lab.setRoom(['s1']);
+	await lab.run('restart-vms');
+	const { at } = await lab.until('the all-clear', () =>
+		lab.readEvents().find(({ level }) => level === 'info'),
+	);
+	const { running_at = Infinity } = (await lab.readList()) ?? {};
+	assert.ok(new Date(at).getTime() - running_at >= 120_000);
 });

@@ -4,7 +4,6 @@
  */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { assertNames, pagesOf, untilBooted } from './full-host.ts';
 import type { Lab, LabSetup } from './lab.ts';
 
@@ -48,8 +47,10 @@ async function assertLeftToMasakari(lab: Lab): Promise<void> {
 	assert.doesNotMatch(text, /Evacuating/);
 }
 
+/** `test` comes from the calling file, so that the runner has that file as the place of each story. */
 export function testFailedEvacuations(
 	openLab: (host: string, setup: LabSetup) => Promise<Lab>,
+	test: (title: string, story: () => Promise<void>) => void,
 ): void {
 	async function openHostWithVms(host: string, count = 1): Promise<Lab> {
 		const lab = await openLab(host, setup);

@@ -78,6 +78,8 @@ export interface LabEvacuation {
 export interface LabEvent {
 	readonly kind: string;
 	readonly level: string;
+	/** When it was queued: in ms on the simulator, and as an ISO date in a real event. */
+	readonly at: number | string;
 	readonly code: string | null;
 	readonly text: string;
 }
