@@ -86,7 +86,9 @@ const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] 
 		.filter(
 			(vm) =>
 				settings.startsVms &&
-				(vm.is_stopped_by_masakari || (vm.is_stopped_by_nova && vm.status === 'SHUTOFF')),
+				(vm.is_stopped_by_masakari ||
+					vm.is_cut_off ||
+					(vm.is_stopped_by_nova && vm.status === 'SHUTOFF')),
 		)
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxRereadLogs)

@@ -39,6 +39,11 @@ const listedVmShape = shape.object({
 	/** Masakari's retry has moved it, and has then stopped it because the first attempt had failed. */
 	is_stopped_by_masakari: shape.optional(shape.boolean),
 	/**
+	 * It has run while its host was blocked in Ceph, and has not been started since. Nova shows it as
+	 * `ACTIVE`, but Ceph refuses its writes even after the block is lifted. It needs a hard reboot.
+	 */
+	is_cut_off: shape.optional(shape.boolean),
+	/**
 	 * It is unclear whether a boot of the host has stopped the VM, or its guest has shut itself down.
 	 * `stopped_at` is set while hostmonitor waits to see whether the other VMs stop too.
 	 */

@@ -174,9 +174,7 @@ export const problemsOfReturnedHosts = ({ stored, now }: Pick<World, 'stored' | 
  * was notified, usually because the host came back. Their VMs may be down, and nobody evacuates
  * them.
  *
- * A power-off is left out if we have a list of the host's VMs, because that list shows what became
- * of them. A block is not left out for that reason, because Nova shows a VM as running even if it
- * was cut off from its disks.
+ * A host is left out if we have a list of its VMs, because that list shows what became of them.
  *
  * `needsOperator` is true until an operator acknowledges the incident, unless no VM was running on
  * the host or the incident was closed by `forget`.
@@ -194,8 +192,7 @@ export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'store
 		const later = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
 		// A later recovery of the same host has counted its VMs, and its findings cover them.
 		if (later?.state === 'notified' && later.vms) return [];
-		const listed = vmsRunningBefore(host, record, stored);
-		if (listed && !wasBlocked) return [];
+		if (vmsRunningBefore(host, record, stored)) return [];
 		const baseline = baselineOf(host, record, stored);
 		// The baseline is what Nova showed of the host before its recovery. It shows that the host was
 		// empty only if it was taken before the power-off, because a later one may list the VMs as

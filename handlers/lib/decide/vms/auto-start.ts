@@ -1,7 +1,7 @@
 /**
  * `start_vms: auto`: decides which VMs hostmonitor starts (I21). These are the VMs of a host that
- * has crashed and is back, and those that Masakari has moved and then stopped. It starts a VM only
- * where Nova has it, and evacuates none.
+ * has crashed and is back, those that our block in Ceph has broken, and those that Masakari has
+ * moved and then stopped. It starts a VM only where Nova has it, and evacuates none.
  *
  * A listed VM has `on`, its new host, only if it has left the failed host. An incident has
  * `served_at` once its host has been returned to service in Nova and Masakari.
@@ -89,10 +89,13 @@ function objectionToHost(facts: HostFacts, list: VmList, world: World): StartObj
 }
 
 function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
-	const { status, on, is_stopped_by_nova, tries = 0 } = vm;
+	const { status, on, is_stopped_by_nova, is_cut_off, tries = 0 } = vm;
+	const unlessTriedEnough = tries >= maxTries ? 'tries-used-up' : null;
+	// Our own block has broken this VM, and the start of an `ACTIVE` VM is a hard reboot.
+	if (is_cut_off && status === 'ACTIVE' && !on) return unlessTriedEnough;
 	if (status !== 'SHUTOFF') return 'needs-repair';
 	if (on || !is_stopped_by_nova || !isHitByFailure(vm, list)) return 'cause-unknown';
-	return tries >= maxTries ? 'tries-used-up' : null;
+	return unlessTriedEnough;
 }
 
 /**

@@ -32,6 +32,8 @@ export interface Circumstances {
 	 * When the recovery counts as lost if Masakari moves no further VM: see `masakari-activity.ts`.
 	 */
 	readonly lostAt: EpochMs;
+	/** Set if we have blocked the host in Ceph in this outage: when its incident was opened. */
+	readonly blockedAt?: EpochMs | undefined;
 	/** Whether the host that has this name in Nova is proven to be off now. */
 	readonly isHostOff: (name: string) => boolean;
 	readonly now: EpochMs;

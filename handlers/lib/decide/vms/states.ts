@@ -41,7 +41,7 @@ interface VmEvidence extends Evidence {
 
 type Judgement = Pick<
 	ListedVm,
-	'state' | 'watched_until' | 'stopped_at' | 'is_doubtful' | 'is_stopped_by_nova'
+	'state' | 'watched_until' | 'stopped_at' | 'is_doubtful' | 'is_stopped_by_nova' | 'is_cut_off'
 >;
 type Judge = (evidence: VmEvidence) => Judgement;
 
@@ -51,11 +51,12 @@ type Judge = (evidence: VmEvidence) => Judgement;
  */
 const down = (
 	state: ListedVm['state'],
-	{ is_stopped_by_nova, is_doubtful }: Judgement,
+	{ is_stopped_by_nova, is_doubtful, is_cut_off }: Judgement,
 ): Judgement => ({
 	state,
 	...(is_stopped_by_nova && { is_stopped_by_nova }),
 	...(is_doubtful && { is_doubtful }),
+	...(is_cut_off && { is_cut_off }),
 });
 
 /** Leaves the decision to a later reading. */
@@ -65,7 +66,22 @@ function undecided({ last, place, now }: VmEvidence): Judgement {
 	return { state: place === 'failed-host' ? 'left' : 'unknown' };
 }
 
-function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Judgement {
+/**
+ * Judges a VM that Nova shows as running on a host that we had blocked in Ceph. Nova does not notice
+ * that a guest has lost its disks, so only a start in the action log shows that the VM works.
+ */
+function judgeAfterBlock(evidence: VmEvidence, blockedAt: EpochMs): Judgement {
+	const { last, vm, list, reading, now } = evidence;
+	const log = reading.logs.get(vm.id);
+	if (log && isStartedSince(log, blockedAt)) return { state: 'running' };
+	// Until nova-compute has checked its VMs, this one may turn out to be shut down by its guest.
+	const isChecked = !vm.task && now - (list.heard_at ?? Infinity) >= timersMs.powerStateSync;
+	if (!last.is_cut_off && !(log && isChecked)) return { state: 'unknown' };
+	return { ...judgeBroken(evidence), is_cut_off: true };
+}
+
+function judgeRunning(evidence: VmEvidence): Judgement {
+	const { last, vm, place, list, recovery, blockedAt, now } = evidence;
 	const watchedUntil = (until: EpochMs): Judgement => {
 		return { state: 'running', ...(now < until && { watched_until: until }) };
 	};
@@ -77,6 +93,8 @@ function judgeRunning({ last, vm, place, list, recovery, now }: VmEvidence): Jud
 		// applies to a locked VM, which the recovery of another host may be working on.
 		return watchedUntil(recovery === 'evacuating' || vm.isLocked ? until : now);
 	}
+	if (blockedAt !== undefined && last.state !== 'running' && last.status !== 'SHUTOFF')
+		return judgeAfterBlock(evidence, blockedAt);
 	// Only nova-compute can turn a stopped or starting VM into a running one, so that is a proof. A
 	// VM that was in ERROR proves nothing, because an administrator can reset its status.
 	if (last.status === 'SHUTOFF' || last.state === 'starting') return { state: 'running' };
@@ -184,7 +202,10 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	// whole seconds, and Nova changes a VM before it logs the action. So the date is stored only once
 	// the VM has had the same status in two readings, and has no task.
 	const isAtRest =
-		status === last.status && !task && !judgement.stopped_at && isStoppedOrBroken(vm);
+		status === last.status &&
+		!task &&
+		!judgement.stopped_at &&
+		(isStoppedOrBroken(vm) || !!judgement.is_cut_off);
 	const isLogKnown = isAtRest && (logs.has(id) || last.logged_at === updatedAt);
 	const log = logs.get(id);
 	const isStoppedByMasakari =

@@ -94,7 +94,14 @@ export function logsToRead(
 		(unsettled.get(vm.id)?.logged_at ?? 0) !== vm.updatedAt;
 	const { stopped, running } = newStopsOn(listed, reading.onHost);
 	const mayBeStarted = ({ updatedAt = 0 }: Vm) => stopped.length > 0 && updatedAt >= list.at;
+	// After a block, only its log shows whether a running VM has been started again.
+	const mayBeCutOff = ({ id, updatedAt }: Vm) => {
+		const last = unsettled.get(id);
+		const isAfterBlock = circumstances.blockedAt !== undefined && list.back_at !== undefined;
+		return isAfterBlock && !!last && isDown(last) && (last.logged_at ?? 0) !== updatedAt;
+	};
 	const vms = [
+		...reading.onHost.filter(mayBeCutOff),
 		...running.filter(mayBeStarted),
 		...allVmsIn(reading).filter(mayHaveNewStop),
 		...allVmsIn(reading).filter(({ isLocked }) => isLocked && searchesLocks(list, circumstances)),

@@ -82,6 +82,8 @@ export function stoppedText({ vm, of: { list } }: DownVm): string {
 	if (vm.is_stopped_by_masakari) return `moved from ${list.name}, and then stopped by Masakari`;
 	if (vm.status === 'ERROR') return errorText(vm);
 	if (vm.on) return `moved from ${list.name}, and stopped`;
+	if (vm.is_cut_off && vm.status === 'ACTIVE')
+		return 'ACTIVE, but cut off from its disks by the block in Ceph';
 	const cause = isHitByFailure(vm, list) ? 'the failure' : "its host's shutdown";
 	if (vm.is_doubtful) return `stopped by ${cause}, or from within`;
 	if (vm.status !== 'SHUTOFF') return `${printable(vm.status)}, but its guest does not run`;
