@@ -14,8 +14,6 @@ import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 import type { VirtualNova } from './virtual-nova.ts';
 
-const bmcSeconds = assumedTimes.bmc.seconds;
-
 interface Surroundings {
 	readonly time: Timeline;
 	readonly nova: VirtualNova;
@@ -26,6 +24,8 @@ interface Surroundings {
 export class VirtualPower {
 	/** What a controller reads from the BMC of a host with power. `nothing`: it neither answers nor acts. */
 	bmcReading: (host: string, controller: string) => BmcAnswer = () => 'on';
+	/** How long each operation of a BMC takes. */
+	bmcSeconds: number = assumedTimes.bmc.seconds;
 	/** By host, how long each operation of its slow BMC takes. */
 	readonly slowBmcSeconds = new Map<string, number>();
 	/** By host, how long a power-off takes, if that is longer than a reading. */
@@ -84,7 +84,7 @@ export class VirtualPower {
 			const host = this.wrongBmcs.get(target) ?? target;
 			const [isSilent, sentAt] = [this.readingOf(target, controller) === 'nothing', time.seconds];
 			const offSeconds = action === 'off' ? this.slowPowerOffSeconds.get(host) : undefined;
-			const answerSeconds = offSeconds ?? this.slowBmcSeconds.get(host) ?? bmcSeconds;
+			const answerSeconds = offSeconds ?? this.slowBmcSeconds.get(host) ?? this.bmcSeconds;
 			const seconds = isSilent ? Infinity : answerSeconds;
 			const runSeconds = Math.min(seconds, limitMs / 1000);
 			if (sharedDevice !== undefined && !this.#logIn(sharedDevice, runSeconds)) return 'nothing';
@@ -100,7 +100,12 @@ export class VirtualPower {
 				return kind === 'nothing' ? { kind: 'error', error } : { kind };
 			},
 			switch: async (action, limitMs) => {
-				if (action === 'on') return { ok: false, error: 'no recovery powers a host on' };
+				if (action === 'on') {
+					if ((await request('status', limitMs)) === 'nothing') return { ok: false, error };
+					const machine = this.#cloud.machine(this.wrongBmcs.get(target) ?? target);
+					if (machine.state === 'off') machine.enter('booting');
+					return { ok: true };
+				}
 				return (await request('off', limitMs)) === 'nothing' ? { ok: false, error } : { ok: true };
 			},
 		};

@@ -36,7 +36,7 @@ export interface Fence {
 	 * is switched. Success does not prove that the host is off: only `readPower` does.
 	 */
 	powerOff(host: string, isStillAllowed?: () => Promise<boolean>): Promise<PowerOffResult>;
-	/** Powers the host on, for an operator's test. No recovery does that. */
+	/** Powers the host on, for an operator's command. No recovery does that. */
 	powerOn(host: string): Promise<PowerOffResult>;
 	/** Returns the ids of the host's BMC and PDUs, each once. */
 	devicesOf(host: string): Promise<readonly string[]>;

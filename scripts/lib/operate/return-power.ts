@@ -1,0 +1,130 @@
+/**
+ * The first part of `hostmonitor return --power-on`: switches on a host that is off, and power-cycles
+ * one that is blocked in Ceph, which ends the old copies of its VMs. It stores nothing. Each step
+ * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
+ */
+
+import { withLongNovaTimeout } from '#core/context.ts';
+import { nameInMasakari } from '#core/decide/gates/disks.ts';
+import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { foreignBmcOwners } from '#core/decide/host/vote.ts';
+import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { countOldCopies, isAnyVmMoving } from '#core/decide/vms/evacuations.ts';
+import { readStored } from '#core/kv/store.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import { isEvacuationOver } from '#core/model/incident.ts';
+import { downVmsOn } from '#core/model/stored-vm-lists.ts';
+import type { World } from '#core/model/world.ts';
+import type { OperatorContext } from '../cli/operator.ts';
+
+/**
+ * - `needless`: the host needs no power-on, and can be returned to service.
+ * - `switched`: it was switched on just now.
+ * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
+ * - `wait`: the obstacle may pass. `refuse`: an operator has to act first.
+ */
+export type PowerStep =
+	| { readonly kind: 'needless' | 'switched' | 'needs-consent' }
+	| { readonly kind: 'wait' | 'refuse'; readonly why: string };
+
+const wait = (why: string): PowerStep => ({ kind: 'wait', why });
+const refuse = (why: string): PowerStep => ({ kind: 'refuse', why });
+
+const foreignBmcText =
+	'its BMC in fencing.yaml may belong to another machine. Check that entry, and start the host by hand.';
+
+/** Whether a fencing check, or a reading during the recovery, has cast doubt on the host's BMC. */
+function mayHaveForeignBmc(host: string, { stored, self }: World): boolean {
+	return (
+		unreturnedIncident(host, stored)?.fencing?.doubt !== undefined ||
+		stored.annotations['early-return'][host]?.value.doubt === true ||
+		foreignBmcOwners(stored, self).has(host) ||
+		Object.values(stored.bmcs).some(({ value }) => value.faults[host]?.kind === 'foreign')
+	);
+}
+
+/** Returns why a VM of the host may still be moved, or null. A host that boots meanwhile could run it twice. */
+async function readMovingObjection(host: string, world: World, operator: OperatorContext) {
+	const { masakari, nova } = withLongNovaTimeout(operator);
+	// The BMC may have taken a while, so KV is read again.
+	const stored = await readStored(operator);
+	const open = stored.incidents[host]?.value;
+	if (open && open.state !== 'notified')
+		return 'its recovery has begun, and Masakari is yet to be notified.';
+	const record = unreturnedIncident(host, stored);
+	if (record?.state === 'notified' && !isEvacuationOver(record))
+		return 'its evacuation has not ended.';
+
+	const segmentHost = world.masakari?.ok ? world.masakari.hosts.get(host) : undefined;
+	const unfinished = await masakari.listUnfinishedNotifications();
+	if (!segmentHost || !unfinished.ok)
+		return 'Masakari does not show whether it is evacuating the host.';
+	// If VMs are left on the host, an engine that is busy with another host may retry this one next.
+	const hasVmsLeft = !!record && downVmsOn(host, stored).some(({ on }) => on === undefined);
+	if (unfinished.rows.some((row) => hasVmsLeft || row.source_host_uuid === segmentHost.uuid))
+		return 'Masakari may still move its VMs.';
+
+	if (nova === null) return null;
+	const { name } = segmentHost;
+	const [evacuations, vms] = await Promise.all([nova.readEvacuations(name), nova.readVms(name)]);
+	if (!evacuations.ok || !vms.ok) return 'Nova does not show whether its VMs are moving.';
+	return isAnyVmMoving(evacuations.value, vms.value) ? 'Nova is moving one of its VMs.' : null;
+}
+
+/** Whether the host is blocked after its evacuation, and may still run the old copies of its VMs. */
+async function mayRunOldCopies(host: string, world: World, operator: OperatorContext) {
+	const { stored } = world;
+	if (!stored.annotations.blocked[host] || unreturnedIncident(host, stored)?.state !== 'notified')
+		return false;
+	if (evaluateHost(host, world).verdict !== 'none') return true;
+	const { nova } = withLongNovaTimeout(operator);
+	const evacuations = await nova?.readEvacuations(nameInMasakari(host, world) ?? host);
+	return !!evacuations?.ok && countOldCopies(evacuations.value) > 0;
+}
+
+function powerCycleRefusal(host: string, { self, settings, reads }: World): string | null {
+	if (host === self) return 'it is this controller. Run the command on another one.';
+	const costsQuorum = settings.networks.some((network) => quorumLossWithout(host, reads[network]));
+	return costsQuorum ? 'a power cycle would cost Consul its quorum.' : null;
+}
+
+/** Switches the host on if that is needed and safe. With `mayPowerCycle`, a blocked host is switched off first. */
+export async function takePowerStep(
+	host: string,
+	world: World,
+	operator: OperatorContext,
+	{ mayPowerCycle }: { readonly mayPowerCycle: boolean },
+): Promise<PowerStep> {
+	const { vector, verdict, maintenance } = evaluateHost(host, world);
+	const needsPowerCycle = await mayRunOldCopies(host, world, operator);
+	if (verdict === 'none' && !needsPowerCycle) return { kind: 'needless' };
+	if (mayHaveForeignBmc(host, world)) return refuse(foreignBmcText);
+	if (maintenance) return refuse('it is in maintenance, so somebody may be working on it.');
+
+	const power = await operator.fence.readPower(host);
+	if (power.kind === 'error') return wait(`its BMC cannot be read (${power.error}).`);
+	// Just after a power-off, Consul still has the host up. If this lasts, the BMC is another host's.
+	if (power.kind === 'off' && !isUpNowhere(vector))
+		return wait(
+			'its BMC reports off while the host is up, so that BMC may belong to another machine.',
+		);
+	if (power.kind === 'on' && !needsPowerCycle)
+		return wait('it has power, but is not back. Check its console and its links.');
+	const objection = await readMovingObjection(host, world, operator);
+	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
+
+	if (power.kind === 'on') {
+		const refusal = powerCycleRefusal(host, world);
+		if (refusal !== null) return refuse(refusal);
+		if (!mayPowerCycle) return { kind: 'needs-consent' };
+		operator.log('warn', 'return --power-on powers off a blocked host, to start it again', {
+			host,
+		});
+		const off = await operator.fence.powerOff(host);
+		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);
+	}
+	operator.log('info', 'return --power-on switches a host on', { host });
+	const on = await operator.fence.powerOn(host);
+	return on.ok ? { kind: 'switched' } : wait(`its power-on has failed (${on.error}).`);
+}
