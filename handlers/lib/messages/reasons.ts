@@ -69,6 +69,8 @@ export const reasons = {
 	novaHasNoHost: "Nova receives no other host's heartbeats",
 	notDownInNova: 'Nova does not have it down',
 	stillConnectedToCeph: 'its VMs are still connected to Ceph',
+	cephQuorumYoung:
+		"Ceph's monitors have just formed their quorum, and may not list all clients yet",
 	cephNotQueried: 'the answer of Ceph is awaited',
 	bmcNotRead: 'its BMC has not been tried lately',
 	bmcSilent: 'its BMC does not answer',

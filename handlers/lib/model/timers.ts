@@ -272,6 +272,11 @@ export const timers = inSeconds({
 	/** One request to Ceph ends within this time. It consists of up to five commands. */
 	cephTimeout: 40,
 	/**
+	 * A client leaves a silent monitor after 30 s, and all clients connect anew after a loss of the
+	 * quorum. Once the quorum has stood for this long, every running client has a session again.
+	 */
+	cephQuorumSettled: 90,
+	/**
 	 * Once a controller has begun to lift a block, the host is not blocked again for this long. It
 	 * exceeds `observationLifetime`, `cephTimeout` and `clockSkew` together, so that a late removal
 	 * cannot undo a new block.
@@ -280,6 +285,16 @@ export const timers = inSeconds({
 
 	// The timed end of a storm's hold
 
+	/**
+	 * Hosts of a storm are fenced no earlier than this after the announcement. Operators are promised
+	 * two minutes. The rest is for `clockSkew`, and for a check to publish its finding.
+	 */
+	stormNotice: 165,
+	/**
+	 * An announcement stands for this long after the last controller has seen no obstacle. So a brief
+	 * obstacle, such as a session that Ceph has yet to end, does not start the notice anew.
+	 */
+	stormNoticeLifetime: 120,
 	/** A host whose BMC has just begun to report power on may be booting, and gets this long for it. */
 	stormBoot: 240,
 	/** The last port of a repaired switch is back this long after the first, by spanning tree. */

@@ -52,6 +52,7 @@ export const parseCephResult = parserOf(
 	shape.object({
 		addresses: shape.listOf(shape.string),
 		sessions: shape.optional(shape.listOf(sessionShape)),
+		isIncomplete: shape.optional(shape.boolean),
 		error: shape.optional(shape.string),
 	}),
 );
@@ -76,9 +77,13 @@ export const parseCephStatus = parserOf(
 	}),
 );
 
+/** `quorum_status`. `quorum_age` is the number of seconds since the monitors' last election. */
 export const parseQuorumStatus = parserOf(
 	'ceph-quorum-status',
-	shape.object({ quorum_names: shape.listOf(shape.string) }),
+	shape.object({
+		quorum_names: shape.listOf(shape.string),
+		quorum_age: shape.optional(shape.integer),
+	}),
 );
 
 const endpointShape = shape.object({ addr: shape.string });

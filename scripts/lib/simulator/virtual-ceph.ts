@@ -1,6 +1,7 @@
 /** Simulates Ceph's blocklist, and the sessions of the VMs' clients at its monitors. */
 
 import type { Ceph } from '#core/io/ceph/ceph.ts';
+import { timers } from '#core/model/timers.ts';
 import { addressOn } from './agent.ts';
 import type { Journal } from './journal.ts';
 import type { Networks } from './networks.ts';
@@ -8,6 +9,8 @@ import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 
 const requestSeconds = 2;
+/** A client looks for another monitor once its own has not answered for this long. */
+const monitorTimeoutSeconds = 30;
 
 interface Surroundings {
 	readonly time: Timeline;
@@ -30,6 +33,8 @@ export class VirtualCeph {
 	canWrite = true;
 	/** Whether the VMs' key may blocklist a dead writer, which they must to take over its disk. */
 	vmsMayBlocklist = true;
+	/** When a monitor last failed. The others formed a new quorum then, and its clients were not listed. */
+	monitorFailedAt = -Infinity;
 	/** By host, when its last VM lost its connection. */
 	readonly #disconnectedAt = new Map<string, number>();
 	readonly #cloud: Surroundings;
@@ -86,12 +91,13 @@ export class VirtualCeph {
 			if (action === 'test-health' && !this.canWrite) return { ok: false, error: 'inactive' };
 			if (action === 'block' || action === 'unblock') this.#setBlock(action, address);
 			if (action !== 'clients') return { ok: true, addresses: [...this.blocked] };
+			const quorumAge = this.#cloud.time.seconds - this.monitorFailedAt;
 			const [addresses, caps] = [
-				this.clientsOn(),
+				quorumAge < monitorTimeoutSeconds ? [] : this.clientsOn(),
 				this.vmsMayBlocklist ? 'profile rbd' : 'allow r',
 			];
 			const sessions = addresses.map((client) => ({ address: client, user: 'nova', caps }));
-			return { ok: true, addresses, sessions };
+			return { ok: true, addresses, sessions, isIncomplete: quorumAge < timers.cephQuorumSettled };
 		};
 	}
 }

@@ -9,6 +9,7 @@ import { decideProtection } from '#checks/report/status/protection.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { addressToBlock } from '#core/decide/recovery/block.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';
+import { readStored } from '#core/kv/store.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { nonPowerProofOf } from '#core/model/incident.ts';
 import { withoutFailures } from '#core/model/world.ts';
@@ -445,6 +446,31 @@ test('a missing client lifts a block only if the host is up on the network of th
 	await sandbox.runCephCycles(1);
 	await tryReturn(sandbox);
 	assert.equal(sandbox.cluster.blocked.size, 0);
+});
+
+test("a missing client lifts no block while Ceph's quorum is young (I16)", async () => {
+	const sandbox = await evacuatedSandbox();
+	Object.assign(sandbox.nova, { evacuations: [], vms: {} });
+	Object.assign(sandbox.cluster, { clients: [], isQuorumYoung: true });
+	const why = reasons.notUnblocked(reasons.cephQuorumYoung);
+	assert.deepEqual(await tryReturn(sandbox), { kind: 'wait', why });
+	assert.equal(sandbox.cluster.blocked.size, 1);
+});
+
+test("the fencing check forgets no client while Ceph's quorum is young (I13)", async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	await sandbox.runCephCycles(1);
+	const context = { ...sandbox.open(), ceph: sandbox.ceph };
+	const check = async (clients: string[]) => {
+		sandbox.cluster.clients = clients;
+		const { findings } = await checkCeph('storage', context, 'c1');
+		const record = (await readStored(context)).annotations['ceph-clients']['storage']?.value;
+		return { findings, seen: record?.seen, doubted: record?.doubted };
+	};
+	const { doubted } = await check(['n1', 'router']);
+	sandbox.cluster.isQuorumYoung = true;
+	assert.deepEqual(await check([]), { findings: [], seen: {}, doubted });
+	assert.equal(doubted?.['n1'], 'router');
 });
 
 /** n1 was powered off and reported, and has booted during its evacuation with a dead BMC. */

@@ -74,8 +74,9 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 		],
 		'mon.b': [session('client.cinder', '[fd00::6]:0'), session('client.cinder', '10.2.0.2:0')],
 	};
+	const quorum = { quorum_names: ['a', 'b'], quorum_age: 90 };
 	const ceph: RunCeph = async (command, target = '') =>
-		JSON.stringify(command === 'tell' ? sessions[target] : { quorum_names: ['a', 'b'] });
+		JSON.stringify(command === 'tell' ? sessions[target] : quorum);
 	const request = {
 		action: 'clients',
 		access: { ...access, other_addresses: ['10.2.0.2'] },
@@ -87,6 +88,8 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 			{ address: 'fd00::6', user: 'client.cinder', caps: '' },
 		],
 	});
+	quorum.quorum_age = 89;
+	assert.equal((await answerCephRequest(request, ceph, now)).isIncomplete, true);
 	delete sessions['mon.b'];
 	await assert.rejects(answerCephRequest(request, ceph, now));
 });

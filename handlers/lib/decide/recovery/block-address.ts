@@ -113,6 +113,17 @@ export function withCephClients(
 }
 
 /**
+ * Returns the record after a reading in which clients may be missing (`CephAnswer.isIncomplete`).
+ * `after` is what `withCephClients` has made of that reading. The clients that it shows count, but
+ * no entry is removed for a client that it lacks.
+ */
+export const withNoEntryRemoved = (before: CephClients, after: CephClients): CephClients => ({
+	...before,
+	seen: { ...before.seen, ...after.seen },
+	doubted: { ...before.doubted, ...after.doubted },
+});
+
+/**
  * Returns why a block of the host's address would prove nothing, or null if it would. `clients` are
  * those that Ceph has now. Without them only what the last fencing check stored is used.
  */

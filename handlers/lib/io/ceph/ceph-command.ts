@@ -8,6 +8,7 @@ import { execa } from 'execa';
 import { messageOf } from '../../base/errors.ts';
 import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
+import { timers } from '../../model/timers.ts';
 import {
 	type CephAccess,
 	type CephRequest,
@@ -96,7 +97,9 @@ async function readBlocks(ceph: RunCeph, now: EpochMs): Promise<string[]> {
 async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswer> {
 	const { vm_users = defaultVmUsers, other_addresses = [] } = access;
 	const entities = vm_users.map((user) => `client.${withoutType(user)}`);
-	const { quorum_names } = parseQuorumStatus(...(await readJson(ceph, 'quorum_status')));
+	const { quorum_names, quorum_age = 0 } = parseQuorumStatus(
+		...(await readJson(ceph, 'quorum_status')),
+	);
 	const byMonitor = await Promise.all(
 		quorum_names.map(async (name) =>
 			parseSessionsOf(entities, ...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
@@ -112,7 +115,11 @@ async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswe
 		.filter(({ address }) => isIP(address) !== 0 && !other_addresses.includes(address));
 	// Each disk of each VM has a session, and those of one host are mostly alike.
 	const sessions = [...new Map(all.map((each) => [JSON.stringify(each), each])).values()];
-	return { addresses: [...new Set(sessions.map(({ address }) => address))], sessions };
+	return {
+		addresses: [...new Set(sessions.map(({ address }) => address))],
+		sessions,
+		...(quorum_age < timers.cephQuorumSettled && { isIncomplete: true }),
+	};
 }
 
 /** Throws unless Ceph can write to all its placement groups. */

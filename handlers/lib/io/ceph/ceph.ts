@@ -11,6 +11,11 @@ import { executablePath } from '../executable-path.ts';
 export interface CephAnswer {
 	readonly addresses: readonly string[];
 	readonly sessions?: readonly CephSession[];
+	/**
+	 * The monitors have only just formed their quorum, and clients may still be looking for one of
+	 * them. A session that is listed exists, but a missing one proves nothing.
+	 */
+	readonly isIncomplete?: boolean;
 }
 
 export type CephResult =
