@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
@@ -50,6 +50,16 @@ describe('hostmonitor', () => {
 		);
 		assert.deepEqual(Object.keys(JSON.parse(await runCli(0, 'status --json')).paused), ['night']);
 		assert.equal(await runCli(0, 'resume'), 'Ended the pause night.');
+	});
+
+	test('pause works despite a mistyped mode, but not in a KV that no controller uses', async () => {
+		const mistyped = `${config}.mistyped`;
+		const keys = { ...JSON.parse(readFileSync(config, 'utf8')), mode: 'observ' };
+		writeFileSync(mistyped, JSON.stringify(keys));
+		assert.match(await runCli(0, 'pause --name stop --reason x', mistyped), /^Paused: /);
+		assert.equal(await runCli(0, 'resume'), 'Ended the pause stop.');
+		writeFileSync(mistyped, JSON.stringify({ ...keys, kv_prefix: 'unused' }));
+		assert.match(await runCli(78, 'pause --reason x', mistyped), /on another controller\.$/);
 	});
 
 	test('refuses to recover a running host, and explains what would happen if it died', async () => {

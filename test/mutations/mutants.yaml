@@ -60,7 +60,7 @@
 
 - name: all-at-once
   breaks: "All hosts that are ready are reported in one cycle, on one observation."
-  find: "if (oldest) steps.push(rackStep(ready, context) ?? oldest.step);"
+  find: "if (oldest) steps.push(rackStep(ready, context) ?? withRestOfRack(oldest.step, ready, context));"
   replace: "if (oldest) steps.push(...ready.map(({ step }) => step));"
   test: "higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first"
 
@@ -571,7 +571,7 @@
 
 - name: patient-ignores-new-settings
   breaks: "The process that waits for a slow OpenStack goes on acting after a change to mode: observe."
-  find: "if (hasOutdatedSettings(current.world)) return;"
+  find: "if (hasOutdatedSettings(current.world, context)) return;"
   replace: ""
   test: "mode: observe also stops the process that is waiting for slow APIs"
 
@@ -814,8 +814,8 @@
 
 - name: acting-on-an-earlier-list
   breaks: "The process that waits for a slow API acts on a host that Masakari was not asked about."
-  find: "&& isCurrentFor(world.masakari, [host])"
-  replace: ""
+  find: "&& isCurrentFor(world.masakari, [host])) return { step, world };"
+  replace: ") return { step, world };"
   test: "a host is not reported on an entry from Masakari's earlier list"
 
 # Reading a network
@@ -936,7 +936,7 @@
 
 - name: proof-not-read-again
   breaks: "The BMC is not read again right before the POST."
-  find: "if ((await recheckProof(step, world, context)) === 'contradicted') return notSent(`${name}:"
+  find: "if (proof === 'contradicted') return notSent(`${name}:"
   replace: "if (false) return notSent(`${name}:"
   test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
@@ -1746,8 +1746,8 @@
 
 - name: rack-beside-failed-destination
   breaks: "A rack is fenced although its VMs could go to a host without storage."
-  find: "holdEnd.objection ?? obstacle"
-  replace: "holdEnd.objection"
+  find: "const others = waitsForOthers(host) ? inTheWay : [];"
+  replace: "const others: string[] = [];"
   test: "recover_after leaves a rack alone if its VMs could be sent"
 
 - name: rack-reported-into-itself
@@ -1785,6 +1785,108 @@
   find: "hasGotNoPowerOff && bmcAnswers(host, context).includes('off')"
   replace: "false"
   test: "recover_after leaves a rack that is off"
+
+- name: rack-without-notice
+  breaks: "A rack is fenced as soon as an obstacle ends."
+  find: "Math.max(own.at, noticeEnd(notice, context))"
+  replace: "own.at"
+  test: "without a receiver of events, the finding gives a rack the same notice"
+
+- name: notice-outlasts-pause
+  breaks: "The notice of a rack goes on while its finding says that recoveries are paused."
+  find: "notice: isStopped ? 'withdraw' :"
+  replace: "notice: false ? 'withdraw' :"
+  test: "a short pause starts the notice of a rack anew"
+
+- name: notice-never-lapses
+  breaks: "A rack is fenced on an announcement that was taken back."
+  find: "Math.abs(now - renewed_at) <= timersMs.stormNoticeLifetime;"
+  replace: "now > 0 || renewed_at > 0;"
+  test: "two minutes ahead after Ceph can write again"
+
+- name: notice-before-delivery
+  breaks: "The notice of a rack runs while its page is not delivered."
+  find: "if (last && !last.is_alerted)"
+  replace: "if (last && false)"
+  test: "the notice of a rack counts from the delivery of its page"
+
+- name: announcement-not-sent
+  breaks: "The last page about a rack says that it is not evacuated, and it is fenced."
+  find: "includes(host)) return at !== undefined;"
+  replace: "includes(host)) return false;"
+  test: "two minutes ahead after fewer than a third"
+
+- name: rack-gates-unread
+  breaks: "A rack is announced although a rule that needs Masakari holds one of its hosts."
+  find: "const hasTimeLimit = longestStormHoldMs(settings) > 0;"
+  replace: "const hasTimeLimit = false;"
+  test: "the first page names a host that is in the way"
+
+- name: idle-host-not-read-again
+  breaks: "A host is powered off as idle although a VM has been started there."
+  find: "(await readIdleObjection(facts, world, context)) ??"
+  replace: ""
+  test: "a host that was idle keeps its power"
+
+- name: rack-after-ceph-election
+  breaks: "A serving rack is fenced while its clients look for another monitor."
+  find: "if (clients.isIncomplete) return reasons.cephQuorumYoung;"
+  replace: ""
+  test: "recover_after leaves a rack alone if a monitor of Ceph has just failed"
+
+- name: block-lifted-after-ceph-election
+  breaks: "A block is lifted while an old copy looks for another monitor."
+  find: "return clients.isIncomplete ? wait("
+  replace: "return false ? wait("
+  test: "a missing client lifts no block while Ceph's quorum is young"
+
+- name: doubt-ends-after-ceph-election
+  breaks: "An unknown client is forgotten while it looks for another monitor."
+  find: "return isIncomplete ? withNoEntryRemoved"
+  replace: "return false ? withNoEntryRemoved"
+  test: "the fencing check forgets no client while Ceph's quorum is young"
+
+- name: mode-not-read-again
+  breaks: "A running process acts after a change to mode: observe."
+  find: "(await readMode?.()) !== 'observe'"
+  replace: "readMode !== undefined"
+  test: "sends no committed power-off if all controllers are set to observe"
+
+- name: cut-off-vms-count-as-running
+  breaks: "VMs that our block has broken are not listed as down."
+  find: "if (blockedAt !== undefined && last.state !== 'running'"
+  replace: "if (blockedAt !== undefined && last.state === 'moving'"
+  test: "VMs that our block has broken share a page"
+
+- name: rebooted-vm-stays-cut-off
+  breaks: "A VM that works again is hard-rebooted once more."
+  find: "if (log && isStartedSince(log, blockedAt)) return { state: 'running' };"
+  replace: ""
+  test: "hard-reboots the VMs that our block has broken"
+
+- name: start-despite-new-pause
+  breaks: "A VM is started although an operator has paused since the observation."
+  find: "(await isStoppedMeanwhile(world, context))"
+  replace: "false"
+  test: "starts no VM after a pause that was set while it read Nova"
+
+- name: power-on-during-evacuation
+  breaks: "return --power-on starts a host whose VMs are being moved."
+  find: "const objection = await readMovingObjection(host, world, operator);"
+  replace: "const objection = null;"
+  test: "starts no host whose VMs may still be moving"
+
+- name: power-on-by-foreign-bmc
+  breaks: "return --power-on switches a BMC that may be another host's."
+  find: "if (mayHaveForeignBmc(host, world)) return refuse(foreignBmcText);"
+  replace: ""
+  test: "uses no BMC that may be another host's"
+
+- name: power-cycle-unasked
+  breaks: "return --power-on cuts a running host's power without consent."
+  find: "if (!mayPowerCycle) return { kind: 'needs-consent' };"
+  replace: ""
+  test: "power-cycles blocked hosts only with consent"
 
 - name: rack-uses-hourly-limit
   breaks: "After a rack, the next crash is held."

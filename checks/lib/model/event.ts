@@ -44,7 +44,8 @@ export interface QueuedEvent {
 	readonly powered_off?: boolean;
 	/** In `host-recovered` for one host: when it failed. */
 	readonly failed_at?: number;
-	/** In `host-waits`: the time for which it announces a recovery. */
+	/** In `host-waits`: the hosts whose fencing it announces, and the time of that if it is still ahead. */
+	readonly announced?: readonly string[];
 	readonly recovers_at?: number;
 	readonly group?: EventGroup;
 	/** In an event about a link: the host or controller that has it. Several links have no `owner`. */

@@ -4,6 +4,7 @@
  */
 
 import type { LoginMethod } from '#core/base/errors.ts';
+import type { EpochMs } from '#core/base/time.ts';
 import type { StoredFencingMode } from '#core/codecs/fencing-mode.ts';
 import type { AddressChange, Vector } from '#core/model/health.ts';
 import type { GateCode, ShownHold } from '#core/model/hold.ts';
@@ -44,9 +45,18 @@ export type HeldHostFacts = AboutHost<{
 	answers?: true;
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
-	/** When that setting ends its hold, in wall ms, and what forbids that. */
-	dark?: Omit<StormHoldEnd, 'action'>;
+	dark?: HoldEndFacts;
 }>;
+
+/** The end of a host's hold by time. `StormHoldEnd` explains the fields. */
+export interface HoldEndFacts {
+	readonly setting: StormHoldEnd['setting'];
+	readonly at: EpochMs;
+	/** The obstacle. The fencing can be `announced` in spite of a brief one. */
+	readonly objection: string | null;
+	readonly announced: boolean;
+	readonly in_the_way?: readonly string[];
+}
 
 /** A host of which Masakari has accepted a notification. */
 export type NotifiedHostFacts = AboutHost<{

@@ -29,6 +29,8 @@ export interface GroupFacts {
 
 /** What the message about a failed host depends on, beside its facts. */
 export interface Situation {
+	/** The other controllers that have `mode: act`, if there are any. */
+	readonly actingPeers?: readonly string[];
 	/** How many VMs ran when it failed. Null if Nova has not said. A `planned` outage has no count. */
 	readonly vms?: number | 'planned' | null;
 	readonly isPartlyReachable?: boolean;

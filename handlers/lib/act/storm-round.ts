@@ -15,6 +15,7 @@ import type { FenceJob } from '../model/fencing-job.ts';
 import { timers } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe/observe.ts';
+import { allHosts } from './commit.ts';
 import { isStillFailed, jobsOfRound, runFencingRound } from './fencing-round.ts';
 import { readCephObjection } from './storm-survey.ts';
 
@@ -55,8 +56,5 @@ export async function runStormRound(round: FenceJob, context: Context): Promise<
 	const runs = jobsOfRound(round).map((job) =>
 		runFencingRound(job, context, () => mayPowerOff(job)),
 	);
-	// Wait for all hosts before the first error is thrown, because an error for one host must not end
-	// the process while other hosts are being switched.
-	await Promise.allSettled(runs);
-	await Promise.all(runs);
+	await allHosts(runs);
 }

@@ -14,17 +14,21 @@
 import type { Seconds } from '../base/time.ts';
 import type { Context } from '../context.ts';
 import { hasAnsweringBmc, surveyKeyOf, surveyOf } from '../decide/gates/storm-hold-end.ts';
+import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isHeldByStormGates } from '../decide/host/state.ts';
 import type { Plan } from '../decide/plan.ts';
 import { addressObjection, hostIpIn } from '../decide/recovery/block-address.ts';
-import { nameInNova } from '../decide/recovery/destinations.ts';
+import { isIdleDestination, nameInNova } from '../decide/recovery/destinations.ts';
 import type { Ceph } from '../io/ceph/ceph.ts';
 import { putAnnotation } from '../kv/store.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
+import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import { longestStormHoldMs } from '../model/settings.ts';
 import { timers, timersMs } from '../model/timers.ts';
+import { hasIdleGuest, wasRunning } from '../model/vm-condition.ts';
 import type { HostFacts, World } from '../model/world.ts';
+import { readVmsCheckingCell } from '../observe/observe.ts';
 
 /** Returns why Ceph forbids fencing a host of a storm, or null if it does not. */
 export type CephObjection = (host: string, world: World) => string | null;
@@ -34,15 +38,18 @@ type CephAnswer = Awaited<ReturnType<Ceph>>;
 /**
  * Turns Ceph's answers into a check for single hosts. Fencing is forbidden if Ceph cannot be read
  * or cannot write, or if the host is still connected to Ceph, so that its VMs may be working. It is
- * also forbidden if Ceph may know the host by another address, because the missing connection then
- * proves nothing. `health` is null if it was not asked for.
+ * also forbidden if the missing connection proves nothing, because Ceph's monitors have only just
+ * formed their quorum, or because Ceph may know the host by another address. `health` is null if it
+ * was not asked for.
  */
 export function cephObjectionBy(clients: CephAnswer, health: CephAnswer | null): CephObjection {
 	return (host, world) => {
 		if (!clients.ok) return reasons.cephUnreadable(shorten(clients.error, 100));
 		const address = hostIpIn(world.snapshots[world.settings.fencing.block ?? ''], host);
 		if (clients.addresses.includes(address ?? '')) return reasons.stillConnectedToCeph;
+		if (clients.isIncomplete) return reasons.cephQuorumYoung;
 		if (health?.ok === false) return reasons.cephCannotWrite(shorten(health.error, 100));
+		if (isIdleDestination(evaluateHost(host, world), world)) return null;
 		return addressObjection(host, world, clients.addresses);
 	};
 }
@@ -58,8 +65,21 @@ export async function readCephObjection({ ceph, settings }: Context): Promise<Ce
 }
 
 /**
- * Returns for each host in `due` why Ceph or the capacity forecast forbids fencing it, or null if
- * neither does.
+ * Returns an objection if a host counts as idle, and Nova does not confirm that now. Its list of VMs
+ * is minutes old, and a VM may have been started there since.
+ */
+async function readIdleObjection(facts: HostFacts, world: World, context: Context) {
+	if (world.settings.fencing.block === undefined || !isIdleDestination(facts, world)) return null;
+	const vms = context.nova && (await readVmsCheckingCell(nameInNova(facts, world), context.nova));
+	if (!vms?.ok) return reasons.novaDoesNotAnswer;
+	return vms.value.some((vm) => wasRunning(vm) || hasIdleGuest(vm))
+		? reasons.mayReachItsDisks
+		: null;
+}
+
+/**
+ * Returns for each host in `due` why Ceph, Nova's list of its VMs or the capacity forecast forbids
+ * fencing it, or null if none does.
  */
 async function readObjections(due: readonly HostFacts[], world: World, context: Context) {
 	if (due.length === 0) return {};
@@ -73,9 +93,14 @@ async function readObjections(due: readonly HostFacts[], world: World, context: 
 		if (fits !== undefined) return fits ? null : reasons.vmsWouldNotFit;
 		return world.settings.storm.recoverAfterMs === undefined ? reasons.forecastTooOld : null;
 	};
-	return Object.fromEntries(
-		due.map((facts) => [facts.host, cephObjection(facts.host, world) ?? forecastObjection(facts)]),
-	);
+	const entries = await mapWithLimit(due, maxParallelRequests, async (facts) => {
+		const objection =
+			cephObjection(facts.host, world) ??
+			(await readIdleObjection(facts, world, context)) ??
+			forecastObjection(facts);
+		return [facts.host, objection] as const;
+	});
+	return Object.fromEntries(entries);
 }
 
 /** Renews the survey in KV, if a held host needs it and no controller has renewed it recently. */
@@ -84,10 +109,10 @@ export async function surveyStorm(current: Plan, context: Context): Promise<void
 	const { settings, stored, uptime, now } = world;
 	const holdMs = longestStormHoldMs(settings);
 	if (holdMs === 0) return;
-	// The time until a host's hold ends. It is negative after that end, and Infinity if no end is
+	// The time until the end of a host's hold is due. It is negative after that, and Infinity if no end is
 	// scheduled.
 	const secondsLeft = ({ host }: HostFacts): Seconds =>
-		(stormHoldEnds.byHost.get(host)?.at ?? Infinity) - uptime;
+		(stormHoldEnds.byHost.get(host)?.dueAt ?? Infinity) - uptime;
 	const waiting = [...hosts.values()].filter((facts) => secondsLeft(facts) < Infinity);
 	if (waiting.length > 0)
 		context.requestForecast?.(waiting.map((facts) => nameInNova(facts, world)));

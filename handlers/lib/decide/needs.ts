@@ -10,6 +10,7 @@ import { isEvacuationOver } from '../model/incident.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import type { LoginNeed } from '../model/openstack.ts';
 import type { Settings } from '../model/settings.ts';
+import { longestStormHoldMs } from '../model/settings.ts';
 import type { Stored, World } from '../model/world.ts';
 import { gates } from './gates/gates.ts';
 import { isEvacuated } from './host/out-of-service.ts';
@@ -23,11 +24,19 @@ import { recentRecoveries } from './recovery/follow-up.ts';
 
 /**
  * Returns the failed hosts that are not reported yet, except those that are held whatever Masakari
- * answers.
+ * answers. If the hold of hosts that failed together has a time limit, they count too: what would
+ * keep them from being fenced must be known before that is announced.
  */
-const hostsWaitingForMasakari = (stored: Stored, self: string): string[] =>
+const hostsWaitingForMasakari = (
+	stored: Stored,
+	self: string,
+	{ hasTimeLimit = false } = {},
+): string[] =>
 	[...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) => {
-		const isHeldAnyway = state.holds.some(({ gate }) => !gates[gate].keepsReadingMasakari);
+		const isHeldAnyway = state.holds.some(
+			({ gate }) =>
+				!gates[gate].keepsReadingMasakari && !(hasTimeLimit && gates[gate].isOpenedByTime),
+		);
 		const isReported = stored.incidents[host]?.value.state === 'notified';
 		return isLastKnownFailed(state) && !isHeldAnyway && !isReported ? host : [];
 	});
@@ -58,7 +67,8 @@ export function needsMasakari({
 	now,
 }: Pick<World, 'stored' | 'self' | 'settings' | 'now'>): boolean {
 	const states = [...(stored.views[self]?.value.hosts ?? [])];
-	const hasWaitingHost = hostsWaitingForMasakari(stored, self).some(
+	const hasTimeLimit = longestStormHoldMs(settings) > 0;
+	const hasWaitingHost = hostsWaitingForMasakari(stored, self, { hasTimeLimit }).some(
 		(host) => !stored.incidents[host],
 	);
 	const incidents = [

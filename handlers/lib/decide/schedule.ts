@@ -6,6 +6,7 @@
 import type { UptimeSeconds } from '../base/time.ts';
 import { isOnlyObserved } from '../model/hold.ts';
 import { isFencedInStorm } from '../model/incident.ts';
+import { maxParallelRequests } from '../model/selection.ts';
 import { actionAfterStormHold } from '../model/storm-hold-end.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
@@ -62,6 +63,29 @@ export function rackStep(ready: readonly ScheduledRecovery[], context: PlanConte
 	);
 	const alongWith = others.flatMap(({ host, action }) => (action === first?.action ? [host] : []));
 	return first ? { ...first, alongWith: alongWith.slice(0, maxHostsInRound - 1) } : null;
+}
+
+/**
+ * Returns the step with further ready hosts of a fenced rack that need the same force-down or
+ * notification. Each of these steps observes the cloud and reads a BMC first. One host at a time, a
+ * rack would take minutes, and the proofs of its last hosts would expire meanwhile.
+ */
+export function withRestOfRack(
+	step: Step,
+	ready: readonly ScheduledRecovery[],
+	context: PlanContext,
+): Step {
+	if (step.kind !== 'force-down' && step.kind !== 'notify') return step;
+	if (!isRecoveredByTime(step.host, context)) return step;
+	const alongWith = ready.flatMap(({ step: other }) =>
+		other !== step &&
+		other.kind === step.kind &&
+		other.proof &&
+		isRecoveredByTime(other.host, context)
+			? { host: other.host, proof: other.proof }
+			: [],
+	);
+	return { ...step, alongWith: alongWith.slice(0, maxParallelRequests - 1) };
 }
 
 /**

@@ -20,15 +20,23 @@ import {
 import { followedRecoveries, isReopened, needsFollowUp } from './recovery/follow-up.ts';
 import type { Proof } from './recovery/proof.ts';
 
+/** The host of a force-down or a notification. */
+interface ProvenHosts<P> {
+	readonly host: HostFacts;
+	readonly proof: P;
+	/** Further hosts of a fenced rack, for which the same step is taken side by side. */
+	readonly alongWith?: readonly { readonly host: HostFacts; readonly proof: P }[];
+}
+
 /** One action that may be taken now. The first six kinds need the lock. */
 export type Step =
 	/**
 	 * Notify Masakari that the host has failed: open its incident, or begin the next attempt. `proof`
 	 * says how we know that its VMs cannot write any more, and is null only without fencing.
 	 */
-	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
+	| ({ readonly kind: 'notify' } & ProvenHosts<Proof | null>)
 	/** Force the host down in Nova before the notification. */
-	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
+	| ({ readonly kind: 'force-down' } & ProvenHosts<Proof>)
 	/**
 	 * Power the host off, read its BMC, or block it in Ceph. `alongWith` lists further hosts that get
 	 * the same action at once. It is set only at the timed end of a storm's hold, when hosts that
@@ -74,6 +82,10 @@ export type RecoveryStep = StepOf<'notify' | 'force-down' | 'fence'>;
 
 export const recoveryStepIn = (steps: readonly Step[]): RecoveryStep | undefined =>
 	stepsOf(steps, 'notify', 'force-down', 'fence')[0];
+
+/** Splits a force-down or a notification into one step for each of its hosts. The first host leads. */
+export const stepsByHost = <S extends StepOf<'notify' | 'force-down'>>(step: S): S[] =>
+	[{}, ...(step.alongWith ?? [])].map((other) => ({ ...step, ...other, alongWith: [] }));
 
 /** Returns the steps of the given kinds. */
 export function stepsOf<K extends Step['kind']>(

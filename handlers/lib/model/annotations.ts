@@ -231,6 +231,21 @@ const publishedFindingShape = shape.object({
 	}),
 });
 
+/**
+ * An entry of KV `storm-notices/<network>/`: operators have been told that this host, which failed
+ * together with others, will be fenced.
+ */
+export type StormNotice = shape.TypeOf<typeof stormNoticeShape>;
+
+const stormNoticeShape = shape.object({
+	/** When they were told. The host is fenced no earlier than `timers.stormNotice` after that. */
+	at: shape.epochMs,
+	/** When a controller last found no obstacle to fencing the host. */
+	renewed_at: shape.epochMs,
+	/** An event has told them, and `at` is the time of its delivery. */
+	is_alerted: shape.optional(shape.boolean),
+});
+
 const wholeUptimeSeconds: shape.Shape<UptimeSeconds> = shape.count;
 
 /** The value of each kind of annotation. */
@@ -305,6 +320,7 @@ export const annotationShapes = {
 	 * name that their segment lists.
 	 */
 	'service-names': shape.kvValue({ hosts: shape.recordOf(serviceNameShape) }),
+	'storm-notices': shape.kvValue({ hosts: shape.recordOf(stormNoticeShape) }),
 	'vm-sweep': vmSweepShape,
 	'vm-watch': vmWatchShape,
 };

@@ -9,14 +9,27 @@ import type { UptimeSeconds } from '../base/time.ts';
 export interface StormHoldEnd {
 	/** The setting whose time ends first. */
 	readonly setting: 'storm.recover_after' | 'fencing.block_after';
-	/** When the hold ends, unless there is an objection. */
+	/** When the time of that setting is over. */
+	readonly dueAt: UptimeSeconds;
+	/**
+	 * When the hold ends, unless there is an objection. It is later than `dueAt` if operators have not
+	 * had their notice by then, or if other hosts have to be fenced at the same time.
+	 */
 	readonly at: UptimeSeconds;
 	readonly action: 'power-off' | 'block';
 	/**
-	 * Why the host stays held, or null. Before `at`, only objections that can be known in advance are
+	 * Why the hold does not end, or null. Before `dueAt`, only objections that can be known in advance are
 	 * given.
 	 */
 	readonly objection: string | null;
+	/** Why the host would not be fenced at `at`: the objection, or the cause of another closed gate. */
+	readonly obstacle: string | null;
+	/** If the obstacle is that Nova could send VMs to other failed hosts, their names in Nova. */
+	readonly hostsInTheWay: readonly string[];
+	/** Findings and events say that the host will be fenced. */
+	readonly isAnnounced: boolean;
+	/** What this controller does about the host's stored notice (`decide/gates/storm-notice.ts`). */
+	readonly notice: 'give' | 'withdraw' | 'leave';
 }
 
 /** Failed hosts to which Nova would still send VMs, by their names in Nova. */

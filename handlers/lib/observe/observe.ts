@@ -35,6 +35,7 @@ import {
 	type MasakariFacts,
 	type Vm,
 } from '../model/openstack.ts';
+import { mapWithLimit } from '../model/selection.ts';
 import { timers } from '../model/timers.ts';
 import {
 	correctedWallTime,
@@ -230,6 +231,9 @@ export async function readVmsCheckingCell(
 		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
 }
 
+/** Nova is asked for the VMs of this many hosts at a time. */
+const maxParallelVmLists = 32;
+
 /**
  * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only with
  * `vm_disks: ask`, where the gate `disks` holds a host if an evacuation would erase local disks.
@@ -242,14 +246,17 @@ export async function readVmsIntoWorld<W extends World>(
 	extraHosts: readonly string[] = [],
 ): Promise<W> {
 	if (!world.settings.holdsForDisks || nova === null) return world;
-	const hosts = new Set([...hostsNeedingVmList(evaluateHosts(world)), ...extraHosts]);
-	const requests = [...hosts].map(async (host) => {
+	const hosts = new Set([
+		...hostsNeedingVmList(evaluateHosts(world), world.settings),
+		...extraHosts,
+	]);
+	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {
 		const name = nameInMasakari(host, world);
 		return name
 			? [[host, cached?.get(host) ?? (await readVmsCheckingCell(name, nova))] as const]
 			: [];
 	});
-	return { ...world, vms: new Map((await Promise.all(requests)).flat()) };
+	return { ...world, vms: new Map(lists.flat()) };
 }
 
 /** Stands in for Nova's answer while a separate process is waiting for a slow Nova. */
@@ -347,7 +354,21 @@ export async function observe(
 		heartbeats,
 		isOpenStackSlow: openStackSeconds >= timers.slowOpenStack,
 	};
-	return readVmsIntoWorld({ ...complete, probesEndedAt: clock.uptime() }, context, previous?.vms);
+	const probed = { ...complete, probesEndedAt: clock.uptime() };
+	return withCurrentMode(await readVmsIntoWorld(probed, context, previous?.vms), context);
+}
+
+/**
+ * Returns the world with `mode: observe`, if an operator has set that since this process started.
+ * Some processes run for minutes, and every power-off, block and notification is decided on a new
+ * observation, so this stops all of them. A process that has started in that mode never acts.
+ */
+export async function withCurrentMode<W extends World>(
+	world: W,
+	{ readMode }: Context,
+): Promise<W> {
+	if (world.settings.mode === 'observe' || (await readMode?.()) !== 'observe') return world;
+	return { ...world, settings: { ...world.settings, mode: 'observe' } };
 }
 
 /**

@@ -12,7 +12,7 @@ import {
 	steadyClock,
 	systemClock,
 } from '../io/clock.ts';
-import { configPath, loadConfig } from '../io/config/load-config.ts';
+import { configPath, loadConfig, openModeReader } from '../io/config/load-config.ts';
 import { type Consul, openConsul, readNodeName } from '../io/consul/consul-client.ts';
 import { readNetworks, readReachChecks } from '../io/consul/consul-networks.ts';
 import { openHubOutageRecord } from '../io/consul/hub-outage.ts';
@@ -57,13 +57,23 @@ export interface OpenedContext extends Context {
  * without having read the networks.
  */
 export async function openContext(
-	{ argv, env, signal, log }: Run,
+	run: Run,
 	limits: RequestLimits,
-	{ config: file }: { readonly config?: string | undefined } = parseOptions(argv, {}).values,
+	{ config: file }: { readonly config?: string | undefined } = parseOptions(run.argv, {}).values,
+	known?: Omit<FencingInput, 'job'>,
+): Promise<OpenedContext> {
+	return openContextWith(() => loadConfig(configPath(file, run.env)), run, limits, known);
+}
+
+/** The same for a configuration that `load` provides. */
+export async function openContextWith(
+	load: () => Config | Promise<Config>,
+	{ env, signal, log }: Run,
+	limits: RequestLimits,
 	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
 ): Promise<OpenedContext> {
 	const startedAt = systemClock.uptime();
-	const config = await loadConfig(configPath(file, env));
+	const config = await load();
 	const { settings, digest, kvPrefix } = config;
 	const agents = Object.fromEntries(
 		Object.entries(config.networks).map(([name, address]) => [name, openConsul(address, signal)]),
@@ -110,6 +120,7 @@ export async function openContext(
 		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId, env),
 		previousObservationAt: readObservationTime(config.cacheDir),
 		novaRecord: openNovaRecord(config.cacheDir),
+		readMode: openModeReader(config.file),
 		clock: steadyClock(systemClock),
 		kv,
 		uninterruptibleKv,

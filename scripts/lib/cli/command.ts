@@ -6,6 +6,7 @@
 import { UsageError } from '#core/base/errors.ts';
 import type { CommandResult, Run } from '#core/process/run.ts';
 import { layOut } from './layout.ts';
+import type { OpenOptions } from './operator.ts';
 import { forDryRun, type OperatorContext } from './operator.ts';
 import {
 	type Arguments,
@@ -29,10 +30,7 @@ export interface Call extends Run {
 	/** Absent unless the command runs as a process of its own. */
 	readonly screen?: Screen | undefined;
 	/** Opens the clients that the command uses. In a dry run, their KV writes stay in memory. */
-	readonly open: (
-		run: Run,
-		values: { readonly config?: string | undefined },
-	) => Promise<OperatorContext>;
+	readonly open: (run: Run, values: OpenOptions) => Promise<OperatorContext>;
 }
 
 export interface Result extends Omit<CommandResult, 'text'> {

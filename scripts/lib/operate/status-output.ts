@@ -8,7 +8,12 @@ import { groupNamesText } from '#checks/messages/groups.ts';
 import { goLiveStep } from '#checks/messages/holds.ts';
 import { type Finding, type GroupFacts, levels } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/host-groups.ts';
-import { type Note, powerOffNotes, shortPowerOffNote } from '#checks/report/status/notes.ts';
+import {
+	mixedModesText,
+	type Note,
+	powerOffNotes,
+	shortPowerOffNote,
+} from '#checks/report/status/notes.ts';
 import {
 	decideOverview,
 	decideShownOverview,
@@ -248,6 +253,7 @@ export function statusOutput(
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	return [
 		headlineOf(overview, world),
+		mixedModesText(world) ?? [],
 		problemBlocks(problemsOf(findings, currentPlan), showAll),
 		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',

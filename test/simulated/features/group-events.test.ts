@@ -205,7 +205,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[1800, rackWithoutTenant],
 			[20, {}],
 		],
-		['warning host-waits 10', allClear],
+		[page, allClear],
 	],
 	['a rack in maintenance loses its tenant network', [[400, rackWithoutTenant, inMaintenance]], []],
 	[
@@ -222,7 +222,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[200, rackWithoutTenant],
 			[80, withSameHealth(rack, 'up/down/down')],
 		],
-		['warning host-waits 10', page],
+		[page, page],
 	],
 	[
 		'a host that Nova hears dies',

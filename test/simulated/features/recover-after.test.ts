@@ -3,67 +3,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { recover } from '#cli/operate/recover.ts';
-import { Cloud } from '#cli/simulator/cloud.ts';
-import { Programs } from '#cli/simulator/programs.ts';
+import type { Cloud } from '#cli/simulator/cloud.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { hostNames } from '#test/simulated/scenarios/scenario.ts';
-import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+import {
+	dueAt,
+	failsAt,
+	play,
+	rack,
+	repair,
+	type Story,
+	silenceBmcs,
+	storage,
+} from './failed-rack.ts';
 import { startCloud } from './operated-cloud.ts';
-
-const rack = hostNames(3);
-const [failsAt, dueAt] = [40, 340];
-const storage = ['storage'];
-
-interface Story {
-	readonly hasCeph?: boolean;
-	/** The networks that the rack loses. By default all. */
-	readonly lost?: readonly string[];
-	readonly change?: (cloud: Cloud) => unknown;
-	/** Happens when a power-off is committed, and not yet sent. */
-	readonly afterCommit?: (cloud: Cloud) => unknown;
-	readonly hostCount?: number;
-	readonly until?: number;
-}
-
-async function play({
-	hasCeph = true,
-	hostCount = 9,
-	lost,
-	change,
-	afterCommit,
-	until = dueAt + 120,
-}: Story) {
-	const { settings } = await loadConfigFor({
-		fencing: 'power-off',
-		features: hasCeph ? ['recover-after', 'block'] : ['recover-after'],
-	});
-	const cloud = new Cloud(1, hostNames(hostCount), settings);
-	const actions: { action: string; host: string; at: number }[] = [];
-	cloud.journal.on('action', (action, host) =>
-		actions.push({ action, host, at: cloud.time.seconds }),
-	);
-	for (const host of rack) cloud.networks.cut(host, failsAt, Infinity, lost);
-	const pages: string[] = [];
-	new Programs(cloud).startChecks(({ level, text }) => level === 'critical' && pages.push(text));
-	let rounds = 0;
-	const startRound = cloud.startFencingProcess.bind(cloud);
-	cloud.startFencingProcess = (name, job) => {
-		if (rounds++ === 0) afterCommit?.(cloud);
-		return startRound(name, job);
-	};
-	change?.(cloud);
-	await cloud.time.runUntil(until);
-	assert.deepEqual(cloud.bugs, []);
-	const all = (name: string) => actions.filter(({ action }) => action === name);
-	const hostsOf = (name: string) => [...new Set(all(name).map(({ host }) => host))].sort();
-	return { cloud, actions, pages, rounds, all, hostsOf };
-}
-
-const silenceBmcs = ({ power }: Cloud) => Object.assign(power, { bmcReading: () => 'nothing' });
-
-function repair({ networks }: Cloud, hosts = rack): void {
-	for (const host of hosts) networks.reconnect(host);
-}
 
 const recovered: readonly (readonly [string, Story, 'power-off' | 'block'])[] = [
 	['behind a dead switch', {}, 'power-off'],
@@ -85,7 +38,9 @@ for (const [title, story, action] of recovered) {
 		assert.deepEqual([hostsOf(action), hostsOf('report')], [rack, rack]);
 		const times = all(action).map(({ at }) => at);
 		assert.ok(
-			Math.min(...times) > dueAt && Math.max(...times) - Math.min(...times) < 15,
+			Math.min(...times) > dueAt &&
+				Math.max(...times) < dueAt + 50 &&
+				Math.max(...times) - Math.min(...times) < 15,
 			`${times}`,
 		);
 		for (const { id, copies } of cloud.nova.vms)
@@ -127,6 +82,18 @@ const held: readonly (readonly [string, Story, objection: string])[] = [
 		'Ceph is away',
 		{ change: ({ ceph, time }) => time.at(200, () => Object.assign(ceph, { isAway: true })) },
 		reasons.cephUnreadable('no answer'),
+	],
+	[
+		'a monitor of Ceph has just failed, and a firewall hides the rack from Consul and Nova',
+		{
+			lost: ['management'],
+			change: ({ networks, ceph, time }) => {
+				for (const host of rack) networks.cut(host, failsAt, Infinity, undefined, 'firewall');
+				for (const at of [dueAt, dueAt + 25, dueAt + 50])
+					time.at(at, () => Object.assign(ceph, { monitorFailedAt: at }));
+			},
+		},
+		reasons.cephQuorumYoung,
 	],
 	[
 		'Ceph cannot write',
@@ -178,6 +145,13 @@ const withdrawn: readonly (readonly [string, Story['afterCommit'] & {}])[] = [
 		({ ceph }) => ceph.clientAddresses.set('n09', 'router'),
 	],
 	['Ceph has its sessions again', ({ ceph }) => Object.assign(ceph, { sessionSeconds: 3600 })],
+	[
+		'all controllers are set to observe',
+		({ controllers, time }) =>
+			time.after(0.5, () => {
+				for (const one of controllers) one.settings = { ...one.settings, mode: 'observe' };
+			}),
+	],
 	[
 		'an operator pauses',
 		(cloud) => cloud.put('paused', { version: 1, pauses: { ann: cloud.newOverride() } }),
@@ -333,4 +307,86 @@ test('recover first names the other hosts without storage, and works once they a
 	for (const host of ['n02', 'n03']) cloud.nova.editService(host, { isEnabled: false });
 	assert.ok((await run(recover, 'n01 --reason switch')).ok);
 	await until(() => own.every(({ copies }) => copies.has('n04')));
+});
+
+const withoutVms = ({ nova, ceph }: Cloud, host: string) => {
+	for (const vm of nova.vmsOn(host)) nova.vms.splice(nova.vms.indexOf(vm), 1);
+	ceph.clientAddresses.set(host, null);
+};
+
+const withIdleHost = (cloud: Cloud) => {
+	withoutVms(cloud, 'n03');
+	cloud.recordCephClients('storage');
+};
+
+test('an idle host is powered off with a rack that has lost its storage, and holds nobody', async () => {
+	const { pages, hostsOf } = await play({ lost: storage, change: withIdleHost });
+	assert.deepEqual([hostsOf('power-off'), hostsOf('report'), pages.length], [rack, rack, 1]);
+});
+
+test('a host that was idle keeps its power if a VM has been started there since', async () => {
+	const { actions } = await play({
+		lost: storage,
+		change: (cloud) => {
+			withIdleHost(cloud);
+			cloud.time.at(dueAt - 60, () => cloud.nova.addVm('n03'));
+		},
+	});
+	assert.deepEqual(actions, []);
+});
+
+test('an idle host that is down on all networks keeps its power, and causes no second page', async () => {
+	const { pages, hostsOf } = await play({ change: withIdleHost, until: dueAt + 260 });
+	assert.deepEqual([hostsOf('power-off'), pages.length], [['n01', 'n02'], 1]);
+});
+
+test('the first page names a host that is in the way, and its command lets the others be recovered', async () => {
+	const { cloud, pages, pagedAt, all, hostsOf } = await play({
+		lost: storage,
+		otherSettings: { vm_disks: 'ask' },
+		change: ({ nova }) => nova.vmsOn('n02').map((vm) => Object.assign(vm, { hasLocalDisk: true })),
+		until: dueAt + 200,
+	});
+	assert.equal(pages.length, 1);
+	assert.match(
+		pages.join(),
+		/for n02: an evacuation may erase .* Not evacuating.* run: openstack compute service set --disable n02 nova-compute$/,
+	);
+	cloud.nova.editService('n02', { isEnabled: false });
+	await cloud.time.runUntil(cloud.time.seconds + 300);
+	assert.deepEqual(hostsOf('report'), ['n01', 'n03']);
+	assert.ok((all('power-off')[0]?.at ?? 0) - (pagedAt[1] ?? Infinity) >= 120);
+});
+
+test('a rack of 20 hosts is reported within 100 s of its first power-off, and pages once', async () => {
+	const failed = hostNames(20);
+	const { pages, all, hostsOf } = await play({
+		failed,
+		lost: storage,
+		hostCount: 60,
+		otherSettings: { vm_disks: 'ask' },
+		until: dueAt + 200,
+	});
+	assert.deepEqual([hostsOf('report'), pages.length], [failed, 1]);
+	const seconds = (all('report').at(-1)?.at ?? Infinity) - (all('power-off')[0]?.at ?? 0);
+	assert.ok(seconds < 100, `${seconds} s`);
+});
+
+test('a host of a rack that is switched on just before its notification is not reported with the others', async () => {
+	const { hostsOf } = await play({
+		afterCommit: (cloud) => {
+			// The pause lets the readings of "off" grow too old to do without a last one.
+			const pause = { version: 1, pauses: { ann: cloud.newOverride() } };
+			cloud.journal.on('action', (action, host) => {
+				if (action !== 'force-down' || host !== 'n03') return;
+				cloud.put('paused', pause);
+				cloud.time.after(15, () => {
+					cloud.machine('n03').enter('booting');
+					cloud.power.ignoringBmcs.add('n03');
+					cloud.put('paused', { version: 1, pauses: {} });
+				});
+			});
+		},
+	});
+	assert.deepEqual(hostsOf('report'), ['n01', 'n02']);
 });

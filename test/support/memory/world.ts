@@ -224,6 +224,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			clock: {},
 			'crash-kernel': {},
 			'dark-hosts': {},
+			'storm-notices': {},
 			'early-return': {},
 			forgotten: {},
 			findings: {},

@@ -41,6 +41,7 @@ const eventShape = shape.object({
 	unreachable: shape.optional(shape.boolean),
 	powered_off: shape.optional(shape.boolean),
 	failed_at: shape.optional(shape.epochMs),
+	announced: shape.optional(shape.listOf(shape.name)),
 	recovers_at: shape.optional(shape.epochMs),
 	link: shape.optional(shape.object({ network: shape.name, owner: shape.optional(shape.name) })),
 	group: shape.optional(

@@ -1,9 +1,7 @@
 /** Ends alarms that no longer say what is true, so that the same trigger causes a new one. */
 
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
-import { stormRecoveryMs } from '../../report/findings/host-findings.ts';
-import { hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
-import type { EventTrigger } from './trigger.ts';
+import { isOpenGroupEvent, withEnded } from './group-events.ts';
 
 /**
  * Ends the alarms about hosts of which a milder event has been sent since. If such a host is in
@@ -31,24 +29,5 @@ export function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 		if (kind === 'host-back' && queue.some(isNextOutage)) return [];
 		if (host === null || !isSuperseded(host)) return [event];
 		return ongoing === null ? [] : [{ ...event, ongoing: null }];
-	});
-}
-
-/** Ends the alarms whose announced recovery has not come, for the hosts that still wait. */
-export function withOverdueAlarmsEnded(
-	queue: EventQueue,
-	triggers: readonly EventTrigger[],
-	now: number,
-): EventQueue {
-	return queue.map((event) => {
-		const { recovers_at = Infinity, state, host } = event;
-		if (state !== 'sent' || now < recovers_at + stormRecoveryMs) return event;
-		const pages = triggers.filter(
-			({ kind, level }) => kind === 'host-waits' && level === 'critical',
-		);
-		const waiting = new Set(pages.flatMap(hostsOfTrigger));
-		if (isOpenGroupEvent(event))
-			return withEnded(event, (name) => waiting.has(name), { mayClose: false });
-		return waiting.has(host ?? '') ? { ...event, ongoing: null } : event;
 	});
 }

@@ -5,15 +5,19 @@
  */
 
 import type { Cause } from '../../model/hold.ts';
+import type { Settings } from '../../model/settings.ts';
+import { longestStormHoldMs } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { graceStartOf, isHeldByStormGates } from '../host/state.ts';
 
 /**
  * A cycle asks Nova for the VMs of at most this many hosts. The gate holds the other failed hosts,
- * because their disks are unknown, until their turn comes.
+ * because their disks are unknown, until their turn comes. If the hold of hosts that failed together
+ * has a time limit, whole racks must fit: one that has lost its storage is recovered only as a whole.
  */
-export const maxQueriedHosts = 16;
+export const maxQueriedHosts = (settings: Settings): number =>
+	longestStormHoldMs(settings) > 0 ? 128 : 16;
 
 /**
  * Returns the host's name in Masakari, which is the same as in Nova. Undefined if Masakari has not
@@ -30,7 +34,11 @@ export const nameInMasakari = (host: string, { masakari }: World): string | unde
  * 2. Hosts without a state from an earlier cycle, because their grace period has yet to begin.
  * 3. Hosts that are in a planned outage, or that a gate against mass evacuations holds anyway.
  */
-export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
+export function hostsNeedingVmList(
+	hosts: ReadonlyMap<string, HostFacts>,
+	settings: Settings,
+): string[] {
+	const limit = maxQueriedHosts(settings);
 	const rank = (facts: HostFacts) => {
 		if (isPlannedOutage(facts) || isHeldByStormGates(facts.last)) return 2;
 		return facts.last ? 0 : 1;
@@ -39,10 +47,10 @@ export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): strin
 	const failed = [...hosts.values()].filter(
 		({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified',
 	);
-	if (failed.length > maxQueriedHosts) failed.sort((a, b) => failedAt(b) - failedAt(a));
+	if (failed.length > limit) failed.sort((a, b) => failedAt(b) - failedAt(a));
 	return failed
 		.sort((a, b) => rank(a) - rank(b))
-		.slice(0, maxQueriedHosts)
+		.slice(0, limit)
 		.map(({ host }) => host);
 }
 

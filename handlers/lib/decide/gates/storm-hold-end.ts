@@ -9,12 +9,15 @@
  * - `fencing.block_after` only blocks.
  *
  * Some objections need an answer from Ceph or from the capacity forecast. `act/storm-survey.ts`
- * collects those, and stores them in KV as the "survey".
+ * collects those, and stores them in KV as the "survey". No hold ends before operators have had
+ * notice of that (`storm-notice.ts`).
  */
 
 import type { UptimeSeconds } from '../../base/time.ts';
+import { causeText } from '../../messages/hold-causes.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { isUpNowhere } from '../../model/health.ts';
+import type { Hold } from '../../model/hold.ts';
 import { isFencedInStorm, wasPowerOffSent } from '../../model/incident.ts';
 import { countBefore } from '../../model/selection.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
@@ -33,8 +36,11 @@ import {
 } from '../../model/world.ts';
 import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
 import { graceStartOf, isLastKnownFailed, lastOutageStart, liveViews } from '../host/state.ts';
+import { mayBeFenced } from '../recovery/block.ts';
 import { addressObjection, isDownForBlock } from '../recovery/block-address.ts';
-import { isFailedDestination, nameInNova } from '../recovery/destinations.ts';
+import { isFailedDestination, isIdleDestination, nameInNova } from '../recovery/destinations.ts';
+import { evaluateGates, gates } from './gates.ts';
+import { noticeEnd, standingNotice } from './storm-notice.ts';
 import { isInStorm } from './witnesses.ts';
 
 /** The survey is stored under the name of a network: that of Ceph, or else that of the hub. */
@@ -45,7 +51,7 @@ export const surveyOf = (world: World) =>
 
 // When the hold ends
 
-type Schedule = Omit<StormHoldEnd, 'objection'>;
+type Schedule = Pick<StormHoldEnd, 'setting' | 'action' | 'at'>;
 
 /**
  * Returns the last answers of the host's BMC, one for each controller that has read it lately. The
@@ -131,7 +137,10 @@ function earlyObjection(facts: HostFacts, { action }: Schedule, world: SharedWor
 		return reasons.bmcSilent;
 	// The survey takes the lack of a session in Ceph as a sign that the VMs have lost their disks.
 	// That is valid only if Ceph has seen this host's VMs at this address before.
-	return block === undefined ? null : addressObjection(host, world);
+	// An idle host has no session, and no VM to protect.
+	const needsSession =
+		block !== undefined && !(action === 'power-off' && isIdleDestination(facts, world));
+	return needsSession ? addressObjection(host, world) : null;
 }
 
 /**
@@ -186,12 +195,20 @@ const arePortsReturning = ({ ledger, uptime }: PlanContext): boolean =>
 
 // All hosts together
 
+/** The closed gates of a host while its hold has not ended. The vote is left out: it follows from them. */
+type ClosedGates = (facts: HostFacts) => readonly Hold[];
+
+const endsByTime = ({ gate }: Hold): boolean => gates[gate].isOpenedByTime === true;
+
+/** The end of one host's hold, before the other failed hosts and the notice are considered. */
+type OwnHoldEnd = Schedule & Pick<StormHoldEnd, 'objection'> & { readonly facts: HostFacts };
+
 /**
  * Returns the end of each host's hold, with its objection. A host's time is put off to the latest
  * time of any host that follows within `timers.detectionSkew`, so that hosts that failed at the
  * same moment are fenced together.
  */
-function holdEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, StormHoldEnd> {
+function ownHoldEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<string, OwnHoldEnd> {
 	const scheduled = hosts.flatMap((facts) => {
 		const schedule = scheduleOf(facts, context);
 		return schedule ? [{ facts, schedule }] : [];
@@ -201,33 +218,76 @@ function holdEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<stri
 	return new Map(
 		scheduled.map(({ facts, schedule }) => {
 			const latest = schedule.at + timers.detectionSkew;
-			// `times` is sorted, so this is the last time that is not after `latest`.
 			const at = times[countBefore(times, (time) => time > latest) - 1] ?? schedule.at;
 			const objection =
 				earlyObjection(facts, schedule, context) ??
 				(at <= context.uptime ? (returning ?? finalObjection(facts, context)) : null);
-			return [facts.host, { ...schedule, at, objection }];
+			return [facts.host, { ...schedule, facts, at, objection }];
 		}),
 	);
 }
 
 /**
- * Returns from when we fence a failed host, so that Nova will stop sending VMs to it. That is 0 if
- * its power-off has been sent and has not failed. It is Infinity if no fencing is in sight: in the
- * last cycle a gate other than `together` and `outvoted` held the host, its power-off has failed,
- * or its hold has no end or has an objection.
+ * Whether we will fence a failed host, so that Nova will stop sending VMs to it. We will not if a
+ * gate holds it that no time opens, if its power-off has failed, or if its hold has no end or has an
+ * objection.
  */
-function stopsGettingVmsAt(
-	{ last, incident }: HostFacts,
-	holdEnd: StormHoldEnd | undefined,
-): UptimeSeconds {
-	if (last?.holds.some(({ gate }) => gate !== 'together' && gate !== 'outvoted')) return Infinity;
-	if (wasPowerOffSent(incident)) return incident?.fencing?.failures === 0 ? 0 : Infinity;
-	return holdEnd?.objection === null ? holdEnd.at : Infinity;
+function willBeFenced(
+	facts: HostFacts,
+	holdEnd: OwnHoldEnd | undefined,
+	closedGatesOf: ClosedGates,
+): boolean {
+	const { incident } = facts;
+	const isUnderWay = wasPowerOffSent(incident)
+		? incident?.fencing?.failures === 0
+		: holdEnd?.objection === null;
+	return isUnderWay && closedGatesOf(facts).every(endsByTime);
 }
 
 /**
- * Returns when and how the hold of each host ends, and which failed hosts could still get VMs.
+ * Completes the end of a host's hold with what other gates, the failed hosts `inTheWay`, and the
+ * notice add to it.
+ */
+function withObstacleAndNotice(
+	{ facts, ...own }: OwnHoldEnd,
+	closedGates: readonly Hold[],
+	inTheWay: readonly string[],
+	context: PlanContext,
+): StormHoldEnd {
+	const { host } = facts;
+	const otherHold = closedGates.find((hold) => !endsByTime(hold));
+	const ownObstacle = own.objection ?? (otherHold ? causeText(otherHold) : null);
+	const ofOtherHosts = inTheWay.length > 0 ? reasons.failedDestinations(inTheWay) : null;
+	const obstacle = ownObstacle ?? ofOtherHosts;
+	const holdEnd = {
+		...own,
+		dueAt: own.at,
+		objection: own.objection ?? ofOtherHosts,
+		obstacle,
+		hostsInTheWay: ownObstacle === null ? inTheWay : [],
+	};
+	// No notice is needed for a host that is recovered anyway, or whose fencing has begun.
+	if (!closedGates.some(endsByTime) || mayBeFenced(facts, context.stored))
+		return { ...holdEnd, isAnnounced: false, notice: 'leave' };
+
+	const isStopped = closedGates.some(({ gate }) => gate === 'paused' || gate === 'maintenance');
+	const notice = isStopped ? undefined : standingNotice(host, context);
+	// Without Masakari's lists, some gates only seem to be open.
+	const isClear = obstacle === null && context.masakari !== null;
+	// In the first seconds of an outage, further hosts may turn out to have failed.
+	const failedFor = context.uptime - (graceStartOf(context.states.get(host)) ?? context.uptime);
+	const mayGive = isClear && failedFor >= timers.voteSkew;
+	return {
+		...holdEnd,
+		at: Math.max(own.at, noticeEnd(notice, context)),
+		isAnnounced: isClear || notice !== undefined,
+		notice: isStopped ? 'withdraw' : mayGive ? 'give' : 'leave',
+	};
+}
+
+/**
+ * Returns when and how the hold of each host ends, and which failed hosts could still get VMs. It
+ * depends on no earlier result of its own, so it stays the same while the cloud does.
  *
  * A host that has lost only its storage still sends heartbeats, so Nova could evacuate VMs to it,
  * where they would end in `ERROR`. Such a host is a "failed destination". No hold ends before all
@@ -240,31 +300,40 @@ export function decideStormHoldEnds(
 ): StormHoldEnds {
 	if (longestStormHoldMs(context.settings) === 0) return noStormHoldEnds;
 	const hosts = [...allHosts.values()];
-	const byHost = holdEndsOf(hosts, context);
+	const closedGatesOf: ClosedGates = (facts) =>
+		evaluateGates(facts, context).filter(({ gate }) => gate !== 'outvoted');
+	const ownEnds = ownHoldEndsOf(hosts, context);
 	const destinations = hosts
 		.filter((facts) => isFailedDestination(facts, context))
 		.map((facts) => ({
+			facts,
 			name: nameInNova(facts, context),
-			at: stopsGettingVmsAt(facts, byHost.get(facts.host)),
+			stays: !willBeFenced(facts, ownEnds.get(facts.host), closedGatesOf),
 		}));
-	const namesThatLeave = (when: (at: UptimeSeconds) => boolean) =>
-		destinations.flatMap(({ name, at }) => (when(at) ? [name] : []));
 	// A cycle without Nova's list cannot see whether an operator has disabled those hosts, so it
 	// raises no objection. The notification still waits until they can get no VMs.
-	const never = context.services?.ok ? namesThatLeave((at) => at === Infinity) : [];
-	const obstacle = never.length > 0 ? reasons.failedDestinations(never) : null;
-	const lastDestinationGoneAt = Math.max(
-		0,
-		...destinations.map(({ at }) => at).filter(Number.isFinite),
+	const inTheWay = destinations.flatMap(({ name, stays }) =>
+		stays && context.services?.ok ? name : [],
 	);
-	for (const [host, holdEnd] of byHost) {
-		// A host whose fencing has begun does not wait for failed destinations. Otherwise two hosts
-		// whose power-offs have failed would hold each other for good.
-		if (isFencedInStorm(allHosts.get(host)?.incident)) continue;
-		const at = Math.max(holdEnd.at, lastDestinationGoneAt);
-		byHost.set(host, { ...holdEnd, at, objection: holdEnd.objection ?? obstacle });
+	const byHost = new Map<string, StormHoldEnd>();
+	// A host whose fencing has begun does not wait for failed destinations. Otherwise two hosts whose
+	// power-offs have failed would hold each other for good.
+	const waitsForOthers = (host: string) => !isFencedInStorm(allHosts.get(host)?.incident);
+	for (const [host, own] of ownEnds) {
+		const others = waitsForOthers(host) ? inTheWay : [];
+		byHost.set(host, withObstacleAndNotice(own, closedGatesOf(own.facts), others, context));
 	}
-	const leaving = namesThatLeave((at) => at <= context.uptime);
-	const staying = namesThatLeave((at) => at > context.uptime);
+
+	const departures = destinations.map(({ facts, name, stays }) => {
+		const at = wasPowerOffSent(facts.incident) ? 0 : (byHost.get(facts.host)?.at ?? Infinity);
+		return { name, at: stays ? Infinity : at };
+	});
+	const lastDepartureAt = Math.max(0, ...departures.map(({ at }) => at).filter(Number.isFinite));
+	for (const [host, holdEnd] of byHost) {
+		if (waitsForOthers(host))
+			byHost.set(host, { ...holdEnd, at: Math.max(holdEnd.at, lastDepartureAt) });
+	}
+	const leaving = departures.flatMap(({ name, at }) => (at <= context.uptime ? name : []));
+	const staying = departures.flatMap(({ name, at }) => (at > context.uptime ? name : []));
 	return { byHost, failedDestinations: { leaving, staying } };
 }

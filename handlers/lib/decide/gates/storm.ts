@@ -26,9 +26,10 @@ import {
 	nonPowerProofOf,
 } from '../../model/incident.ts';
 import { timers, timersMs } from '../../model/timers.ts';
-import { includesBoot } from '../../model/view.ts';
+import { type BmcAnswer, includesBoot } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
+import { otherViews } from '../host/vote.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { correlatedHosts, isInStorm, outagesOfFailedHost } from './witnesses.ts';
@@ -43,7 +44,18 @@ export function stormHold({ host }: HostFacts, context: PlanContext): Cause | nu
 	const others = correlatedHosts(host, Math.max(atOnce, namedHostCount), context);
 	// A host that is proven off runs no VMs.
 	if (others.length < atOnce || isProvenOffInStorm(host, context)) return null;
-	return { kind: 'fell-together', others, power: context.states.get(host)?.power?.answer ?? null };
+	return { kind: 'fell-together', others, power: lastBmcAnswer(host, context) };
+}
+
+/**
+ * Returns what the message about a held host says of its BMC. The controllers take turns at a BMC
+ * that does not answer, and one controller's reading can expire before its next turn. Another's
+ * then stands in, so that the message does not keep changing.
+ */
+function lastBmcAnswer(host: string, context: PlanContext): BmcAnswer | null {
+	const isSilent = () =>
+		otherViews(context).some(([, { hosts }]) => hosts.get(host)?.power?.answer === 'nothing');
+	return context.states.get(host)?.power?.answer ?? (isSilent() ? 'nothing' : null);
 }
 
 // The gate `gap`

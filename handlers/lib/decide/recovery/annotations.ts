@@ -102,6 +102,11 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		),
 		// What Ceph and the capacity forecast have shown about hosts that failed together.
 		...outdatedOfKind('dark-hosts', ({ at }) => Math.abs(now - at) < surveyLifetimeMs),
+		...outdatedOfKind('storm-notices', ({ hosts }) =>
+			Object.values(hosts).some(
+				({ renewed_at }) => Math.abs(now - renewed_at) <= timersMs.stormNoticeLifetime,
+			),
+		),
 		// The record of a fenced host that booted too early is kept for a while after its incident,
 		// because the event that sums up the recovery may still follow, and names the power-offs in
 		// this record.

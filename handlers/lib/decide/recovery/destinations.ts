@@ -5,7 +5,9 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
+import { awaitsListing, mustRun } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 
 /** Returns Nova's spelling of the host's name, or Consul's if Nova's is not known. */
@@ -31,4 +33,14 @@ export function isFailedDestination(facts: HostFacts, { settings, services, now 
 	// out: it had lost the network that carries them, or it was proven off long enough ago.
 	const hadHeartbeats = (incident?.vector ?? vector)[settings.heartbeatNetwork ?? ''] !== 'down';
 	return hadHeartbeats && now - (incident?.fencing?.proven_at ?? now) < timersMs.forceDownTimeout;
+}
+
+/**
+ * Whether a failed destination had no guest when it failed, according to its list of VMs. Its
+ * power-off then harms nothing, and keeps Nova from sending VMs to it.
+ */
+export function isIdleDestination(facts: HostFacts, world: World): boolean {
+	const list = vmListOf(facts.host, world.stored);
+	if (!list || list.back_at !== undefined || awaitsListing(list)) return false;
+	return !list.vms?.some(mustRun) && !list.paused?.length && isFailedDestination(facts, world);
 }

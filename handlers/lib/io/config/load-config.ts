@@ -7,6 +7,7 @@ import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../../base/errors.ts';
 import { maxConfigEntries } from '../../base/limits.ts';
 import { defaultMatrix } from '../../model/matrix.ts';
+import type { Settings } from '../../model/settings.ts';
 import { type Config, parseConfigFile, toConfig } from '../../schema/files/config.ts';
 import { configYamlOptions } from '../../schema/files/config-file.ts';
 import {
@@ -16,6 +17,8 @@ import {
 } from '../../schema/files/fencing-file.ts';
 import { parseMatrix } from '../../schema/files/matrix-file.ts';
 import { type OperatorFile, problemsError } from '../../schema/files/operator-file.ts';
+import { pointerTo, valueAt } from '../../schema/validate.ts';
+import { orNullOnError } from '../failures.ts';
 import { codeOf } from '../http/connection.ts';
 import { parseWithCache } from './parse-cache.ts';
 import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
@@ -69,6 +72,59 @@ export async function loadConfig(
 	}
 	const matrixSource = parseYaml(matrixFile, text, { maxEntries: maxConfigEntries });
 	return toConfig(source, configFile, parseMatrix(matrixSource, networks));
+}
+
+/**
+ * Returns a function that tells which `mode` the configuration file has now. It parses the file only
+ * if its text has changed. A file that cannot be loaded counts as `observe`, because an operator may
+ * have mistyped exactly that.
+ */
+export function openModeReader(file: string): () => Promise<Settings['mode']> {
+	let last: { readonly text: string; readonly mode: Settings['mode'] } | undefined;
+	return async () => {
+		try {
+			const text = readConfigText(file);
+			if (text !== last?.text) {
+				const { mode = 'act' } = parseConfigFile(parseYaml(file, text, configYamlOptions));
+				last = { text, mode };
+			}
+			return last.mode;
+		} catch {
+			return 'observe';
+		}
+	};
+}
+
+/** The keys of the configuration that say where hostmonitor's KV is. */
+const kvKeysPattern = /^["']?(networks|hub|kv_prefix)["']?\s*:/;
+
+/**
+ * Loads only those keys from a configuration that has errors elsewhere, and of the networks only the
+ * hub. All other settings get their defaults, so the result is good for nothing but access to KV.
+ * Returns null if those keys have errors, too.
+ */
+export function loadKvConfig(file: string): Config | null {
+	const path = resolve(file);
+	const text = readConfigText(path);
+	// If the file is not even YAML, its blocks at the top level may still be, each by itself.
+	const kvBlocks = text.split(/^(?=[^\s#])/m).filter((block) => kvKeysPattern.test(block));
+	const parse = (yaml: string) => orNullOnError(() => parseYaml(path, yaml, configYamlOptions));
+	const parsed = parse(text) ?? parse(kvBlocks.join(''));
+	if (parsed === null) return null;
+	const at = (...keys: string[]) => valueAt(parsed.value, pointerTo(...keys));
+	const namedHub = String(at('hub') ?? parsed.keysAt('/networks')[0]);
+	const hub = String(at('networks', namedHub, 'same_as') ?? namedHub);
+	const kvKeys = {
+		networks: { [hub]: at('networks', hub) },
+		kv_prefix: at('kv_prefix'),
+		// The schema requires these two. Neither is used.
+		masakari: { endpoint: 'http://localhost/v1', auth: 'none' },
+		matrix_file: 'unused',
+	};
+	const source = parse(JSON.stringify(kvKeys));
+	return (
+		source && orNullOnError(() => toConfig(source, parseConfigFile(source), defaultMatrix([hub])))
+	);
 }
 
 /** Throws a ConfigError if the file's mode gives access to anyone but its owner. */

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { unmonitoredFindings, wrongNameFindings } from '#checks/report/findings/coverage.ts';
+import { inModeOfCloud } from '#checks/report/status/what-if.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
@@ -46,7 +47,7 @@ async function observeWithFindings(operator: OperatorContext) {
 		...checkWarningFindings(checks, findings),
 		...partialBmcFindings(world),
 	];
-	return { world, checks, findings: [...findings, ...ofChecks] };
+	return { world: inModeOfCloud(world), checks, findings: [...findings, ...ofChecks] };
 }
 
 async function readStatusJson(operator: OperatorContext): Promise<Result> {

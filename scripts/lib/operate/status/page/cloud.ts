@@ -3,7 +3,7 @@
 import { groupNamesText } from '#checks/messages/groups.ts';
 import { goLiveStep } from '#checks/messages/holds.ts';
 import type { Finding } from '#checks/model/finding.ts';
-import { powerOffNotes } from '#checks/report/status/notes.ts';
+import { mixedModesText, powerOffNotes } from '#checks/report/status/notes.ts';
 import { decideShownOverview, type FindingGroup } from '#checks/report/status/overview.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
@@ -146,7 +146,7 @@ export function pageCloudOf({ plan, extraFindings, kvPrefix, capacity }: StatusR
 	return {
 		readAt: timeText(world.now),
 		readBy: world.self,
-		headline: headlineOf(overview, world),
+		headline: [headlineOf(overview, world), mixedModesText(world) ?? []].flat().join(' '),
 		networks: inDisplayOrder(world.settings.networks),
 		controllers: controllerTilesOf(world),
 		racks: pageRacksOf(hosts),

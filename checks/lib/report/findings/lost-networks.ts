@@ -1,0 +1,47 @@
+/**
+ * Decides when the finding `left-alone` is critical. The matrix evacuates no host that has only lost
+ * its tenant network. But if that happens to several hosts, as when a rack's switch fails, so many
+ * VMs serve nobody that an operator must be woken.
+ */
+
+import type { Seconds } from '#core/base/time.ts';
+import { isEvacuated } from '#core/decide/host/out-of-service.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { pausesInForce } from '#core/model/world.ts';
+import { type Finding, levels } from '../../model/finding.ts';
+import { networkWithoutVms } from './situation.ts';
+
+/** A boot, the restart of an agent and a converging spanning tree are over within this time. */
+export const minLossSeconds: Seconds = 180;
+
+/** Whether the host should run VMs: it is neither in maintenance nor evacuated. */
+export const isInService = (host: string, { hosts, world }: Plan): boolean =>
+	!hosts.get(host)?.maintenance && !isEvacuated(host, world.stored);
+
+/**
+ * Makes `left-alone` critical for hosts in service that have been down for `seconds` on a network
+ * that their VMs need, if at least one other has, too. Like a failed host, they only warn in a pause
+ * and in `mode: observe`.
+ */
+export function withCutOffRacksCritical(
+	findings: readonly Finding[],
+	plan: Plan,
+	seconds: Seconds,
+): readonly Finding[] {
+	const { settings, uptime } = plan.world;
+	if (settings.mode === 'observe' || pausesInForce(plan.world).length > 0) return findings;
+	const hasLost = ({ code, host, why: facts }: Finding, network: string) => {
+		if (code !== 'left-alone' || host === null || facts.ill[network] !== 'down') return false;
+		const since = plan.view.hosts.get(host)?.runsWithout[network] ?? uptime;
+		return uptime - since >= seconds && isInService(host, plan);
+	};
+	const critical = new Set(
+		settings.networks
+			.filter((network) => network !== networkWithoutVms(settings))
+			.map((network) => findings.filter((found) => hasLost(found, network)))
+			.flatMap((ofNetwork) => (ofNetwork.length > 1 ? ofNetwork : [])),
+	);
+	return findings.map((found) =>
+		critical.has(found) ? { ...found, level: levels.critical } : found,
+	);
+}
