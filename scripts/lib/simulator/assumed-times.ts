@@ -5,9 +5,9 @@
 
 export const assumedTimes = {
 	bmc: {
-		seconds: 0.5,
+		seconds: 2,
 		what: 'response time of a BMC',
-		source: 'estimate; yours may take several seconds',
+		source: 'estimate; yours may be faster or slower',
 	},
 	request: {
 		seconds: 0.1,

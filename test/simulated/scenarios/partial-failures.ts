@@ -15,6 +15,7 @@ import {
 	returnToService,
 	type Scenario,
 	type Script,
+	withQuickBmcs,
 } from './scenario.ts';
 
 /** Runs a script in a cloud whose hosts have no reach checks. */
@@ -244,7 +245,7 @@ const fencingDeadlines: readonly Scenario[] = [
 		expected: [['n01', 109, 2.5 + 45]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
-		script: diesAt(109, 'on'),
+		script: withQuickBmcs(diesAt(109, 'on')),
 		options: fencingOptions,
 	},
 	{

@@ -40,6 +40,14 @@ export interface Scenario {
 export const hostNames = (count: number): string[] =>
 	Array.from({ length: count }, (_, i) => `n${String(i + 1).padStart(2, '0')}`);
 
+/** Gives all BMCs a response time of 0.5 s, for a deadline that assumes such BMCs. */
+export const withQuickBmcs =
+	(script: Script): Script =>
+	(cloud) => {
+		cloud.power.bmcSeconds = 0.5;
+		script(cloud);
+	};
+
 /** The first host dies at 100 s. */
 export const crash: Script = (cloud) => cloud.networks.cut('n01', 100);
 export const n01Reported: readonly Expected[] = [['n01', 100]];

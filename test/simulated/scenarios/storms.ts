@@ -16,6 +16,7 @@ import {
 	returnToService,
 	type Scenario,
 	type Script,
+	withQuickBmcs,
 } from './scenario.ts';
 
 /** A switch is dead in these periods. It carries all networks or only storage, chosen at random. */
@@ -338,7 +339,7 @@ const powerOutages: readonly Scenario[] = [
 		name: 'after a 3 min power cut, one host starts every 100 s: those off for 5 min are reported',
 		until: 800,
 		expected: hostNames(16).flatMap((host, i) => (i * 100 > 300 ? [[host, 280, 300]] : [])),
-		script: roomPowerOutage(60, (_, i) => i * 100),
+		script: withQuickBmcs(roomPowerOutage(60, (_, i) => i * 100)),
 		options: withFencing(40),
 	},
 ];

@@ -57,6 +57,8 @@ export interface Setup {
 	readonly controllers: 3 | 5;
 	readonly fencing: 'none' | 'verify' | 'power-off';
 	readonly features: readonly Feature[];
+	/** The response time of all BMCs, for a kept story whose timing depends on it. */
+	readonly bmcSeconds?: number;
 }
 
 /** This many seconds after a moment: `start`, the id of a step, or a name such as `power-off n01`. */

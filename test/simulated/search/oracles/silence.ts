@@ -30,8 +30,12 @@ function isPaged({ events, history }: World, host: string, isOnlyStopped = false
 		hosts.includes(host) &&
 		(history('heard', host).isTrue || !codesOfLiveHosts.includes(code)) &&
 		!(isOnlyStopped && kind === 'host-waits');
-	const level = events.findLast(isRelevant)?.level;
-	return level === 'critical' || (level === 'warning' && history('pause').isTrue);
+	const { level, code } = events.findLast(isRelevant) ?? {};
+	// The alarm about a lost tenant network says that the VMs run.
+	return (
+		(level === 'critical' && code !== 'left-alone') ||
+		(level === 'warning' && history('pause').isTrue)
+	);
 }
 
 /** Whether the VM's host has been back since, and has not started it. */

@@ -91,7 +91,7 @@ function isAboutUnreachableHost({ code, why }: Finding): boolean {
 /** Returns how many VMs a finding counts as down, if it has a count. */
 function downVmsIn({ code, why }: Finding): number | null | undefined {
 	if ('evacuated' in why && why.evacuated) return 0;
-	// Of a host that was blocked it says that the VMs may have I/O errors, and not that they are down.
+	// Of a blocked host whose VMs are not listed, it says only that they may have I/O errors.
 	if (code === 'vms-stopped') return why.stopped ?? (why.blocked && 0);
 	if (code === 'vms-down') return why.down;
 	return code === 'recovery-failed' && why.vms ? why.vms.total - why.vms.running : undefined;

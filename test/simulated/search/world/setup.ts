@@ -45,7 +45,7 @@ export async function loadConfigFor(
 	return config;
 }
 
-export function applySetup(cloud: Cloud, { features }: Setup): void {
+export function applySetup(cloud: Cloud, { features, bmcSeconds }: Setup): void {
 	const { hosts, controllers, nova, engine, power } = cloud;
 	const has = (feature: Feature) => features.includes(feature);
 	const [first = '', second = ''] = hosts;
@@ -64,6 +64,7 @@ export function applySetup(cloud: Cloud, { features }: Setup): void {
 		vm.hasLocalDisk = has('local-disks') && [first, second].includes(vm.host);
 	engine.waitSeconds = has('no-wait') ? 1 : 180;
 	engine.waitsForVms = !has('masakari-finishes-at-once');
+	if (bmcSeconds !== undefined) power.bmcSeconds = bmcSeconds;
 	if (has('wrong-bmc')) power.wrongBmcs.set(first, second);
 	if (has('shared-bmc'))
 		for (const host of hosts.slice(0, 3)) power.singleLoginDevices.set(host, 'pdu');
