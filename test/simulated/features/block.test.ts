@@ -314,6 +314,11 @@ test('a host that is back before its notification is unblocked, and its VMs need
 	sandbox.hosts = fourHealthyHosts;
 	await runUntil(sandbox, () => !blockOf(sandbox));
 	assert.equal(sandbox.cluster.blocked.size, 0);
+	// The VMs are judged once nova-compute has run for a minute. This Nova refuses their action logs.
+	for (let cycles = 0; cycles < 14; cycles++) {
+		sendHeartbeat(sandbox);
+		await sandbox.runCephCycles(1);
+	}
 	assert.deepEqual(criticalCodes(await sandbox.runCephCycles(1)), ['vms-stopped']);
 });
 

@@ -76,7 +76,7 @@ function judgeAfterBlock(evidence: VmEvidence, blockedAt: EpochMs): Judgement {
 	if (log && isStartedSince(log, blockedAt)) return { state: 'running' };
 	// Until nova-compute has checked its VMs, this one may turn out to be shut down by its guest.
 	const isChecked = !vm.task && now - (list.heard_at ?? Infinity) >= timersMs.powerStateSync;
-	if (!last.is_cut_off && !(log && isChecked)) return { state: 'unknown' };
+	if (!last.is_cut_off && !isChecked) return { state: 'unknown' };
 	return { ...judgeBroken(evidence), is_cut_off: true };
 }
 
