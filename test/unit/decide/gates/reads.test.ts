@@ -17,6 +17,7 @@ import {
 	overrideOf,
 	planAfter,
 	type WorldSpec,
+	worldOf,
 } from '#test/support/memory/world.ts';
 
 const dead = healthyExcept({ n1: 'down/down/down' });
@@ -108,8 +109,9 @@ const failed = (host: string, changes: Partial<HostFacts> = {}): HostFacts => ({
 	maintenance: null,
 	...changes,
 });
+const { settings } = worldOf({});
 const hostsRead = (...hosts: HostFacts[]) =>
-	hostsNeedingVmList(new Map(hosts.map((facts) => [facts.host, facts])));
+	hostsNeedingVmList(new Map(hosts.map((facts) => [facts.host, facts])), settings);
 
 test('VMs are read for failed hosts that are not reported yet, and last for those that are held anyway', () => {
 	const holds = [{ gate: 'together', kind: 'stored', text: 'any' }] as const;
@@ -127,7 +129,7 @@ test('VMs are read for failed hosts that are not reported yet, and last for thos
 });
 
 test('if too many hosts wait for the list of their VMs, the oldest failure is left out', () => {
-	const names = hostNames(maxQueriedHosts + 1);
+	const names = hostNames(maxQueriedHosts(settings) + 1);
 	const hosts = names.map((host, i) => failed(host, { last: failedHostState(600 - i) }));
 	assert.deepEqual(hostsRead(...hosts).sort(), names.slice(1));
 });

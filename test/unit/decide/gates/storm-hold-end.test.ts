@@ -79,18 +79,30 @@ function planOf(story: Story): Plan {
 	const objections = { n1: null, n2: null };
 	const survey = { version: 1, at: world.now, objections, ...story.survey } as const;
 	const seen = story.isUnknownToCeph ? {} : { n1: 'n1', n2: 'n2' };
+	const notice = { at: now, renewed_at: world.now };
+	const notices = { version: 1 as const, hosts: { n1: notice, n2: notice } };
 	const annotations = {
 		...world.stored.annotations,
 		'dark-hosts': kvEntries({ [world.settings.fencing.block ?? 'management']: survey }),
+		'storm-notices': kvEntries({ [world.settings.hub]: notices }),
 		'ceph-clients': kvEntries({ storage: { version: 1 as const, seen, doubted: {}, errors: {} } }),
 	};
 	return plan({ ...world, stored: { ...world.stored, annotations } });
 }
 
 /** Returns the end of n1's hold, with its time in seconds of the story. */
-function holdEndIn(story: Story): StormHoldEnd | undefined {
+function holdEndIn(
+	story: Story,
+): Pick<StormHoldEnd, 'setting' | 'action' | 'at' | 'objection'> | undefined {
 	const end = planOf(story).stormHoldEnds.byHost.get('n1');
-	return end && { ...end, at: end.at - uptime };
+	return (
+		end && {
+			setting: end.setting,
+			action: end.action,
+			at: end.at - uptime,
+			objection: end.objection,
+		}
+	);
 }
 
 const bmcSaysOn = withHosts(viewOf({}), {
