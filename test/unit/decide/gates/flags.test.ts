@@ -141,7 +141,17 @@ function openersOf(gate: GateName, held: Plan): string[] {
 		evaluateGates(factsOf(held), { ...context, ...change }, options).every(
 			(hold) => hold.gate !== gate,
 		);
-	const end = { setting: 'storm.recover_after', at: 0, action: 'block', objection: null } as const;
+	const end = {
+		setting: 'storm.recover_after',
+		dueAt: 0,
+		at: 0,
+		action: 'block',
+		objection: null,
+		obstacle: null,
+		hostsInTheWay: [],
+		isAnnounced: true,
+		notice: 'leave',
+	} as const;
 	const recover = { ...overrideOf(), at: context.now, until: context.now + 900_000 };
 	assert.ok(!isOpen({}), 'the gate is closed');
 	return keysThatAreTrue({
