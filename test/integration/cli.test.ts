@@ -103,7 +103,7 @@ describe('hostmonitor', () => {
 
 	test('validate --online is ready to act in mode observe, once no point is open', async () => {
 		const incomplete = await runCli(0, 'validate --online');
-		assert.match(incomplete, /\nchecklist\n(.*\n){10}not ready to act.* alarms, disks$/);
+		assert.match(incomplete, /\nchecklist\n(.*\n){11}not ready to act.* alarms, disks$/);
 		const complete = shared.writeConfig({
 			masakari: { endpoint: masakari.url, auth: 'none', wait: '3m' },
 			confirm: '30s',
