@@ -1802,7 +1802,7 @@
   breaks: "A rack is fenced on an announcement that was taken back."
   find: "Math.abs(now - renewed_at) <= timersMs.stormNoticeLifetime;"
   replace: "now > 0 || renewed_at > 0;"
-  test: "two minutes ahead after Ceph can write again"
+  test: "the notice of a rack lapses if nobody has renewed it"
 
 - name: notice-before-delivery
   breaks: "The notice of a rack runs while its page is not delivered."
