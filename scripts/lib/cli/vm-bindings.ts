@@ -16,6 +16,8 @@ export interface Binding {
 	readonly id: string;
 	/** Empty if it is bound nowhere. A volume can have several attachments for one VM. */
 	readonly hosts: readonly string[];
+	/** Set for a port whose binding names a PCI device of its host, as with SR-IOV. */
+	readonly hasPciAddress?: true;
 }
 
 /** Never throws. */
@@ -23,10 +25,15 @@ export type ReadBindings = (vm: string) => Promise<NovaResult<readonly Binding[]
 
 const { object, listOf } = shape;
 const textOrNull = shape.orNull(shape.text);
-const parsePorts = parserOf(
-	'neutron-ports',
-	object({ ports: listOf(object({ id: uuid, 'binding:host_id': textOrNull })) }),
-);
+const port = object({
+	id: uuid,
+	'binding:host_id': textOrNull,
+	'binding:vnic_type': shape.optional(textOrNull),
+});
+const parsePorts = parserOf('neutron-ports', object({ ports: listOf(port) }));
+/** Nova's `VNIC_TYPES_SRIOV` and `VNIC_TYPES_ACCELERATOR`, for which it writes a `pci_slot` into the port. */
+const vnicTypesWithPciAddress =
+	/^((accelerator-)?direct(-physical)?|macvtap|virtio-forwarder|vdpa|remote-managed)$/;
 const parseVolumesOfVm = parserOf(
 	'nova-volume-attachments',
 	object({ volumeAttachments: listOf(object({ volumeId: uuid })) }),
@@ -82,10 +89,11 @@ export function openBindingsReader(cloud: CloudConfig, signal: AbortSignal): Rea
 				get('Nova', `/servers/${vm}/os-volume_attachments`, parseVolumesOfVm),
 			]);
 			const bindings = ports.map(
-				({ id, 'binding:host_id': host }): Binding => ({
+				({ id, 'binding:host_id': host, 'binding:vnic_type': vnicType }): Binding => ({
 					kind: 'port',
 					id,
 					hosts: host ? [host] : [],
+...(vnicTypesWithPciAddress.test(vnicType ?? '') && { hasPciAddress: true }),
 				}),
 			);
 			for (const { volumeId: id } of volumeAttachments) {

@@ -7,12 +7,13 @@ import type { StandIn } from './openstack.ts';
 export interface BoundHosts {
 	/** Neutron leaves it out for a user who is no administrator. */
 	readonly port: string | undefined;
+	readonly vnicType?: string;
 	/** The host of each attachment. Without it there is no volume, and no Cinder. */
 	readonly volume?: readonly string[];
 }
 
 /** The volume is also attached to another VM, on the port's host. */
-export function setBindings(standIn: StandIn, vm: string, { port, volume }: BoundHosts): void {
+export function setBindings(standIn: StandIn, vm: string, { port, vnicType = 'normal', volume }: BoundHosts): void {
 	const { origin } = new URL(standIn.novaUrl);
 	const services = catalogOf({
 		network: origin,
@@ -25,7 +26,7 @@ export function setBindings(standIn: StandIn, vm: string, { port, volume }: Boun
 		...(volume ?? []).map((host_name) => ({ server_id: vm, host_name })),
 	];
 	const answers = {
-		'/v2.0/ports': { ports: [{ id: randomUUID(), 'binding:host_id': port }] },
+		'/v2.0/ports': { ports: [{ id: randomUUID(), 'binding:host_id': port, 'binding:vnic_type': vnicType }] },
 		[`/v2.1/servers/${vm}/os-volume_attachments`]: {
 			volumeAttachments: volume ? [{ volumeId }] : [],
 		},

@@ -73,7 +73,7 @@ test('missing credentials and another method of login each name the step that he
 	assert.throws(() => loadOperatorCloud({}), /sudo -E/);
 	assert.throws(
 		() => loadOperatorCloud(shellWith({ OS_AUTH_TYPE: 'v3oidcpassword' })),
-		/OS_AUTH_TYPE: .*openstack token issue/,
+		/OS_AUTH_TYPE: .*in front of the hostmonitor command: OS_TOKEN=\$\(openstack token issue/,
 	);
 });
 

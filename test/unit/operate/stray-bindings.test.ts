@@ -22,11 +22,20 @@ const rows: readonly (readonly [string, BoundHosts, RegExp | null])[] = [
 		{ port: 'n2', volume: ['n1'] },
 		/a port on n2\..*\n.* port set --host n1 .*\n.* reboot --hard vm1$/,
 	],
+	['its SR-IOV port has stayed on its host', { port: 'n1', vnicType: 'direct' }, null],
+	...['direct', 'direct-physical', 'macvtap', 'vdpa'].map(
+		(vnicType) =>
+			[
+				`its port of the type ${vnicType} is elsewhere, and no command starts or rebinds it`,
+				{ port: 'n2', vnicType },
+				/^(?!.*openstack ).*restore pci_slot.*role service/s,
+			] as const,
+	),
 	['its port is unbound', { port: '' }, /a port on no host/],
 	[
 		'its volume is elsewhere',
 		{ port: 'n1', volume: ['n2'] },
-		/left a volume on n2.* refresh vm1 /s,
+		/left a volume on n2.* only if no other running VM on n1 uses the same array.* refresh vm1 /s,
 	],
 	['its volume is attached only to another VM', { port: 'n1', volume: [] }, /a volume on no host/],
 	['Neutron hides the binding', { port: undefined }, /cannot be read \(Neutron: /],

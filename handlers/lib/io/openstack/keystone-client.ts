@@ -16,7 +16,7 @@ import {
 	type TokenDetails,
 	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
-import { type CloudConfig, tokenCommand } from '../../schema/files/clouds-file.ts';
+import { type CloudConfig, tokenAdvice } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
@@ -67,7 +67,7 @@ function refusalError({ description, identity }: CloudConfig, response: HttpResp
 	});
 	if (identity.method === 'token' && json !== undefined && [401, 404].includes(status))
 		return new Error(
-			`rejected the token with ${status}: it has expired, or is not for this cloud or project. With your usual login, run: ${tokenCommand}`,
+			`rejected the token with ${status}: it has expired, or is not for this cloud or project. With your usual login, ${tokenAdvice}`,
 		);
 	if (status === 401 && identity.method !== 'token')
 		return new CredentialsError(

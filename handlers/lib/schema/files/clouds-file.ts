@@ -294,8 +294,9 @@ const secretKeys = {
 	token: 'token',
 } as const;
 
-export const tokenCommand =
-	'export OS_TOKEN=$(openstack token issue -f value -c id) OS_AUTH_TYPE=token';
+/** If these variables stayed in the shell beside the usual login, `openstack` itself would fail. */
+export const tokenAdvice =
+	'put this in front of the hostmonitor command: OS_TOKEN=$(openstack token issue -f value -c id) OS_AUTH_TYPE=token';
 
 /**
  * Returns the authentication method, or undefined if this user has no such method. Without `auth_type`,
@@ -360,14 +361,15 @@ export function toCloud(
 	const method = methodOf(getText, user);
 	if (!method && user === 'operator')
 		throw new ConfigError(
-			`${describeKey('auth_type')}: hostmonitor cannot log in with this method. To use a token instead, run: ${tokenCommand}`,
+			`${describeKey('auth_type')}: hostmonitor cannot log in with this method. To use a token instead, ${tokenAdvice}`,
 		);
 	if (!method)
 		report('auth_type', 'expected one of: password, v3password, v3applicationcredential');
 	const identity = identityOf(method ?? 'password', getText, report);
 	const secretKey = secretKeys[identity.method];
 	const secret = getText(secretKey);
-	const hint = user === 'operator' ? `. Export it as OS_${secretKey.toUpperCase()}` : '';
+	const advice = method === 'token' ? `To get one, ${tokenAdvice}` : `Export it as OS_${secretKey.toUpperCase()}`;
+const hint = user === 'operator' ? `. ${advice}` : '';
 	if (secret === undefined) report(secretKey, `is missing${hint}`);
 	const masakari = selectorOf(['instance_ha', 'ha'], keys, getText, report);
 	const hasEndpointKeysFor = (service: string) =>
