@@ -202,7 +202,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'nova-unreadable': () => ({
 		summary: 'Nova cannot be queried',
 		outlook: 'Evacuations may start late or be held, and heartbeats cannot stop a needless one.',
-		next: "check Nova's API and hostmonitor's credentials.",
+		next: "check Keystone, Nova's API and hostmonitor's credentials.",
 	}),
 	'vms-unlisted': ({ of }) => ({
 		summary: `Nova did not list the VMs of ${of}`,

@@ -25,6 +25,22 @@ export function runCurl(file: string, { args, input, timeouts }: CurlCall): Prom
 	return runTool('curl', [...options, ...args], input);
 }
 
+/** The failures that mail and HTTP have in common, by curl's exit code. */
+const causesByExitCode: Readonly<Record<number, string>> = {
+	5: "the proxy's name was not found in DNS. Check the line proxy",
+	6: "the server's name was not found in DNS. Check the url",
+	7: 'the server cannot be reached. Check the firewall, and the port and any proxy',
+	28: 'the server did not answer in time. Check the firewall, and the port and any proxy',
+	35: 'the TLS handshake failed. Check that the scheme fits the port',
+	60: "the server's certificate is from an unknown CA, has expired, or is for another name. For a private CA, add a line cacert",
+	67: 'the server refused the login. Check the line user',
+	77: 'the CA file cannot be read. Check the line cacert',
+};
+
+/** Returns the cause of a failure of curl, with what to do, or undefined if it is not a common one. */
+export const curlCauseText = (exitCode: number, file: string): string | undefined =>
+	causesByExitCode[exitCode] && `${causesByExitCode[exitCode]} in ${file}`;
+
 /** The outcome of a request to each URL of the file. `status` is 0 if there was no answer. */
 export interface HttpResult {
 	readonly exitCode: number;
@@ -64,6 +80,7 @@ export function requireSuccess({ exitCode, answers }: HttpResult, file: string):
 		throw new DeliveryError(message, httpError);
 	}
 	// curl's exit code may be only that of the last URL.
-	if (exitCode !== 0 || answers.some(({ status }) => status === 0))
-		throw new DeliveryError(`a request failed. Check ${file}${which}`, exitCode || cannotConnect);
+	if (exitCode === 0 && answers.every(({ status }) => status !== 0)) return;
+	const message = curlCauseText(exitCode, file) ?? `a request failed. Check ${file}`;
+	throw new DeliveryError(`${message}${which}`, exitCode || cannotConnect);
 }

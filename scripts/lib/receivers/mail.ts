@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { codeOf } from '#core/io/http/connection.ts';
-import { runCurl } from './curl.ts';
+import { curlCauseText, runCurl } from './curl.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';
 import { parseEvent } from './schemas.ts';
@@ -24,6 +24,14 @@ export const mayLogIn = (options: string): boolean =>
 
 /** curl's exit codes if the server refuses the sender or a recipient, and if it offers no TLS. */
 const [addressRefused, tlsMissing] = [55, 64];
+
+function failureText(exitCode: number, file: string): string {
+	if (exitCode === tlsMissing)
+		return `the server offers no TLS, so neither a password nor the mail was sent. Use a port with TLS in ${file}, or a server that needs no login`;
+	if (exitCode === addressRefused)
+		return `the server refused the sender or the recipients. Check the addresses, and whether it relays for this machine without a login in ${file}`;
+	return curlCauseText(exitCode, file) ?? `the mail was not sent. Check ${file} and the addresses`;
+}
 
 export const mail: Receiver = {
 	usage: 'FILE FROM TO...',
@@ -64,11 +72,6 @@ export const mail: Receiver = {
 		if (exitCode === 0 && missed.length > 0 && parseEvent(await readStdin()).kind === 'test')
 			throw new DeliveryError('the test did not reach every recipient', addressRefused);
 		if (exitCode === 0) return;
-		throw new DeliveryError(
-			exitCode === tlsMissing
-				? `the server offers no TLS, so neither a password nor the mail was sent. Use a port with TLS in ${file}, or a server that needs no login`
-				: `the mail was not sent. Check ${file} and the addresses`,
-			exitCode,
-		);
+		throw new DeliveryError(failureText(exitCode, file), exitCode);
 	},
 };

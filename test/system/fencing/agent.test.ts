@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { causeInAgentOutput } from '#core/io/fence/failure-causes.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
 import {
 	type Bmc,
@@ -54,7 +55,7 @@ test('a host is powered off, reads as off, and is powered off again without harm
 test('a wrong password is an error even if the host is off, and the error does not contain it (I7)', async () => {
 	bmc.setPower('off');
 	const fence = openTestFence({ ...bmc.options, password: `${bmcPassword}x` });
-	const error = 'fence_ipmilan exited with 1';
+	const error = `fence_ipmilan exited with 1: ${causeInAgentOutput('Unable to obtain correct plug status')}`;
 	assert.deepEqual(await fence.readPower('n1'), { kind: 'error', error });
 	assert.deepEqual(await fence.powerOff('n1'), { ok: false, error: `off: ${error}` });
 	bmc.setPower('on');
@@ -62,7 +63,7 @@ test('a wrong password is an error even if the host is off, and the error does n
 
 test('a BMC that cannot be reached is an error', async () => {
 	const result = await openTestFence(fenceOptionsFor(await findFreeUdpPort())).readPower('n1');
-	assert.deepEqual(result, { kind: 'error', error: 'fence_ipmilan exited with 1' });
+	assert.match(result.kind === 'error' ? result.error : '', /exited with 1: .*Check .* address/);
 	const timedOut = await openTestFence(fenceOptionsFor(await findFreeUdpPort()), 3000).readPower(
 		'n1',
 	);
@@ -80,7 +81,7 @@ test('a request to a hanging BMC times out, and a later one succeeds', async () 
 test('a power-off that has no effect is an error, and the host reads as on', async () => {
 	bmc.setIgnoresPowerCommands(true);
 	const off = await openTestFence({ ...bmc.options, power_timeout: 2 }).powerOff('n1');
-	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan exited with 1' });
+	assert.match(off.ok ? '' : off.error, /^off: .* exited with 1: .*the power did not change/);
 	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 	bmc.setIgnoresPowerCommands(false);
 });

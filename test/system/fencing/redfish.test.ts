@@ -119,15 +119,19 @@ test('two swapped systems are named, and a BMC that refuses the login says nothi
 	assert.deepEqual(await readOwners(), { n1: 'n2', n2: 'n1' });
 });
 
-for (const [n1, error] of [
-	[{ passwd: 'wrong' }, 'HTTP 401'],
-	[{ ssl_insecure: false }, 'DEPTH_ZERO_SELF_SIGNED_CERT'],
+for (const [what, n1, cause] of [
+	['a wrong password', { passwd: 'wrong' }, /Check the user.* the password/],
+	['a self-signed certificate', { ssl_insecure: false }, /certificate is not trusted.*ssl_insecure/],
 ] as const) {
-	test(`no power is cut if the systems cannot be listed: ${error}`, async (t) => {
-		const { fence } = await startBmc(t, ['a'], { n1 });
-		assert.deepEqual(await fence.powerOff('n1'), {
-			ok: false,
-			error: `off: the systems for fence_redfish cannot be listed: ${error}`,
+	for (const [who, options] of [
+		['the systems for fence_redfish cannot be listed', n1],
+		['fence_redfish exited with 1', { ...n1, systems_uri: `${systems}/a` }],
+	] as const) {
+		test(`${what} cuts no power, and is named: ${who}`, async (t) => {
+			const { fence, off } = await startBmc(t, ['a'], { n1: options });
+			const result = await fence.powerOff('n1');
+			assert.deepEqual(off, []);
+			assert.match(result.ok ? '' : result.error, new RegExp(`^off: ${who}: .*${cause.source}`));
 		});
-	});
+	}
 }

@@ -249,6 +249,14 @@ for (const [what, read, update, expected] of [
 	});
 }
 
+test('validate --online blames no permission if Nova gives no answer of its own', async () => {
+	const { findings } = await checkForceDownPermission({
+		readService: async () => ({ ok: false, error: 'Keystone ks: connection refused' }),
+		forceDown: async () => novaError(503, 'Service Unavailable'),
+	});
+	assert.deepEqual(findings.map(({ code }) => code), ['nova-unreadable', 'nova-unreadable']);
+});
+
 const [actionLog, vmAction] = ['GET /servers/ID/os-instance-actions', 'POST /servers/ID/action'];
 for (const [what, mode, readStatus, startStatus, expected] of [
 	['may start VMs', 'act', 404, 404, []],

@@ -275,7 +275,7 @@ for (const { name, tls, server, host = '127.0.0.1' } of accepted) {
 }
 
 const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
-	{ name: 'an unknown CA', message: /TLS: .*unable to verify the first certificate/i },
+	{ name: 'an unknown CA', message: /TLS: .*not signed by a trusted CA \(UNABLE_TO_VERIFY/ },
 	{
 		name: 'the wrong CA',
 		tls: { caFile: tlsFile('other-ca.pem') },

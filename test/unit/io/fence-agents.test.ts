@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { fromRoot } from '#cli/repository.ts';
+import { causeInAgentOutput, fenceCauses } from '#core/io/fence/failure-causes.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
 import { inDirectory } from '#test/fixtures/samples/config.ts';
 import { eventually } from '#test/support/eventually.ts';
@@ -76,6 +77,7 @@ const readings: readonly { behave: string; expected: unknown }[] = [
 		behave: 'usage',
 		expected: { kind: 'error', error: 'agent exited with 2, but did not print Status: OFF' },
 	},
+	{ behave: 'untrusted', expected: { kind: 'error', error: `agent exited with 1: ${fenceCauses.untrusted}` } },
 	{ behave: 'killed', expected: { kind: 'error', error: 'agent was killed by SIGKILL' } },
 	{ behave: 'child', expected: { kind: 'off' } },
 	{ behave: 'orphan', expected: { kind: 'off' } },
@@ -85,6 +87,23 @@ for (const { behave, expected } of readings) {
 		assert.deepEqual(await fenceOf(behave).readPower('n1'), expected);
 		for (const { child } of invocations())
 			if (child && behave === 'orphan') process.kill(child, 'SIGKILL');
+	});
+}
+
+for (const [stderr, cause] of [
+	["ModuleNotFoundError: No module named 'requests'", /module is missing/],
+	['ERROR: Ipmitool not found or not accessible', /program .* is missing/],
+	['ERROR: Failed: You have to set login name', /option is missing/],
+	['SSLError(certificate verify failed: certificate has expired)', /has expired/],
+	['SSLError(certificate verify failed: IP address mismatch)', /another name/],
+	['SSLError([SSL: WRONG_VERSION_NUMBER])', /handshake/],
+	['[Errno -2] Name or service not known', /DNS/],
+	['[Errno 111] Connection refused', /refused the connection/],
+	['[Errno 113] No route to host', /does not answer/],
+	['ERROR: Unable to connect/login to fencing device', /log in/],
+] as const) {
+	test(`an agent's error is told in our words: ${stderr}`, () => {
+		assert.match(causeInAgentOutput(stderr) ?? '', cause);
 	});
 }
 

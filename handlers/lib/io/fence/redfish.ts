@@ -14,7 +14,9 @@ import {
 import { sharedOutletText } from '../../schema/files/fencing-file.ts';
 import { parseLenientJson } from '../../schema/lenient.ts';
 import { valueAt } from '../../schema/validate.ts';
+import { certificateFaultOf } from '../http/connection.ts';
 import { HttpError, request } from '../http/http.ts';
+import { fenceCauses } from './failure-causes.ts';
 import { type FenceLimits, readLogin } from './run-fence-agent.ts';
 
 interface RedfishSystem extends ReportedIdentity {
@@ -26,6 +28,23 @@ function parsePath(value: unknown): string {
 	if (typeof value === 'string' && /^\/[!-~]{0,200}$/.test(value)) return value;
 	throw new Error('the answer is not that of a Redfish service');
 }
+
+/** By a certificate's fault, the code of a connection's error, or the HTTP status. */
+const causes: Readonly<Record<string, string>> = {
+	'unknown-ca': fenceCauses.untrusted,
+	'wrong-name': fenceCauses.wrongName,
+	'out-of-date': fenceCauses.expired,
+	EPROTO: fenceCauses.handshake,
+	ERR_SSL_WRONG_VERSION_NUMBER: fenceCauses.handshake,
+	ERR_SSL_UNSUPPORTED_PROTOCOL: fenceCauses.handshake,
+	ENOTFOUND: fenceCauses.unknownName,
+	EAI_AGAIN: fenceCauses.unknownName,
+	ECONNREFUSED: fenceCauses.connectionRefused,
+	EHOSTUNREACH: fenceCauses.unreachable,
+	ENETUNREACH: fenceCauses.unreachable,
+	401: fenceCauses.login,
+	403: fenceCauses.privileges,
+};
 
 /** Returns a client whose requests together end within the timeout. No error has an option's value (I7). */
 async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: FenceLimits) {
@@ -46,13 +65,14 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 		const url = `https://${address}${port}${path}`;
 		const response = await request({ url, ...options }).catch((error: unknown) => {
 			if (signal.aborted) throw new Error('timed out');
-			throw new Error(error instanceof HttpError ? error.code || error.reason : messageOf(error));
+			if (!(error instanceof HttpError)) throw new Error(messageOf(error));
+			throw new Error(causes[certificateFaultOf(error) ?? error.code] ?? (error.code || error.reason));
 		});
 		const { status, headers: answered } = response;
 		// Some BMCs redirect to the path with a slash. Only the path is followed: the password stays here.
 		if (answered['location'] && status >= 300 && status < 400 && redirects > 0)
 			return get(new URL(answered['location'], url).pathname, redirects - 1);
-		if (status !== 200) throw new Error(`HTTP ${status}`);
+		if (status !== 200) throw new Error(`HTTP ${status}${causes[status] ? `: ${causes[status]}` : ''}`);
 		return parseLenientJson(response.text());
 	}
 

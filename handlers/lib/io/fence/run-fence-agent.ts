@@ -8,13 +8,14 @@
 
 import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import type { FenceAgent } from '../../schema/files/fence-options.ts';
+import { causeInAgentOutput } from './failure-causes.ts';
 
 /**
- * How an agent's process ended. `stdout` may contain a password, so it must never be logged or
+ * How an agent's process ended. Its output may contain a password, so it must never be logged or
  * stored.
  */
 type AgentResult =
-	| { readonly kind: 'exited'; readonly code: number; readonly stdout: string }
+	| { readonly kind: 'exited'; readonly code: number; readonly stdout: string; readonly stderr: string }
 	| { readonly kind: 'failed'; readonly error: string };
 
 export interface FenceLimits {
@@ -25,6 +26,8 @@ export interface FenceLimits {
 export const agentEnvironment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
 
 const maxStdoutBytes = 64 * 1024;
+/** Only the end of stderr is kept, because an agent names its failure last. */
+const maxStderrBytes = 4096;
 /** How long to wait for the rest of an agent's output after it has exited. */
 const drainMs = 500;
 
@@ -47,9 +50,9 @@ async function runAgent(
 			env: agentEnvironment,
 			// Its own process group, so that its children can be killed with it.
 			detached: true,
-			stdio: ['pipe', 'pipe', 'ignore'],
+			stdio: 'pipe',
 		});
-		let stdout = '';
+		let [stdout, stderr] = ['', ''];
 		const killProcessGroup = () => {
 			try {
 				if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
@@ -63,6 +66,7 @@ async function runAgent(
 			killProcessGroup();
 			child.stdin.destroy();
 			child.stdout.destroy();
+child.stderr.destroy();
 			child.unref();
 			resolve(result);
 		};
@@ -78,15 +82,19 @@ async function runAgent(
 			const result: AgentResult =
 				code === null
 					? { kind: 'failed', error: `was killed by ${killedBy}` }
-					: { kind: 'exited', code, stdout: '' };
-			const onDrained = () => finish(result.kind === 'exited' ? { ...result, stdout } : result);
+					: { kind: 'exited', code, stdout: '', stderr: '' };
+			const onDrained = () => finish(result.kind === 'exited' ? { ...result, stdout, stderr } : result);
 			child.on('close', onDrained);
-			// If a child of the agent keeps stdout open, use the output that has arrived by then.
+			// If a child of the agent keeps a pipe open, use the output that has arrived by then.
 			setTimeout(onDrained, drainMs).unref();
 		});
 		child.stdout.setEncoding('latin1');
 		child.stdout.on('data', (chunk: string) => {
 			if (stdout.length < maxStdoutBytes) stdout += chunk;
+		});
+		child.stderr.setEncoding('latin1');
+		child.stderr.on('data', (chunk: string) => {
+			stderr = (stderr + chunk).slice(-maxStderrBytes);
 		});
 		// Write errors are ignored: an agent that does not read its options fails by itself.
 		child.stdin.on('error', () => {});
@@ -98,13 +106,18 @@ async function runAgent(
 /** The agent's file name, for error messages. */
 const nameOf = ({ agent }: FenceAgent) => agent.slice(agent.lastIndexOf('/') + 1);
 
+function exitText({ code, stderr }: Extract<AgentResult, { kind: 'exited' }>): string {
+	const cause = causeInAgentOutput(stderr);
+	return `exited with ${code}${cause ? `: ${cause}` : ''}`;
+}
+
 export async function readStatus(agent: FenceAgent, limits: FenceLimits): Promise<PowerReading> {
 	const result = await runAgent(agent, 'status', limits);
 	const errorReading = (error: string) =>
 		({ kind: 'error', error: `${nameOf(agent)} ${error}` }) as const;
 	if (result.kind === 'failed') return errorReading(result.error);
 	if (result.code === 0) return { kind: 'on' };
-	if (result.code !== 2) return errorReading(`exited with ${result.code}`);
+	if (result.code !== 2) return errorReading(exitText(result));
 	// Exit code 2 means `off`, but Python, sh and argparse also exit with 2 if they cannot start.
 	const isOff = /^\s*status:\s*off\s*$/im.test(result.stdout);
 	return isOff ? { kind: 'off' } : errorReading('exited with 2, but did not print Status: OFF');
@@ -117,7 +130,7 @@ export async function switchPower(
 ): Promise<PowerOffResult> {
 	const result = await runAgent(agent, action, limits);
 	if (result.kind === 'exited' && result.code === 0) return { ok: true };
-	const error = result.kind === 'failed' ? result.error : `exited with ${result.code}`;
+	const error = result.kind === 'failed' ? result.error : exitText(result);
 	return { ok: false, error: `${nameOf(agent)} ${error}` };
 }
 

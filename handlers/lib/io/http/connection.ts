@@ -252,11 +252,32 @@ const reasonsByCode: Readonly<Record<string, string>> = {
 	HPE_HEADER_OVERFLOW: 'the response headers are too large',
 };
 
+/** The usual reasons why a server's certificate is refused, by OpenSSL's or Node's codes. */
+const certificateFaults = [
+	['unknown-ca', /^(UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|DEPTH_ZERO_SELF_SIGNED|SELF_SIGNED)/],
+	['wrong-name', /^(ERR_TLS_CERT_ALTNAME_INVALID|HOSTNAME_MISMATCH)$/],
+	['out-of-date', /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/],
+] as const;
+
+export const certificateFaultOf = (error: unknown) =>
+	certificateFaults.find(([, codes]) => codes.test(codeOf(error)))?.[0];
+
+const certificateFaultTexts = {
+	'unknown-ca': "the server's certificate is not signed by a trusted CA",
+	'wrong-name': "the server's certificate is for another name. Use that name in the address",
+	'out-of-date':
+		"the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock",
+};
+
 /** Describes a socket, TLS or HTTP parser error of Node, without any data from the request. */
 export function describeNetworkError(error: unknown): string {
 	const code = codeOf(error);
 	const known = reasonsByCode[code];
 	if (known !== undefined) return known;
+	const fault = certificateFaultOf(error);
+	if (fault !== undefined) return `TLS: ${certificateFaultTexts[fault]} (${code})`;
+	if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
+		return `TLS: the server does not use TLS on this port. Check https:// and the port (${code})`;
 	if (code.startsWith('HPE_')) return `not HTTP: ${code}`;
 	if (/^(ERR_(SSL|TLS|OSSL)|CERT_|UNABLE_|DEPTH_|SELF_SIGNED|CRL_|HOSTNAME_|INVALID_)/.test(code)) {
 		return `TLS: ${tlsReason(error, code)}`;

@@ -20,6 +20,7 @@ import { type CloudConfig, tokenAdvice } from '../../schema/files/clouds-file.ts
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
+import { certificateFaultOf } from '../http/connection.ts';
 import type { HttpResponse } from '../http/http.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import { type Authorize, jsonBody, type RequestOptions } from './api-request.ts';
@@ -165,7 +166,9 @@ export async function issueToken(
 /** Wraps an error without setting `cause`, and masks the secret in case a server has echoed it. */
 function keystoneError(cloud: CloudConfig, cause: unknown): MasakariError {
 	const detail = messageOf(cause).replaceAll(cloud.secret, '***');
-	const text = truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400);
+	const isCaUnknown = certificateFaultOf(cause) === 'unknown-ca';
+	const hint = isCaUnknown ? ". Name that CA's file in cacert of clouds.yaml, or in OS_CACERT" : '';
+	const text = truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}${hint}`, 400);
 	return cause instanceof CredentialsError
 		? new CredentialsError(cause.method, text)
 		: new MasakariError(text);

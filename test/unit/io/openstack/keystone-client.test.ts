@@ -237,7 +237,7 @@ for (const [name, tls, isTrusted] of tlsCases) {
 		const cloud = cloudAt(`${server.url}/v3`, { endpoint: 'http://m/v1', tls });
 		const issued = issueToken(cloud, limits);
 		if (isTrusted) assert.equal((await issued).token, 't');
-		else await assert.rejects(issued, /Keystone 127\.0\.0\.1:\d+: .*TLS: /);
+		else await assert.rejects(issued, /Keystone 127\.0\.0\.1:\d+: .*TLS: .*trusted CA.*cacert/);
 		const received = server.peers.flatMap(({ chunks }) => chunks.map(String)).join('');
 		assert.equal(received.includes(secret), isTrusted);
 	});
