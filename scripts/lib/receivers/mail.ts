@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { codeOf } from '#core/io/http/connection.ts';
 import { curlCauseText, runCurl } from './curl.ts';
+import { withMailUpload } from './mail-greeting.ts';
 import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
 import { DeliveryError, type Receiver } from './receiver.ts';
 import { parseEvent } from './schemas.ts';
@@ -53,10 +54,11 @@ export const mail: Receiver = {
 			const args = [
 				...(mayLogIn(options) ? ['--ssl-reqd'] : []),
 				// The mail has CRLF already. `crlf` in the file would double the CR.
-				...['--no-crlf', '--upload-file', '-', '--mail-from', from.address],
+				...['--no-crlf', '--mail-from', from.address],
 				...recipients.flatMap(({ address }) => ['--mail-rcpt', address]),
 			];
-			return (await runCurl(file, { args, input })).exitCode;
+			const send = (upload: readonly string[]) => runCurl(file, { args: [...args, ...upload], input });
+return (await withMailUpload(input, send)).exitCode;
 		};
 		let exitCode = await sendTo(to);
 		// curl sends to nobody if one recipient is refused. `--mail-rcpt-allowfails` does not report

@@ -9,12 +9,32 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[3] / "scripts/ansible/roles/hostmonitor/filter_plugins"))
 
 import cloud  # noqa: E402
+import credentials  # noqa: E402
 import deployment  # noqa: E402
 import fencing  # noqa: E402
 
 
 def host(name, **variables):
     return {"inventory_hostname": name, **variables}
+
+
+class Credentials(unittest.TestCase):
+    clouds = "clouds: {a: {profile: site, auth: {username: u, password: old}}, b: {auth: {username: v}}}  # mine"
+
+    def test_only_the_cloud_in_use_is_completed_and_its_password_stays_as_typed(self):
+        secure = "clouds: {a: {auth: {password: 0123}}, b: {auth: {password: other}}}"
+        public = "public-clouds: {site: {auth: {auth_url: url, username: nobody}}}"
+        clouds = credentials.yaml.safe_load(credentials.with_companions(self.clouds, "a", [secure, public]))["clouds"]
+        self.assertEqual(clouds["a"]["auth"], {"auth_url": "url", "username": "u", "password": "0123"})
+        self.assertEqual(clouds["b"], {"auth": {"username": "v"}})
+
+    def test_a_file_to_which_nothing_is_added_stays_as_it_is(self):
+        for text in (self.clouds, "clouds: [", ""):
+            self.assertEqual(credentials.with_companions(text, "a", ["clouds: {b: {cacert: c}}", ""]), text)
+
+    def test_an_invalid_secure_file_is_not_quoted(self):
+        with self.assertRaisesRegex(ValueError, "^invalid YAML$"):
+            credentials.with_companions(self.clouds, "a", ["password: 's3cret"])
 
 
 class Deployment(unittest.TestCase):

@@ -36,7 +36,9 @@ const rows: readonly (readonly [string, Env, Partial<CloudConfig>])[] = [
 		{ secret: 'typed', identity },
 	],
 	["a region overrides the file's", { OS_REGION_NAME: 'R2' }, { region: 'R2' }],
-	["a project does not override the file's", { OS_PROJECT_NAME: 'demo' }, { identity }],
+	...['OS_PROJECT_NAME', 'OS_TENANT_NAME'].map(
+		(variable) => [`${variable} overrides the file's project`, { [variable]: 'demo' }, { identity: { ...identity, project: { name: 'demo', domain } } }] as const,
+	),
 	[
 		'a token replaces the password',
 		{ OS_AUTH_TYPE: 'v3token', OS_TOKEN: 't' },
@@ -55,6 +57,12 @@ for (const [what, variables, expected] of rows) {
 		assert.deepEqual(cloud, { ...cloud, ...expected });
 	});
 }
+
+test("beside OS_CLOUD, a user's domain overrides the file's", () => {
+	const shell = shellWith({ OS_USER_DOMAIN_NAME: 'ldap' }, { user_domain_name: 'Default' });
+	const user = { name: 'ann', domain: { name: 'ldap' } };
+	assert.deepEqual(loadOperatorCloud(shell).identity, { ...identity, user });
+});
 
 test("variables change neither the monitor's cloud nor a complete one from which that is made", () => {
 	const shell = shellWith({}, { password: 'stored', domain_id: 'd' });

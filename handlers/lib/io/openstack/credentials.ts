@@ -16,7 +16,7 @@ import {
 	deprecatedNamesIn,
 	environmentKeys,
 	toCloud,
-	variablesBeside,
+	variablesBesideFile,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
 import { parseYaml, readOperatorFile } from '../config/yaml.ts';
@@ -150,7 +150,7 @@ function mergeCloudSources(
 	const fileOf = (key: string) =>
 		(found.findLast((match) => key in match.keys) ?? found[0])?.source.file;
 	const files = found.map(({ source }) => source.file).join(', ');
-	const ofShell = variablesBeside(keys, variables);
+	const ofShell = variablesBesideFile(variables);
 	const suffix = Object.keys(ofShell).length > 0 ? ', with the OS_* variables' : '';
 	const cloud = toCloud(
 		`cloud ${name} in ${files}${suffix}`,

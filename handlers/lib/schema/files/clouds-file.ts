@@ -132,19 +132,26 @@ export function environmentKeys(env: Readonly<Record<string, string | undefined>
 	return Object.fromEntries(variables.map(([name, value]) => [name.slice(3).toLowerCase(), value]));
 }
 
-/** Beside OS_CLOUD, `openstack` prefers these variables to the file. */
-const overridingKeys =
-	/^(auth_(url|type)|username|user_id|password|application_credential_\w+|region_name|interface|cacert|cert|key|default_domain(_id|_name)?)$/;
-/** It takes these only if the file lacks them, and ignores all others. */
-const completingKeys = /^(token|(project|tenant|(user_|project_)?domain)_(id|name))$/;
+/**
+ * Beside OS_CLOUD, `openstack` prefers these variables to the file, and ignores all others. Its older
+ * releases, such as 6.0, preferred the file's project, domains and token.
+ */
+const overridingKeys = [
+	/^(auth_(url|type)|username|user_id|password|token|application_credential_\w+)$/,
+	/^((project|(user_|project_|default_)?domain)_(id|name)|default_domain)$/,
+	/^(region_name|interface|cacert|cert|key)$/,
+];
 
-/** Returns the variables that take effect beside these keys of a file, by the rules of osc-lib. */
-export const variablesBeside = (fileKeys: CloudKeys, variables: CloudKeys): CloudKeys =>
-	Object.fromEntries(
-		Object.entries(variables).filter(
-			([key]) => overridingKeys.test(key) || (completingKeys.test(key) && !(key in fileKeys)),
+/** Returns the variables that take effect beside a file, by the rules of osc-lib and openstacksdk. */
+export function variablesBesideFile(variables: CloudKeys): CloudKeys {
+	const { tenant_id, tenant_name } = variables;
+	const withProject = { project_id: tenant_id, project_name: tenant_name, ...variables };
+	return Object.fromEntries(
+		Object.entries(withProject).filter(
+			([key, value]) => value !== undefined && overridingKeys.some((keys) => keys.test(key)),
 		),
 	);
+}
 
 /** Returns an address, with `{region_name}` replaced by the region. */
 const addressOf = (key: string, getText: GetText) =>

@@ -9,6 +9,7 @@ import { eventOf, fileWith, send, sendTest, startServer, workDir } from './serve
 
 /** A line of the log of `smtp-server.py`. A login has other keys. */
 interface ArrivedMail {
+	readonly greeting: string;
 	readonly sender: string;
 	readonly recipients: readonly string[];
 	readonly raw: string;
@@ -63,6 +64,19 @@ test('an alarm with 300 VMs arrives unchanged, in short lines of ASCII, by bare 
 	);
 	assert.deepEqual([mail.headers['Subject'], mail.body, mail.defects], [subject, `${body}\n`, []]);
 	assert.match(mail.raw, /^([ -~]{0,76}\r\n)+$/);
+});
+
+test('the greeting has a whole name or an address, unless the URL has a path', async () => {
+	for (const path of ['', '/', '/chosen'])
+		await send('mail', `url = "smtp://${plain}${path}"`, eventOf(), ...addresses);
+	const [first = '', second, chosen] = arrived().map(({ greeting }) => greeting);
+	assert.match(first, /^(\[[\d.]+\]|[\w-]+(\.[\w-]+)+)$/);
+	assert.deepEqual([second, chosen], [first, 'chosen']);
+});
+
+test('an unknown CA is named, with the line that helps', async () => {
+	const options = `url = "smtp://${withTls}"\nuser = "hm:secret"`;
+	await assert.rejects(send('mail', options, eventOf(), ...addresses), /unknown CA.*cacert/);
 });
 
 test('a recipient that is refused or malformed does not keep the mail from the others', async () => {

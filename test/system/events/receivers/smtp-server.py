@@ -39,6 +39,7 @@ class Handler:
     async def handle_DATA(self, server, session, envelope):
         mail = email.message_from_bytes(envelope.content, policy=email.policy.strict)
         record(
+            greeting=session.host_name,
             sender=envelope.mail_from,
             recipients=envelope.rcpt_tos,
             raw=envelope.content.decode(),

@@ -87,7 +87,7 @@
   vars:
     _hostmonitor_faults: >-
       {{ {'_hostmonitor_keys_text': 'hostmonitor_keys: ' ~ _hostmonitor_path.keys_file,
-      '_hostmonitor_clouds_text': 'hostmonitor_clouds: ' ~ _hostmonitor_path.clouds,
+      '_hostmonitor_clouds_text': _hostmonitor_clouds_label,
       '_hostmonitor_matrix_base64': 'hostmonitor_matrix: ' ~ _hostmonitor_path.matrix,
       '_hostmonitor_has_block': 'hostmonitor_block'} | hostmonitor_unevaluable }}
   run_once: true

@@ -25,7 +25,7 @@
       {{ [_hostmonitor_cloud.cacert | default(_hostmonitor_cloud.verify) | default('')] | select('string') | select('match', '/') | join }}
   vars:
     _hostmonitor_cloud: >-
-      {{ (lookup('ansible.builtin.file', _hostmonitor_path.clouds) | from_yaml).clouds[hostmonitor_admin or hostmonitor_masakari.cloud] | default({}) }}
+      {{ (_hostmonitor_clouds_text | from_yaml).clouds[_hostmonitor_cloud_name] | default({}) }}
   when: hostmonitor_clouds | default('', true) | length > 0
   run_once: true
   no_log: true

@@ -26,13 +26,19 @@
   ansible.builtin.assert:
     that: "'valid' in _hostmonitor_preflight.stdout_lines | default([])"
     fail_msg: >-
-      {{ 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
+      {{ _hostmonitor_clouds_label ~ ' does not give a valid cloud ' ~ _hostmonitor_cloud_name ~ '.' if _hostmonitor_is_cloud_invalid | bool
+      else 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
       if _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input else 'The configuration could not be checked.' }}
       Nothing was installed.
-      {{ _hostmonitor_preflight.stdout | default('') }} {{ _hostmonitor_preflight | hostmonitor_failure }}
+      {{ _hostmonitor_preflight.stdout | default('') | replace(_hostmonitor_clouds_copy, _hostmonitor_path.clouds or '/etc/hostmonitor/clouds.yaml') }}
+      {{ _hostmonitor_preflight | hostmonitor_failure }}
     quiet: true
   vars:
     _hostmonitor_invalid_input: [65, 78] # the exit codes of `hostmonitor validate`
+    _hostmonitor_clouds_copy: "{{ _hostmonitor_work }}/clouds.yaml"
+    _hostmonitor_is_cloud_invalid: >-
+      {{ _hostmonitor_path.clouds | length > 0 and _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input
+      and _hostmonitor_clouds_copy in _hostmonitor_preflight.stdout }}
   run_once: true
 
 - name: Check that each BMC is that of its host

@@ -67,7 +67,13 @@ _hostmonitor_installed_fencing: /etc/hostmonitor/fencing.yaml
 _hostmonitor_installed_matrix: /etc/hostmonitor/matrix.yaml
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
-_hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
+_hostmonitor_cloud_name: "{{ hostmonitor_admin or hostmonitor_masakari.cloud | default('') }}"
+_hostmonitor_cloud_companions: "{{ _hostmonitor_path.clouds | hostmonitor_companion_files if hostmonitor_clouds else [] }}"
+_hostmonitor_clouds_label: "hostmonitor_clouds: {{ ([_hostmonitor_path.clouds] + _hostmonitor_cloud_companions) | join(' with ') }}"
+_hostmonitor_clouds_text: >-
+  {{ lookup('ansible.builtin.file', _hostmonitor_path.clouds)
+  | hostmonitor_with_companions(_hostmonitor_cloud_name, q('ansible.builtin.file', *_hostmonitor_cloud_companions))
+  if hostmonitor_clouds else '' }}
 _hostmonitor_keys_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}"
 # An empty matrix becomes a comment, to tell it from none.
 _hostmonitor_matrix_base64: "{{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix else '' }}"
