@@ -34,6 +34,8 @@ export interface RehearsalInput {
 	readonly recentIncidents: Readonly<Record<string, ClosedIncident>>;
 	/** KV was probably read without a token, so pauses, maintenance and incidents may be missing. */
 	readonly mayLackKeys?: boolean;
+	/** The configuration has an event program, so an operator would be told. */
+	readonly hasEvents?: boolean;
 }
 
 function kvWithAllHostsUp(

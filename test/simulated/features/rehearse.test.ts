@@ -51,6 +51,13 @@ describe('rehearse', () => {
 		assert.match(await textOf('power'), /is\s+blocked\s+in\s+Ceph/);
 	});
 
+	test('events are advised only if none are configured', async () => {
+		const advisesEvents = async (settings: object) =>
+			(await report({ settings: { ...settings } }, '--failure', 'power')).advice.some(({ code }) => code === 'pager');
+		assert.equal(await advisesEvents({}), true);
+		assert.equal(await advisesEvents({ events: { run: ['/bin/true'] } }), false);
+	});
+
 	test('without fencing, a host that only loses storage is not shown as evacuated', async () => {
 		const unfenced = await failureReport({ settings: { fencing: { mode: 'none' } } }, 'link');
 		assert.match(unfenced.result[0]?.text ?? '', /NOT EVACUATED/);

@@ -330,7 +330,7 @@ test('validate warns of an empty matrix file', async () => {
 	assert.match(output, /empty\.yaml: is empty, so the default matrix applies/);
 });
 
-test('validate warns of a file that ends in the middle of a line, unless it is complete JSON', async () => {
+test('validate warns of a file that ends in the middle of a line, unless it ends with a closing bracket', async () => {
 	const cut = await validateText(`${withoutKeystone}hosts:\n  exclude:\n    - n1`);
 	assert.match(cut, /is valid.*validated\.yaml:8:9: .* may be truncated/s);
 	const agents = await validateWithFencing('hosts:\n  n1:\n    agent: fence_ip');
@@ -340,6 +340,7 @@ test('validate warns of a file that ends in the middle of a line, unless it is c
 		return validateText(`${withoutKeystone}matrix_file: cut.yaml\n`);
 	};
 	assert.match(await validateMatrix('---\n# The ro'), /cut\.yaml:2:9: .* may be truncated/);
+	assert.doesNotMatch(await validateText(`${withoutKeystone}hosts:\n  exclude: [n1]`), /truncated/);
 	for (const indent of [0, 2]) {
 		const json = JSON.stringify({ hosts: { n1: { agent: 'a' } } }, null, indent);
 		assert.doesNotMatch(await validateWithFencing(json), /truncated/);

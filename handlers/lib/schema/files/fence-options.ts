@@ -218,6 +218,23 @@ export const lacksRedfishSystem = (agent: FenceAgent): boolean =>
 export const selectsByIdentity = (agent: FenceAgent): boolean =>
 	agent.identity !== undefined && lacksRedfishSystem(agent);
 
+// Options with which an agent cannot even log in
+
+/** ipmitool refuses a longer password, and with IPMI 1.5 already one of over 16 bytes. */
+const maxIpmiPasswordBytes = 20;
+
+/** Returns why this agent cannot reach its device, or null if nothing in its options says so. */
+export function loginObstacleOf(agent: FenceAgent): string | null {
+	const [name, selectors] = [basename(agent.agent), knownAgentAt(agent.agent)?.optional ?? []];
+	const [usesIpmi, usesRedfish] = [selectors.includes('target'), selectors.includes('systems_uri')];
+	if (usesRedfish && /^[^[\]/]*:[^[\]/]*:[^[\]/]*$/.test(addressTextOf(agent) ?? ''))
+		return `${name} needs an IPv6 address in brackets. Write the option ip as "[ADDRESS]"`;
+	const password = optionOf(agent, 'password') ?? optionOf(agent, 'passwd') ?? '';
+	if (usesIpmi && new TextEncoder().encode(password).length > maxIpmiPasswordBytes)
+		return `the password of ${name} has over ${maxIpmiPasswordBytes} bytes, which IPMI does not allow. Set a shorter one`;
+	return null;
+}
+
 // Options that get in the way of a power-off
 
 /**

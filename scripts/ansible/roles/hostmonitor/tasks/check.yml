@@ -95,7 +95,8 @@
 - name: Find the deployment's variables that cannot be evaluated without its tool
   ansible.builtin.set_fact:
     _hostmonitor_ignored_variables: >-
-      {{ _hostmonitor_scheduler_variables | hostmonitor_unevaluable + _hostmonitor_disk_variables | hostmonitor_unevaluable(hostmonitor_computes) }}
+      {{ _hostmonitor_scheduler_variables | hostmonitor_unevaluable + _hostmonitor_disk_variables | hostmonitor_unevaluable(hostmonitor_computes)
+      + _hostmonitor_interface_variables | hostmonitor_unevaluable(ansible_play_hosts) }}
   run_once: true
 
 # `off` is refused even as text, which it is in an INI inventory and after -e.

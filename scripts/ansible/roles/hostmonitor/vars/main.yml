@@ -20,6 +20,12 @@ _hostmonitor_scheduler_variables:
   - nova_scheduler_extra_filters
   - nova_max_instances_per_host
   - provider_networks
+_hostmonitor_interface_variables:
+  - api_interface
+  - tunnel_interface
+  - network_interface
+  - management_bridge
+  - tunnel_bridge
 _hostmonitor_disk_variables:
   - nova_backend_ceph
   - nova_libvirt_images_rbd_pool
