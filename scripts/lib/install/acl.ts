@@ -53,9 +53,17 @@ key "${kvPrefix}/links/${ownKey}/" { policy = "write" }
 session "${node}" { policy = "write" }`;
 };
 
+/** The shell's version of `escapeForKey`, for the characters that host names have. */
+const ownKeyInShell = `$(echo "\${HOST_NAME:-$NODE}" | tr A-Z a-z | sed s/_/__/g)`;
+
+/** Without each of these options, `consul acl token update` removes what the token has of that kind. */
+const keepExistingRights =
+	'-merge-policies -merge-roles -merge-service-identities -merge-node-identities';
+
 /**
  * Returns the commands that create the policies and tokens of every network. An operator reviews
- * and runs them.
+ * and runs them. They only add things. Whatever could take a right from another program is a comment,
+ * and follows its condition.
  */
 export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): string {
 	const parts = settings.networks.map((network) => {
@@ -74,7 +82,7 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 			`# For each controller. Save the SecretID in the file that networks.${network}.token_file names (0640 root:consul).`,
 			...perNodeCommands(
 				'hostmonitor',
-				isHub ? controllerRules(kvPrefix, '$NODE', '$NODE') : readOnlyRules,
+				isHub ? controllerRules(kvPrefix, '$NODE', ownKeyInShell) : readOnlyRules,
 			),
 		];
 		const service = [
@@ -90,17 +98,19 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 		return [
 			`### ${network}`,
 			`export CONSUL_HTTP_ADDR=${networks[network]?.httpAddr}`,
-			'# Once. Keep the SecretID, which is the management token, and run: export CONSUL_HTTP_TOKEN=SECRET',
+			'# Once, unless the cluster has a management token already. Keep the SecretID, which is that token, and run: export CONSUL_HTTP_TOKEN=SECRET',
 			'consul acl bootstrap',
 			'',
 			"# Once: the agents' default token. Any local process can use it, so it is read-only.",
 			policy('hostmonitor-read', isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules),
 			'consul acl token create -description "agents default" -policy-name hostmonitor-read',
-			'# On each host, run: consul acl set-agent-token default SECRET',
+			'# Only in a new cluster, run on each host: consul acl set-agent-token default SECRET',
+			"# In an existing cluster, add the policy to the default token of the controllers' agents instead:",
+			`#   consul acl token update -id ACCESSOR -policy-name hostmonitor-read ${keepExistingRights}`,
 			'',
-			`# For each host, with NODE set to its node name.`,
+			'# For each host, with NODE set to its node name. Skip this block in an existing cluster.',
 			...perNodeCommands('agent', agentRules('$NODE')),
-			'# On that host, run: consul acl set-agent-token agent SECRET',
+			'# Only in a new cluster, run on that host: consul acl set-agent-token agent SECRET',
 			'',
 			...controller,
 			...(isHub ? ['', ...service] : []),
@@ -109,8 +119,14 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 	});
 	const header = [
 		'# The agents must run with `acl { enabled = true, default_policy = "deny", enable_token_persistence = true }`.',
-		'# Run these commands on a controller, one block at a time. Set NODE to a node name in lower case.',
+		'# Run these commands on a controller, one block at a time. Set NODE to a node name, exactly as `consul members` spells it.',
+		"# If node_names maps a controller's node to another host name, also set HOST_NAME to that.",
 		'# Replace SECRET with the SecretID that the command next to it prints.',
+		'#',
+		'# An existing cluster is one whose agents already work with ACLs. Do not run set-agent-token there:',
+		"# it replaces the agent's token, and other programs would lose their rights. Follow the comments for",
+		'# such a cluster instead. ACCESSOR is the AccessorID of the default token. If the agents have none,',
+		'# it is that of the anonymous token, 00000000-0000-0000-0000-000000000002. See docs/existing-consul.md#acls.',
 	];
 	return [...header, '', parts.join('\n\n')].join('\n');
 }
