@@ -21,6 +21,7 @@ const commandHelp = {
 	'reboot HOST': 'crash it, and boot it before it is evacuated: its VMs stay stopped',
 	'switch off|on': "break or repair rack2's storage switch",
 	'hostmonitor COMMAND': 'such as status, vms, restart-vms, history, explain or return',
+	'openstack COMMAND': 'such as those that hostmonitor suggests',
 };
 
 const hints = `rack1-n2 and rack1-n4 are still off. Try "start rack1-n2", and then "hostmonitor return rack1-n2".
@@ -91,6 +92,9 @@ const hostActions: Readonly<Record<string, HostAction>> = {
 	reboot,
 };
 
+const rebootPauseNote =
+	'The playground paused recoveries during this reboot, because its grace period is only seconds. So hostmonitor history shows held-by-paused.';
+
 /** No host boots within the demo's grace period, so a pause stands in for the usual one. */
 async function reboot({ cloud, consul, testbed }: Demo, name: string): Promise<void> {
 	const host = cloud.host(name);
@@ -109,7 +113,7 @@ async function reboot({ cloud, consul, testbed }: Demo, name: string): Promise<v
 /** Runs one typed line, and returns the text to print. */
 async function runLine(demo: Demo, { env }: ShellCommands, line: string): Promise<string> {
 	const [command = '', name = '', network] = line.trim().split(/\s+/);
-	if (command === 'hostmonitor') {
+	if (command === 'hostmonitor' || command === 'openstack') {
 		const options = { env, stdin: 'ignore', all: true, reject: false, timeout: 600_000 } as const;
 		return (await execa('bash', ['-c', line], options)).all;
 	}
@@ -118,5 +122,5 @@ async function runLine(demo: Demo, { env }: ShellCommands, line: string): Promis
 	else if (command === 'switch' && ['on', 'off'].includes(name))
 		demo.testbed.setSwitch(name === 'on' ? 'on' : 'off');
 	else return `Enter one of these:\n${tableText(Object.entries(commandHelp))}`;
-	return `done: ${line.trim()}`;
+	return `done: ${line.trim()}${command === 'reboot' ? `\n${rebootPauseNote}` : ''}`;
 }

@@ -71,7 +71,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 	],
 	[
 		'segment host update --on_maintenance False SEGMENT HOST',
-		/^segment host update (?=.*--on_maintenance (?<on>true|false)).*?(?<host>compute-\d+)/i,
+		/^segment host update (?=.*--on_maintenance (?<on>true|false))(?:\S+ )*?(?<host>\S+)(?: --on_maintenance \w+)?$/i,
 		({ masakari }, { host = '', on = '' }) => {
 			if (/true/i.test(on)) masakari.setMaintenance(host);
 			else masakari.clearMaintenance(host);
@@ -110,7 +110,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 	],
 	[
 		'compute service set --enable|--disable HOST nova-compute',
-		/^compute service set (?=.*--(?<how>enable|disable)).*?(?<host>compute-\d+) nova-compute/,
+		/^compute service set (?=.*--(?<how>enable|disable))(?:\S+ )*?(?<host>\S+) nova-compute/,
 		({ nova }, { how, host = '' }) => {
 			nova.service(host).disabledReason = how === 'enable' ? null : 'by hand';
 			return '';
@@ -130,6 +130,46 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		'server show SERVER',
 		/^server show (?<name>[\w-]+)/,
 		(openstack, { name }) => serverText(findServer(openstack, name)),
+	],
+	[
+		'server event list SERVER',
+		/^server event list (?<name>[\w-]+)/,
+		(openstack, { name }) => {
+			const rows = findServer(openstack, name).actions.map((action) => [
+				action.requestId,
+				action.name,
+				new Date(action.at).toISOString(),
+			]);
+			return tableText([['Request ID', 'Action', 'Start Time'], ...rows.toReversed()]);
+		},
+	],
+	[
+		'server migration list --server SERVER',
+		/^server migration list --server (?<name>[\w-]+)/,
+		(openstack, { name }) => {
+			const server = findServer(openstack, name);
+			const rows = openstack.nova.evacuations
+				.filter((evacuation) => evacuation.server === server)
+				.map(({ from, to, status }) => [from, to ?? '', status, 'evacuation']);
+			return tableText([['Source Compute', 'Dest Compute', 'Status', 'Type'], ...rows]);
+		},
+	],
+	[
+		'server start|stop|reboot --hard SERVER',
+		/^server (?<verb>start|stop|reboot --hard) (?<name>[\w-]+)$/,
+		(openstack, { verb, name }) => {
+			const action = verb === 'start' || verb === 'stop' ? verb : 'reboot';
+			openstack.nova.setPower(findServer(openstack, name), action, 'admin');
+			return '';
+		},
+	],
+	[
+		'server set --state error SERVER',
+		/^server set --state error (?<name>[\w-]+)$/,
+		(openstack, { name }) => {
+			openstack.nova.resetState(findServer(openstack, name), 'ERROR', 'admin');
+			return '';
+		},
 	],
 	[
 		'--os-compute-api-version 2.14 server evacuate SERVER',

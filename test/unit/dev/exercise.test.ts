@@ -6,7 +6,7 @@ import { nights, pagerText } from '#dev/exercise/nights.ts';
 import { runOpenstackCommand } from '#dev/testbed/openstack-command.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
 
-const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);
+const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3', 'rack2-n1']);
 
 /** Starts a stand-in for one test, and returns the `openstack` command for it. */
 async function startOpenstack(t: TestContext) {
@@ -38,7 +38,7 @@ test('Nova evacuates a VM only from a dead host, and only if another host is ena
 	const runOpenstack = await startOpenstack(t);
 	assert.throws(() => runOpenstack('server evacuate vm-1'), /compute-1 is still in use/);
 	poweredHosts.delete('compute-1');
-	for (const host of ['compute-2', 'compute-3']) {
+	for (const host of ['compute-2', 'compute-3', 'rack2-n1']) {
 		runOpenstack(`compute service set --disable ${host} nova-compute`);
 	}
 	assert.throws(() => runOpenstack('server evacuate vm-1'), /No valid host/);
@@ -48,4 +48,18 @@ test('Nova evacuates a VM only from a dead host, and only if another host is ena
 		runOpenstack('server list --host compute-3 --all-projects'),
 		/vm-1 +ACTIVE +compute-3/,
 	);
+});
+
+test('the commands that hostmonitor suggests work, whatever a host is called', async (t) => {
+	const runOpenstack = await startOpenstack(t);
+	runOpenstack('compute service set --disable rack2-n1 nova-compute');
+	assert.match(runOpenstack('compute service list'), /rack2-n1 +disabled/);
+	for (const line of ['--on_maintenance False rack-1 rack2-n1', 'rack-1 rack2-n1 --on_maintenance False'])
+		assert.match(runOpenstack(`segment host update ${line}`), /^rack2-n1:/);
+	runOpenstack('server set --state error vm-2');
+	assert.match(runOpenstack('server show vm-2'), /ERROR/);
+	runOpenstack('server reboot --hard vm-2');
+	assert.match(runOpenstack('server show vm-2'), /ACTIVE/);
+	assert.match(runOpenstack('server event list vm-2'), /reboot.*resetState/s);
+	assert.match(runOpenstack('server migration list --server vm-2'), /^Source/);
 });
