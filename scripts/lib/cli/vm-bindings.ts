@@ -93,7 +93,7 @@ export function openBindingsReader(cloud: CloudConfig, signal: AbortSignal): Rea
 					kind: 'port',
 					id,
 					hosts: host ? [host] : [],
-...(vnicTypesWithPciAddress.test(vnicType ?? '') && { hasPciAddress: true }),
+					...(vnicTypesWithPciAddress.test(vnicType ?? '') && { hasPciAddress: true }),
 				}),
 			);
 			for (const { volumeId: id } of volumeAttachments) {

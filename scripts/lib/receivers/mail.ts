@@ -57,8 +57,9 @@ export const mail: Receiver = {
 				...['--no-crlf', '--mail-from', from.address],
 				...recipients.flatMap(({ address }) => ['--mail-rcpt', address]),
 			];
-			const send = (upload: readonly string[]) => runCurl(file, { args: [...args, ...upload], input });
-return (await withMailUpload(input, send)).exitCode;
+			const send = (upload: readonly string[]) =>
+				runCurl(file, { args: [...args, ...upload], input });
+			return (await withMailUpload(input, send)).exitCode;
 		};
 		let exitCode = await sendTo(to);
 		// curl sends to nobody if one recipient is refused. `--mail-rcpt-allowfails` does not report

@@ -13,7 +13,11 @@ export interface BoundHosts {
 }
 
 /** The volume is also attached to another VM, on the port's host. */
-export function setBindings(standIn: StandIn, vm: string, { port, vnicType = 'normal', volume }: BoundHosts): void {
+export function setBindings(
+	standIn: StandIn,
+	vm: string,
+	{ port, vnicType = 'normal', volume }: BoundHosts,
+): void {
 	const { origin } = new URL(standIn.novaUrl);
 	const services = catalogOf({
 		network: origin,
@@ -26,7 +30,9 @@ export function setBindings(standIn: StandIn, vm: string, { port, vnicType = 'no
 		...(volume ?? []).map((host_name) => ({ server_id: vm, host_name })),
 	];
 	const answers = {
-		'/v2.0/ports': { ports: [{ id: randomUUID(), 'binding:host_id': port, 'binding:vnic_type': vnicType }] },
+		'/v2.0/ports': {
+			ports: [{ id: randomUUID(), 'binding:host_id': port, 'binding:vnic_type': vnicType }],
+		},
 		[`/v2.1/servers/${vm}/os-volume_attachments`]: {
 			volumeAttachments: volume ? [{ volumeId }] : [],
 		},

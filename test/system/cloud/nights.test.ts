@@ -287,17 +287,21 @@ for (const [name, night] of Object.entries(nights)) {
 	);
 }
 
-test('neighbour-fell: a power-on is not enough, and restart-vms ends the exercise', slow, async () => {
-	await resetCloud();
-	const { nova } = testbed.openstack;
-	const [vm = assert.fail()] = nova.servers;
-	[vm.hostsWithCopy, vm.status] = [['compute-1'], 'ACTIVE'];
-	await nights['neighbour-fell']?.breakCloud(testbed);
-	for (const host of testbed.rackHosts) await testbed.powerOn(host);
-	assert.ok((await testbed.findProblems()).includes(`${vm.name} is not running`));
-	const isRepaired = async () => {
-		for (const { name } of testbed.rackHosts) await runCommand(`hostmonitor restart-vms ${name}`);
-		return (await testbed.findProblems()).length === 0;
-	};
-	await eventually(isRepaired, { ...waitOptions, everyMs: 5000, what: 'running VMs' });
-});
+test(
+	'neighbour-fell: a power-on is not enough, and restart-vms ends the exercise',
+	slow,
+	async () => {
+		await resetCloud();
+		const { nova } = testbed.openstack;
+		const [vm = assert.fail()] = nova.servers;
+		[vm.hostsWithCopy, vm.status] = [['compute-1'], 'ACTIVE'];
+		await nights['neighbour-fell']?.breakCloud(testbed);
+		for (const host of testbed.rackHosts) await testbed.powerOn(host);
+		assert.ok((await testbed.findProblems()).includes(`${vm.name} is not running`));
+		const isRepaired = async () => {
+			for (const { name } of testbed.rackHosts) await runCommand(`hostmonitor restart-vms ${name}`);
+			return (await testbed.findProblems()).length === 0;
+		};
+		await eventually(isRepaired, { ...waitOptions, everyMs: 5000, what: 'running VMs' });
+	},
+);

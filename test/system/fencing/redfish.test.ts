@@ -121,7 +121,11 @@ test('two swapped systems are named, and a BMC that refuses the login says nothi
 
 for (const [what, n1, cause] of [
 	['a wrong password', { passwd: 'wrong' }, /Check the user.* the password/],
-	['a self-signed certificate', { ssl_insecure: false }, /certificate is not trusted.*ssl_insecure/],
+	[
+		'a self-signed certificate',
+		{ ssl_insecure: false },
+		/certificate is not trusted.*ssl_insecure/,
+	],
 ] as const) {
 	for (const [who, options] of [
 		['the systems for fence_redfish cannot be listed', n1],

@@ -37,7 +37,12 @@ const rows: readonly (readonly [string, Env, Partial<CloudConfig>])[] = [
 	],
 	["a region overrides the file's", { OS_REGION_NAME: 'R2' }, { region: 'R2' }],
 	...['OS_PROJECT_NAME', 'OS_TENANT_NAME'].map(
-		(variable) => [`${variable} overrides the file's project`, { [variable]: 'demo' }, { identity: { ...identity, project: { name: 'demo', domain } } }] as const,
+		(variable) =>
+			[
+				`${variable} overrides the file's project`,
+				{ [variable]: 'demo' },
+				{ identity: { ...identity, project: { name: 'demo', domain } } },
+			] as const,
 	),
 	[
 		'a token replaces the password',

@@ -254,7 +254,10 @@ test('validate --online blames no permission if Nova gives no answer of its own'
 		readService: async () => ({ ok: false, error: 'Keystone ks: connection refused' }),
 		forceDown: async () => novaError(503, 'Service Unavailable'),
 	});
-	assert.deepEqual(findings.map(({ code }) => code), ['nova-unreadable', 'nova-unreadable']);
+	assert.deepEqual(
+		findings.map(({ code }) => code),
+		['nova-unreadable', 'nova-unreadable'],
+	);
 });
 
 const [actionLog, vmAction] = ['GET /servers/ID/os-instance-actions', 'POST /servers/ID/action'];

@@ -54,12 +54,15 @@ test('the commands that hostmonitor suggests work, whatever a host is called', a
 	const runOpenstack = await startOpenstack(t);
 	runOpenstack('compute service set --disable rack2-n1 nova-compute');
 	assert.match(runOpenstack('compute service list'), /rack2-n1 +disabled/);
-	for (const line of ['--on_maintenance False rack-1 rack2-n1', 'rack-1 rack2-n1 --on_maintenance False'])
+	for (const line of [
+		'--on_maintenance False rack-1 rack2-n1',
+		'rack-1 rack2-n1 --on_maintenance False',
+	])
 		assert.match(runOpenstack(`segment host update ${line}`), /^rack2-n1:/);
 	runOpenstack('server set --state error vm-2');
 	assert.match(runOpenstack('server show vm-2'), /ERROR/);
 	runOpenstack('server reboot --hard vm-2');
 	assert.match(runOpenstack('server show vm-2'), /ACTIVE/);
 	assert.match(runOpenstack('server event list vm-2'), /reboot.*resetState/s);
-	assert.match(runOpenstack('server migration list --server vm-2'), /^Source/);
+	assert.match(runOpenstack('server migration list --server vm-2'), /Source Compute/);
 });

@@ -77,7 +77,10 @@ const readings: readonly { behave: string; expected: unknown }[] = [
 		behave: 'usage',
 		expected: { kind: 'error', error: 'agent exited with 2, but did not print Status: OFF' },
 	},
-	{ behave: 'untrusted', expected: { kind: 'error', error: `agent exited with 1: ${fenceCauses.untrusted}` } },
+	{
+		behave: 'untrusted',
+		expected: { kind: 'error', error: `agent exited with 1: ${fenceCauses.untrusted}` },
+	},
 	{ behave: 'killed', expected: { kind: 'error', error: 'agent was killed by SIGKILL' } },
 	{ behave: 'child', expected: { kind: 'off' } },
 	{ behave: 'orphan', expected: { kind: 'off' } },

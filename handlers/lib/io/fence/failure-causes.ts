@@ -47,7 +47,7 @@ const causesByText: readonly (readonly [text: RegExp, cause: string])[] = [
 	[/No route to host|Network is unreachable/, fenceCauses.unreachable],
 	[
 		/Timed out waiting to power/,
-		"the device took the command, but the power did not change in time. Check the device, or raise power_timeout",
+		'the device took the command, but the power did not change in time. Check the device, or raise power_timeout',
 	],
 	[
 		/Connection timed out|Timeout: No Response/,

@@ -66,13 +66,16 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 		const response = await request({ url, ...options }).catch((error: unknown) => {
 			if (signal.aborted) throw new Error('timed out');
 			if (!(error instanceof HttpError)) throw new Error(messageOf(error));
-			throw new Error(causes[certificateFaultOf(error) ?? error.code] ?? (error.code || error.reason));
+			throw new Error(
+				causes[certificateFaultOf(error) ?? error.code] ?? (error.code || error.reason),
+			);
 		});
 		const { status, headers: answered } = response;
 		// Some BMCs redirect to the path with a slash. Only the path is followed: the password stays here.
 		if (answered['location'] && status >= 300 && status < 400 && redirects > 0)
 			return get(new URL(answered['location'], url).pathname, redirects - 1);
-		if (status !== 200) throw new Error(`HTTP ${status}${causes[status] ? `: ${causes[status]}` : ''}`);
+		if (status !== 200)
+			throw new Error(`HTTP ${status}${causes[status] ? `: ${causes[status]}` : ''}`);
 		return parseLenientJson(response.text());
 	}
 

@@ -15,7 +15,12 @@ import { causeInAgentOutput } from './failure-causes.ts';
  * stored.
  */
 type AgentResult =
-	| { readonly kind: 'exited'; readonly code: number; readonly stdout: string; readonly stderr: string }
+	| {
+			readonly kind: 'exited';
+			readonly code: number;
+			readonly stdout: string;
+			readonly stderr: string;
+	  }
 	| { readonly kind: 'failed'; readonly error: string };
 
 export interface FenceLimits {
@@ -66,7 +71,7 @@ async function runAgent(
 			killProcessGroup();
 			child.stdin.destroy();
 			child.stdout.destroy();
-child.stderr.destroy();
+			child.stderr.destroy();
 			child.unref();
 			resolve(result);
 		};
@@ -83,7 +88,8 @@ child.stderr.destroy();
 				code === null
 					? { kind: 'failed', error: `was killed by ${killedBy}` }
 					: { kind: 'exited', code, stdout: '', stderr: '' };
-			const onDrained = () => finish(result.kind === 'exited' ? { ...result, stdout, stderr } : result);
+			const onDrained = () =>
+				finish(result.kind === 'exited' ? { ...result, stdout, stderr } : result);
 			child.on('close', onDrained);
 			// If a child of the agent keeps a pipe open, use the output that has arrived by then.
 			setTimeout(onDrained, drainMs).unref();

@@ -375,8 +375,11 @@ export function toCloud(
 	const identity = identityOf(method ?? 'password', getText, report);
 	const secretKey = secretKeys[identity.method];
 	const secret = getText(secretKey);
-	const advice = method === 'token' ? `To get one, ${tokenAdvice}` : `Export it as OS_${secretKey.toUpperCase()}`;
-const hint = user === 'operator' ? `. ${advice}` : '';
+	const advice =
+		method === 'token'
+			? `To get one, ${tokenAdvice}`
+			: `Export it as OS_${secretKey.toUpperCase()}`;
+	const hint = user === 'operator' ? `. ${advice}` : '';
 	if (secret === undefined) report(secretKey, `is missing${hint}`);
 	const masakari = selectorOf(['instance_ha', 'ha'], keys, getText, report);
 	const hasEndpointKeysFor = (service: string) =>

@@ -54,7 +54,9 @@ hostmonitor_storage_interface: "{{ _hostmonitor_bridges.storage | default('') }}
 # hostmonitor_name: "{{ ansible_facts.nodename }}"
 
 # The path of a clouds.yaml on the control node. It is copied to the controllers, unless
-# `hostmonitor_admin` is set. The CA file that it names is copied if the controllers lack it.
+# `hostmonitor_admin` is set. The cloud in use is completed from secure.yaml and clouds-public.yaml,
+# which are looked for beside that file, in ~/.config/openstack and in /etc/openstack. The CA file
+# that it names is copied if the controllers lack it.
 hostmonitor_clouds: ""
 # The name of an administrator's cloud in that file. The playbook uses it to create a restricted
 # credential for the controllers, and to add compute hosts to failover segments. The administrator's

@@ -5,11 +5,12 @@ Only one file goes to the controllers, so the others are merged into it.
 
 import json
 import os
+from typing import Any
 
-import yaml
+import yaml  # type: ignore[import-untyped, unused-ignore]
 
 
-class TextLoader(yaml.SafeLoader):
+class TextLoader(yaml.SafeLoader):  # type: ignore[misc, unused-ignore]
     """Keeps values as they were typed, so that the password 0123 does not become the number 83."""
 
 
@@ -17,30 +18,31 @@ for tag in ("bool", "float", "int", "timestamp"):
     TextLoader.add_constructor(f"tag:yaml.org,2002:{tag}", TextLoader.construct_scalar)
 
 
-def companion_files(clouds_path):
+def companion_files(clouds_path: str) -> list[str]:
     """Returns the secure.yaml and the clouds-public.yaml that belong to this file, as far as they exist."""
     folders = [os.path.dirname(clouds_path), os.path.expanduser("~/.config/openstack"), "/etc/openstack"]
 
-    def first_readable(name, chosen=""):
+    def first_readable(name: str, chosen: str = "") -> list[str]:
         paths = [os.path.join(folder, f"{name}.{suffix}") for folder in folders for suffix in ("yaml", "yml", "json")]
-        return [os.path.abspath(path) for path in [chosen, *paths] if os.path.isfile(path) and os.access(path, os.R_OK)][:1]
+        readable = [path for path in [chosen, *paths] if os.path.isfile(path) and os.access(path, os.R_OK)]
+        return [os.path.abspath(path) for path in readable[:1]]
 
     return first_readable("secure", os.environ.get("OS_CLIENT_SECURE_FILE", "")) + first_readable("clouds-public")
 
 
-def mapping_at(value, *keys):
+def mapping_at(value: Any, *keys: str) -> dict[str, Any]:
     for key in keys:
         value = value.get(key) if isinstance(value, dict) else None
     return value if isinstance(value, dict) else {}
 
 
-def merged(base, override):
+def merged(base: Any, override: Any) -> Any:
     if not (isinstance(base, dict) and isinstance(override, dict)):
         return base if override is None else override
     return {**base, **{key: merged(base.get(key), value) for key, value in override.items()}}
 
 
-def with_companions(text, name, companion_texts):
+def with_companions(text: str, name: str, companion_texts: list[str]) -> str:
     """Returns the text of clouds.yaml, in which the cloud `name` is completed from the other files.
 
     Their other clouds are left out, because those passwords must not reach the controllers. If they
@@ -64,11 +66,11 @@ def with_companions(text, name, companion_texts):
         return text
     # Ansible passes a subclass of str, which PyYAML cannot write.
     plain_name = json.loads(json.dumps(name))
-    return yaml.safe_dump(merged(mapping_at(file), {"clouds": {plain_name: cloud}}), sort_keys=False)
+    return str(yaml.safe_dump(merged(mapping_at(file), {"clouds": {plain_name: cloud}}), sort_keys=False))
 
 
 class FilterModule:
-    def filters(self):
+    def filters(self) -> dict[str, Any]:
         return {
             "hostmonitor_companion_files": companion_files,
             "hostmonitor_with_companions": with_companions,

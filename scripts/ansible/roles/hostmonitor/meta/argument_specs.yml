@@ -78,8 +78,9 @@ argument_specs:
         type: str
       hostmonitor_clouds:
         description: The path of a clouds.yaml on the control node. It is copied to the controllers, unless C(hostmonitor_admin)
-          is set. The cloud in use is completed from secure.yaml and clouds-public.yaml, which are looked for beside that
-          file, in ~/.config/openstack and in /etc/openstack. The CA file that it names is copied if the controllers lack it.
+          is set. The cloud in use is completed from secure.yaml and clouds-public.yaml, which are looked for beside
+          that file, in ~/.config/openstack and in /etc/openstack. The CA file that it names is copied if the
+          controllers lack it.
         type: str
       hostmonitor_admin:
         description: The name of an administrator's cloud in that file. The playbook uses it to create a restricted credential
