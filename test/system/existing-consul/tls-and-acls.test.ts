@@ -70,7 +70,8 @@ function siteHcl(kind: 'server' | 'client', serverAddress: string): string {
 		acl {
 			enabled = true
 			default_policy = "deny"
-			tokens { master = "${rootToken}", agent = "${rootToken}", default = "${siteToken.secret}" }
+			enable_token_persistence = true
+			tokens { master = "${rootToken}", agent = "${rootToken}" }
 		}`;
 }
 
@@ -132,6 +133,10 @@ before(async () => {
 	await runAsAdministrator(`consul acl policy create -name site -rules 'key_prefix "site/" { policy = "read" }'
 		consul acl role create -name site -policy-name site
 		consul acl token create -accessor ${siteToken.accessor} -secret ${siteToken.secret} -role-name site`);
+	for (const { http } of agents.values()) {
+		const command = `consul acl set-agent-token -http-addr=${http} default ${siteToken.secret}`;
+		await until('the default token', () => runAsAdministrator(command));
+	}
 	await until('the other program', () => readAsOtherProgram('compute-1'));
 });
 after(async () => {
