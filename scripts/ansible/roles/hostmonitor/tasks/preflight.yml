@@ -26,7 +26,7 @@
   ansible.builtin.assert:
     that: "'valid' in _hostmonitor_preflight.stdout_lines | default([])"
     fail_msg: >-
-      {{ _hostmonitor_clouds_label ~ ' does not give a valid cloud ' ~ _hostmonitor_cloud_name ~ '.' if _hostmonitor_is_cloud_invalid | bool
+      {{ _hostmonitor_clouds_label ~ ' does not give a valid cloud ' ~ _hostmonitor_cloud_name ~ '.' if _hostmonitor_is_cloud_invalid
       else 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
       if _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input else 'The configuration could not be checked.' }}
       Nothing was installed.
