@@ -89,6 +89,8 @@ function writeConfig(tokenFiles?: { readonly own: string; readonly service: stri
 		confirm: '10s',
 		vm_disks: 'shared',
 		measure_links: false,
+		// On loopback, the kernel answers a probe for every host, also for one that has crashed.
+		agent_probe: false,
 		cache_dir: dir,
 		...(tokenFiles && { agents: { service_token_file: tokenFiles.service } }),
 	};
