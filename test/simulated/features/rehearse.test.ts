@@ -53,9 +53,7 @@ describe('rehearse', () => {
 
 	test('events are advised only if none are configured', async () => {
 		const advisesEvents = async (settings: object) =>
-			(await report({ settings: { ...settings } }, '--failure', 'power')).advice.some(
-				({ code }) => code === 'pager',
-			);
+			(await report({ settings: { ...settings } })).advice.some(({ code }) => code === 'pager');
 		assert.equal(await advisesEvents({}), true);
 		assert.equal(await advisesEvents({ events: { run: ['/bin/true'] } }), false);
 	});
