@@ -15,7 +15,7 @@ import { readStored } from '#core/kv/store.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuationOver } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
-import type { World } from '#core/model/world.ts';
+import { pausesInForce, type World } from '#core/model/world.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 
 /**
@@ -27,6 +27,12 @@ import type { OperatorContext } from '../cli/operator.ts';
 export type PowerStep =
 	| { readonly kind: 'needless' | 'switched' | 'needs-consent' }
 	| { readonly kind: 'wait' | 'refuse'; readonly why: string };
+
+/**
+ * The hosts that this run of the command is starting, until they are back. `going-off`: we have asked
+ * for its power-off. `was-off`: its BMC has confirmed that, or has reported it off.
+ */
+export type StartingHosts = Map<string, 'going-off' | 'was-off'>;
 
 const wait = (why: string): PowerStep => ({ kind: 'wait', why });
 const refuse = (why: string): PowerStep => ({ kind: 'refuse', why });
@@ -83,10 +89,33 @@ async function mayRunOldCopies(host: string, world: World, operator: OperatorCon
 	return !!evacuations?.ok && countOldCopies(evacuations.value) > 0;
 }
 
-function powerCycleRefusal(host: string, { self, settings, reads }: World): string | null {
-	if (host === self) return 'it is this controller. Run the command on another one.';
-	const costsQuorum = settings.networks.some((network) => quorumLossWithout(host, reads[network]));
-	return costsQuorum ? 'a power cycle would cost Consul its quorum.' : null;
+/** Returns why we must not touch the host's power, or null. */
+function switchingRefusal(host: string, world: World): string | null {
+	if (mayHaveForeignBmc(host, world)) return foreignBmcText;
+	return evaluateHost(host, world).maintenance
+		? 'it is in maintenance, so somebody may be working on it.'
+		: null;
+}
+
+const costsQuorum = (host: string, { settings, reads }: World, starting?: StartingHosts) =>
+	settings.networks.some((network) =>
+		quorumLossWithout(host, reads[network], (voter) => starting?.has(voter) === true),
+	);
+
+function powerCycleRefusal(host: string, world: World): string | null {
+	if (host === world.self) return 'it is this controller. Run the command on another one.';
+	if (pausesInForce(world).length > 0)
+		return 'it needs a power cycle, and a pause forbids every power-off. Reboot it yourself, or end the pause.';
+	return costsQuorum(host, world) ? 'a power cycle would cost Consul its quorum.' : null;
+}
+
+/** Powers off a blocked host. KV is read again just before, because somebody may have set a pause. */
+function powerOff(host: string, world: World, operator: OperatorContext) {
+	operator.log('warn', 'return --power-on powers off a blocked host, to start it again', { host });
+	return operator.fence.powerOff(host, async () => {
+		const current = { ...world, stored: await readStored(operator), now: operator.clock.now() };
+		return (switchingRefusal(host, current) ?? powerCycleRefusal(host, current)) === null;
+	});
 }
 
 /** Switches the host on if that is needed and safe. With `mayPowerCycle`, a blocked host is switched off first. */
@@ -94,16 +123,21 @@ export async function takePowerStep(
 	host: string,
 	world: World,
 	operator: OperatorContext,
-	{ mayPowerCycle }: { readonly mayPowerCycle: boolean },
+	{
+		mayPowerCycle,
+		starting,
+	}: { readonly mayPowerCycle: boolean; readonly starting: StartingHosts },
 ): Promise<PowerStep> {
-	const { vector, verdict, maintenance } = evaluateHost(host, world);
+	const { vector, verdict } = evaluateHost(host, world);
 	const needsPowerCycle = await mayRunOldCopies(host, world, operator);
 	if (verdict === 'none' && !needsPowerCycle) return { kind: 'needless' };
-	if (mayHaveForeignBmc(host, world)) return refuse(foreignBmcText);
-	if (maintenance) return refuse('it is in maintenance, so somebody may be working on it.');
+	const refusal = switchingRefusal(host, world);
+	if (refusal !== null) return refuse(refusal);
 
 	const power = await operator.fence.readPower(host);
 	if (power.kind === 'error') return wait(`its BMC cannot be read (${power.error}).`);
+	// A power-on can work although the fence agent has reported an error.
+	if (power.kind === 'on' && starting.get(host) === 'was-off') return { kind: 'switched' };
 	// Just after a power-off, Consul still has the host up. If this lasts, the BMC is another host's.
 	if (power.kind === 'off' && !isUpNowhere(vector))
 		return wait(
@@ -115,15 +149,17 @@ export async function takePowerStep(
 	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
 
 	if (power.kind === 'on') {
-		const refusal = powerCycleRefusal(host, world);
-		if (refusal !== null) return refuse(refusal);
+		const cycleRefusal = powerCycleRefusal(host, world);
+		if (cycleRefusal !== null) return refuse(cycleRefusal);
 		if (!mayPowerCycle) return { kind: 'needs-consent' };
-		operator.log('warn', 'return --power-on powers off a blocked host, to start it again', {
-			host,
-		});
-		const off = await operator.fence.powerOff(host);
+		// Hosts are worked on side by side, so nothing may be awaited between this check and the entry.
+		if (costsQuorum(host, world, starting))
+			return wait('Consul needs it for its quorum until the server that is restarting is back.');
+		starting.set(host, 'going-off');
+		const off = await powerOff(host, world, operator);
 		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);
 	}
+	starting.set(host, 'was-off');
 	operator.log('info', 'return --power-on switches a host on', { host });
 	const on = await operator.fence.powerOn(host);
 	return on.ok ? { kind: 'switched' } : wait(`its power-on has failed (${on.error}).`);

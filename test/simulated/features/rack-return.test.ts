@@ -125,6 +125,18 @@ test('return --power-on power-cycles blocked hosts only with consent', async () 
 	assert.deepEqual([isComplete, inService(cloud), cloud.ceph.blocked.size], [true, rack, 0], text);
 });
 
+test('return --power-on power-cycles no host after a pause that was set while it read the BMC', async () => {
+	const cloud = await afterRecovery(silenceBmcs);
+	await cloud.time.runUntil(cloud.time.seconds + 40);
+	cloud.power.bmcReading = () => {
+		cloud.put('paused', { version: 1, pauses: { ann: cloud.newOverride() } });
+		return 'on';
+	};
+	const { text } = await run(cloud, returnHost, 'n01 --power-on --yes');
+	assert.match(text, /a pause forbids every power-off/);
+	assert.equal(cloud.power.poweredOff.size, 0);
+});
+
 test('return --power-on starts no host whose VMs may still be moving', async () => {
 	const cloud = await afterRecovery(({ engine }) => Object.assign(engine, { waitSeconds: 300 }));
 	let states: string[] = [];
