@@ -17,7 +17,7 @@ import type { World } from '../model/world.ts';
 import { observe } from '../observe/observe.ts';
 import { allHosts } from './commit.ts';
 import { isStillFailed, jobsOfRound, runFencingRound } from './fencing-round.ts';
-import { readCephObjection } from './storm-survey.ts';
+import { readCephObjection, readIdleObjection } from './storm-survey.ts';
 
 /**
  * Asks Ceph, and then observes and plans. An observation that took too long to act on is repeated
@@ -38,7 +38,7 @@ export async function runStormRound(round: FenceJob, context: Context): Promise<
 		null,
 		0,
 	];
-	const mayPowerOff = async (job: FenceJob) => {
+	const currentConditions = () => {
 		if (clock.uptime() > expiresAt) {
 			// While this reading is under way, the other hosts wait for it and start no reading of their
 			// own. Its result is then valid for `timers.commitLifetime`.
@@ -49,7 +49,15 @@ export async function runStormRound(round: FenceJob, context: Context): Promise<
 					expiresAt = clock.uptime() + timers.commitLifetime;
 				});
 		}
-		const found = await conditions;
+		return conditions;
+	};
+	const mayPowerOff = async (job: FenceJob) => {
+		const before = (await currentConditions())?.current;
+		const facts = before?.hosts.get(job.host);
+		if (!before || !facts || (await readIdleObjection(facts, before.world, context)) !== null)
+			return false;
+		// Nova may have been slow, so the conditions are taken again.
+		const found = await currentConditions();
 		if (!found || found.cephObjection(job.host, found.current.world) !== null) return false;
 		return isStillFailed(job, found.current);
 	};

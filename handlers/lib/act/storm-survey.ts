@@ -68,11 +68,11 @@ export async function readCephObjection({ ceph, settings }: Context): Promise<Ce
  * Returns an objection if a host counts as idle, and Nova does not confirm that now. Its list of VMs
  * is minutes old, and a VM may have been started there since.
  */
-async function readIdleObjection(facts: HostFacts, world: World, context: Context) {
+export async function readIdleObjection(facts: HostFacts, world: World, context: Context) {
 	if (world.settings.fencing.block === undefined || !isIdleDestination(facts, world)) return null;
 	const vms = context.nova && (await readVmsCheckingCell(nameInNova(facts, world), context.nova));
 	if (!vms?.ok) return reasons.novaDoesNotAnswer;
-	return vms.value.some((vm) => wasRunning(vm) || hasIdleGuest(vm))
+	return vms.value.some((vm) => wasRunning(vm) || hasIdleGuest(vm) || vm.status === 'BUILD')
 		? reasons.mayReachItsDisks
 		: null;
 }
