@@ -1860,7 +1860,7 @@
 
 - name: rebooted-vm-stays-cut-off
   breaks: "A VM that works again is hard-rebooted once more."
-  find: "if (log && isStartedSince(log, blockedAt)) return { state: 'running' };"
+  find: "if (isStarted) return { state: 'running' };"
   replace: ""
   test: "hard-reboots the VMs that our block has broken"
 
@@ -1878,7 +1878,7 @@
 
 - name: power-on-by-foreign-bmc
   breaks: "return --power-on switches a BMC that may be another host's."
-  find: "if (mayHaveForeignBmc(host, world)) return refuse(foreignBmcText);"
+  find: "if (mayHaveForeignBmc(host, world)) return foreignBmcText;"
   replace: ""
   test: "uses no BMC that may be another host's"
 

@@ -73,7 +73,9 @@ function undecided({ last, place, now }: VmEvidence): Judgement {
 function judgeAfterBlock(evidence: VmEvidence, blockedAt: EpochMs): Judgement {
 	const { last, vm, list, reading, now } = evidence;
 	const log = reading.logs.get(vm.id);
-	if (log && isStartedSince(log, blockedAt)) return { state: 'running' };
+	// If the log cannot be read, it is enough that we have seen the reboot ourselves.
+	const isStarted = log ? isStartedSince(log, blockedAt) : last.status?.endsWith('REBOOT');
+	if (isStarted) return { state: 'running' };
 	// Until nova-compute has checked its VMs, this one may turn out to be shut down by its guest.
 	const isChecked = !vm.task && now - (list.heard_at ?? Infinity) >= timersMs.powerStateSync;
 	if (!last.is_cut_off && !isChecked) return { state: 'unknown' };
