@@ -97,16 +97,21 @@ function switchingRefusal(host: string, world: World): string | null {
 		: null;
 }
 
-const costsQuorum = (host: string, { settings, reads }: World, starting?: StartingHosts) =>
-	settings.networks.some((network) =>
-		quorumLossWithout(host, reads[network], (voter) => starting?.has(voter) === true),
-	);
+/** Returns the step to take instead of a power cycle that would cost Consul its quorum, or null. */
+function quorumObstacle(host: string, { settings, reads }: World, starting: StartingHosts) {
+	const isStarting = (other: string) => other !== host && starting.has(other);
+	if (!settings.networks.some((network) => quorumLossWithout(host, reads[network], isStarting)))
+		return null;
+	return [...starting.keys()].some(isStarting)
+		? wait('Consul needs it for its quorum while other hosts are starting.')
+		: refuse('a power cycle would cost Consul its quorum.');
+}
 
 function powerCycleRefusal(host: string, world: World): string | null {
 	if (host === world.self) return 'it is this controller. Run the command on another one.';
 	if (pausesInForce(world).length > 0)
 		return 'it needs a power cycle, and a pause forbids every power-off. Reboot it yourself, or end the pause.';
-	return costsQuorum(host, world) ? 'a power cycle would cost Consul its quorum.' : null;
+	return null;
 }
 
 /** Powers off a blocked host. KV is read again just before, because somebody may have set a pause. */
@@ -151,10 +156,10 @@ export async function takePowerStep(
 	if (power.kind === 'on') {
 		const cycleRefusal = powerCycleRefusal(host, world);
 		if (cycleRefusal !== null) return refuse(cycleRefusal);
+		// Hosts are worked on side by side, so nothing may be awaited until this one is in `starting`.
+		const obstacle = quorumObstacle(host, world, starting);
+		if (obstacle !== null) return obstacle;
 		if (!mayPowerCycle) return { kind: 'needs-consent' };
-		// Hosts are worked on side by side, so nothing may be awaited between this check and the entry.
-		if (costsQuorum(host, world, starting))
-			return wait('Consul needs it for its quorum until the server that is restarting is back.');
 		starting.set(host, 'going-off');
 		const off = await powerOff(host, world, operator);
 		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);

@@ -23,12 +23,15 @@ export interface Story {
 	/** Whether the receiver of events accepts one at this time. Null for a cloud without a receiver. */
 	readonly receives?: ((seconds: number) => boolean) | null;
 	readonly hostCount?: number;
+	/** By default c1, c2 and c3. A compute host among them is converged. */
+	readonly controllers?: readonly string[];
 	readonly until?: number;
 }
 
 export async function play({
 	hasCeph = true,
 	hostCount = 9,
+	controllers,
 	lost,
 	failed = rack,
 	otherSettings,
@@ -44,7 +47,7 @@ export async function play({
 		},
 		otherSettings,
 	);
-	const cloud = new Cloud(1, hostNames(hostCount), settings);
+	const cloud = new Cloud(1, hostNames(hostCount), settings, controllers);
 	const actions: { action: string; host: string; at: number }[] = [];
 	cloud.journal.on('action', (action, host) =>
 		actions.push({ action, host, at: cloud.time.seconds }),

@@ -8,7 +8,7 @@ import { returnHost } from '#cli/operate/return.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
-import { dueAt, play, rack, repair, silenceBmcs } from './failed-rack.ts';
+import { dueAt, play, rack, repair, type Story, silenceBmcs } from './failed-rack.ts';
 
 async function run(cloud: Cloud, command: Command, line: string, changes: Partial<Call> = {}) {
 	let hasEnded = false;
@@ -77,8 +77,9 @@ test('start_vms: auto starts no VM after a pause that was set while it read Nova
 });
 
 /** Returns a cloud whose rack was recovered by time, and whose switch is repaired. */
-async function afterRecovery(change?: (cloud: Cloud) => unknown) {
+async function afterRecovery(change?: (cloud: Cloud) => unknown, story: Story = {}) {
 	const { cloud } = await play({
+		...story,
 		until: dueAt + 130,
 		change: (each) => {
 			each.engine.waitSeconds = 1;
@@ -135,6 +136,45 @@ test('return --power-on power-cycles no host after a pause that was set while it
 	const { text } = await run(cloud, returnHost, 'n01 --power-on --yes');
 	assert.match(text, /a pause forbids every power-off/);
 	assert.equal(cloud.power.poweredOff.size, 0);
+});
+
+test('return --power-on power-cycles a host once, although its power-on has reported an error', async () => {
+	const cloud = await afterRecovery(silenceBmcs);
+	await cloud.time.runUntil(cloud.time.seconds + 40);
+	const openBmc = cloud.power.openBmc.bind(cloud.power);
+	let powerOffs = 0;
+	cloud.power.openBmc = (...args) => {
+		const bmc = openBmc(...args);
+		return {
+			...bmc,
+			switch: async (action, limitMs) => {
+				const result = await bmc.switch(action, limitMs);
+				if (action === 'off') powerOffs++;
+				return action === 'on' ? { ok: false, error: 'timed out' } : result;
+			},
+		};
+	};
+	const { isComplete, text } = await run(cloud, returnHost, 'n01 --power-on --yes');
+	assert.deepEqual([isComplete, powerOffs], [true, 1], text);
+});
+
+test('return --power-on power-cycles two Consul servers in turn, if the quorum needs one of them', async () => {
+	const controllers = ['c1', 'c2', 'n01', 'n02', 'n09'];
+	const cloud = await afterRecovery(silenceBmcs, {
+		controllers,
+		otherSettings: { hosts: { servers: true } },
+	});
+	cloud.machine('n09').enter('off');
+	await cloud.time.runUntil(cloud.time.seconds + 40);
+	const poweredOffAt: number[] = [];
+	cloud.journal.on(
+		'action',
+		(action) => action === 'power-off' && poweredOffAt.push(cloud.time.seconds),
+	);
+	const { isComplete, text } = await run(cloud, returnHost, 'n01 n02 --power-on --yes');
+	const [first = 0, second = 0] = poweredOffAt;
+	assert.ok(isComplete, text);
+	assert.ok(second - first > cloud.machine('n01').bootSeconds, text);
 });
 
 test('return --power-on starts no host whose VMs may still be moving', async () => {
