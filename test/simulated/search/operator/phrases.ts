@@ -119,12 +119,10 @@ async function lookForGuests(task: Task, ifAny = '', otherwise = '') {
 	await waitAndLookUp(task);
 }
 
-/** The event's details have the command for a host without power. */
 async function goOnSite(task: Task) {
 	const isRepairable = task.world.cloud.randomOf('operator').chance(0.5);
 	if (isRepairable && repairsOnHosts(...links, ...bmcs)(task)) return;
 	await powerOff(task);
-	await task.follow(task.event.parts?.details ?? '');
 }
 
 async function powerCycleAfterEvacuation(task: Task) {
