@@ -65,7 +65,7 @@ function printHeader(titles: readonly string[]): void {
 
 const columns: Readonly<Record<string, (figures: Tally) => string>> = {
 	'VM-minutes down': ({ downMinutes }) => downMinutes.toFixed(0),
-	'With two writers': ({ twoWritersMinutes }) => twoWritersMinutes.toFixed(1),
+	'With an old copy that is not blocked': ({ twoWritersMinutes }) => twoWritersMinutes.toFixed(1),
 	'With an old copy that cannot write': ({ twiceMinutes, twoWritersMinutes }) =>
 		Math.max(0, twiceMinutes - twoWritersMinutes).toFixed(0),
 	'Needless restarts': ({ needlessRestarts }) => needlessRestarts.toFixed(1),
