@@ -216,7 +216,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/systemctl status '?consul@/, repairs(...consulServers, 'core-switch-down')],
 	[/chronyc makestep/, repairs('clock-wrong')],
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
-	[/(restore|check) Nova's API|repair Nova/, repairs(...nova)],
+	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
 	[/nova-conductor/, repairs('evacuation-hangs')],
 	[/the database of its cell|that its cell is up/, repairs('cell-down')],
