@@ -31,7 +31,14 @@ async function afterReboot(t: TestContext) {
 		assert.equal(result.exitCode, exitCode, result.all);
 		return result.all;
 	};
-	return { standIn, server, run };
+	/** Stores what `acknowledge` would, once an operator has looked for a stray guest on compute-2. */
+	const acknowledgeStrayGuest = (record: number) => {
+		const acknowledged = { who: 'ann@controller-1', why: 'no guest', at: Date.now() };
+		const { id, name } = server;
+		const overlaps = [{ id, name, hosts: ['compute-2'], records: [record], acknowledged }];
+		return shared.kv.put('must-run/compute-1/', JSON.stringify({ ...list, overlaps }));
+	};
+	return { standIn, server, run, acknowledgeStrayGuest };
 }
 
 test("restart-vms starts a stopped VM only with an administrator's own credentials", async (t) => {
@@ -47,10 +54,12 @@ test("restart-vms starts a stopped VM only with an administrator's own credentia
 });
 
 test('after a failed evacuation, restart-vms starts a VM only once its port is seen on its host', async (t) => {
-	const { standIn, server, run } = await afterReboot(t);
+	const { standIn, server, run, acknowledgeStrayGuest } = await afterReboot(t);
 	const move = { id: 1, server, from: 'compute-1', to: 'compute-2', createdAt: Date.now() };
 	standIn.nova.evacuations.push({ ...move, status: 'error' });
 	server.status = 'ERROR';
+	assert.match(await run(1, standIn.env), /On compute-2, look for the guest/);
+	await acknowledgeStrayGuest(move.id);
 	assert.match(await run(1, standIn.env), /they cannot be read/);
 	setBindings(standIn, server.id, { port: 'compute-2' });
 	assert.match(await run(1, standIn.env), /^ +openstack port set --host compute-1 /m);
