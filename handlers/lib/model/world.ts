@@ -28,6 +28,7 @@ import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import type { SharedFacts } from './shared-facts.ts';
+import { snapshotLists } from './snapshot.ts';
 import { noStormHoldEnds, type StormHoldEnds } from './storm-hold-end.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
@@ -272,4 +273,16 @@ export function trustedWallTime(
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	const hasJumped = Math.abs(now - expected) > timersMs.clockSkew && uptime >= known.uptime;
 	return hasJumped ? expected : now;
+}
+
+/** Returns all hosts of which KV has anything. */
+export function hostsInKv(stored: Stored): ReadonlySet<string> {
+	const { snapshots, incidents, views, maintenance, recover } = stored;
+	const inSnapshots = Object.values(snapshots).flatMap(({ value }) => [
+		...snapshotLists.flatMap((state) => Object.keys(value[state])),
+		...value.maintenance,
+	]);
+	const inViews = Object.values(views).flatMap(({ value }) => [...value.hosts.keys()]);
+	const withOwnKey = [incidents, maintenance, recover].flatMap((byHost) => Object.keys(byHost));
+	return new Set([...inSnapshots, ...inViews, ...withOwnKey]);
 }

@@ -13,20 +13,8 @@ import {
 	withoutTrailingDot,
 } from '#core/model/host-match.ts';
 import { hostIdOf, isValidNotificationName } from '#core/model/names.ts';
-import { snapshotLists } from '#core/model/snapshot.ts';
-import type { Stored, World } from '#core/model/world.ts';
+import { hostsInKv, type World } from '#core/model/world.ts';
 import { quote } from '#core/schema/validate.ts';
-
-export function hostsInKv(stored: Stored): ReadonlySet<string> {
-	const { snapshots, incidents, views, maintenance, recover } = stored;
-	const inSnapshots = Object.values(snapshots).flatMap(({ value }) => [
-		...snapshotLists.flatMap((state) => Object.keys(value[state])),
-		...value.maintenance,
-	]);
-	const inViews = Object.values(views).flatMap(({ value }) => [...value.hosts.keys()]);
-	const withOwnKey = [incidents, maintenance, recover].flatMap((byHost) => Object.keys(byHost));
-	return new Set([...inSnapshots, ...inViews, ...withOwnKey]);
-}
 
 /**
  * Returns the hosts that a HOST argument can refer to: those in KV, and those that are only in

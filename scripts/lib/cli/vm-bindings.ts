@@ -1,27 +1,15 @@
 /** Reads for which hosts Neutron has bound a VM's ports, and Cinder has attached its volumes. */
 
+import type { Binding, ReadBindings } from '#checks/restart/stray-bindings.ts';
 import { messageOf } from '#core/base/errors.ts';
 import * as shape from '#core/base/shape.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse, type RequestOptions } from '#core/io/openstack/api-request.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
-import type { NovaResult } from '#core/io/openstack/nova-client.ts';
 import { selectEndpoint, versionedEndpoint } from '#core/schema/answers/keystone-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { type Parse, parserOf } from '#core/schema/parse.ts';
 import { uuid } from '#core/schema/primitives.ts';
-
-export interface Binding {
-	readonly kind: 'port' | 'volume';
-	readonly id: string;
-	/** Empty if it is bound nowhere. A volume can have several attachments for one VM. */
-	readonly hosts: readonly string[];
-	/** Set for a port whose binding names a PCI device of its host, as with SR-IOV. */
-	readonly hasPciAddress?: true;
-}
-
-/** Never throws. */
-export type ReadBindings = (vm: string) => Promise<NovaResult<readonly Binding[]>>;
 
 const { object, listOf } = shape;
 const textOrNull = shape.orNull(shape.text);

@@ -6,6 +6,7 @@ import {
 	rewrittenHealthCheckFindings,
 } from '#checks/report/findings/pipeline-findings.ts';
 import { needsPowerOff } from '#checks/report/findings/still-in-use.ts';
+import { storedHostVms, withFreshReadings } from '#checks/restart/down-vms.ts';
 import { InputError } from '#core/base/errors.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { currentEarlyReturns } from '#core/decide/recovery/early-return.ts';
@@ -17,23 +18,19 @@ import {
 } from '#core/decide/recovery/problems.ts';
 import { incidentKey, updateAnnotation, updateClosedIncident } from '#core/kv/store.ts';
 import { fixes } from '#core/messages/text.ts';
-import type { CommandRecord, Incident } from '#core/model/incident.ts';
-import { stillSendsHeartbeats } from '#core/model/incident.ts';
+import { type CommandRecord, type Incident, stillSendsHeartbeats } from '#core/model/incident.ts';
 import { downVmsOn, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
-import type { StrayGuest } from '#core/model/vm-list.ts';
-import { strayGuestsOf } from '#core/model/vm-list.ts';
-import type { Stored, World } from '#core/model/world.ts';
-import { isSameJson } from '#core/model/world.ts';
+import { type StrayGuest, strayGuestsOf } from '#core/model/vm-list.ts';
+import { hostsInKv, isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { parseIncident } from '#core/schema/kv/stored.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
-import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
+import { resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 import { type Arguments, type Options, requireOneArgument } from '../cli/options.ts';
 import { hasText } from '../cli/output.ts';
 import { createOverride, parseOptionalReason } from '../cli/override-arguments.ts';
 import { readDownVms } from './affected.ts';
-import { storedHostVms, withFreshReadings } from './vms/down-vms.ts';
 import { printable, strayGuestStep } from './vms/vm-texts.ts';
 
 /** Where a host's alerts are stored. Each place has its own acknowledgement. */

@@ -15,12 +15,12 @@ import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { isSameJson, type Stored, type World } from '#core/model/world.ts';
+import { hostsInKv, isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
-import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
+import { resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
 import {

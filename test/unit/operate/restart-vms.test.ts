@@ -2,12 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { decideRestart, type VmCase } from '#checks/restart/decision.ts';
+import { decideFencingProof, type FencingEvidence } from '#checks/restart/fencing-proof.ts';
 import { dispatch } from '#cli/main.ts';
-import { decideRestart, type VmCase } from '#cli/operate/restart-vms/decision.ts';
-import {
-	decideFencingProof,
-	type FencingEvidence,
-} from '#cli/operate/restart-vms/fencing-proof.ts';
 import { selectVms } from '#cli/operate/restart-vms/selection.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';

@@ -1,7 +1,25 @@
 /** `hostmonitor restart-vms`: starts or evacuates the VMs that an outage has left down. */
 
+import {
+	downVmsIn,
+	type HostVms,
+	maxHostsAtOnce,
+	storedHostVms,
+	withFreshReadings,
+} from '#checks/restart/down-vms.ts';
+import {
+	type HostPlan,
+	isAction,
+	planHost,
+	type RestartContext,
+	readSurroundings,
+	type Step,
+} from '#checks/restart/plan.ts';
+import { type Outcome, stillDown } from '#checks/restart/request.ts';
+import { type Mover, readingLimitSeconds, runBatches } from '#checks/restart/restart.ts';
 import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { allVmsIn } from '#core/decide/vms/reading.ts';
+import { tryTakeVmLock } from '#core/kv/device-lock.ts';
 import { countText, nameListText, pauseText } from '#core/messages/text.ts';
 import { isPattern } from '#core/model/host-match.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
@@ -21,20 +39,10 @@ import { type Output, spaced } from '../../cli/output.ts';
 import { operatorUserName, parseOptionalReason } from '../../cli/override-arguments.ts';
 import { printToStdout } from '../../cli/terminal.ts';
 import { diskLossLines } from '../capacity.ts';
-import {
-	downVmsIn,
-	type HostVms,
-	maxHostsAtOnce,
-	storedHostVms,
-	withFreshReadings,
-} from '../vms/down-vms.ts';
 import { acknowledgedLines, gapsOf } from '../vms/list-command.ts';
 import { otherVmLines, printable, vmNamerFor } from '../vms/vm-texts.ts';
-import { type HostPlan, planHost, type RestartContext, readSurroundings } from './plan.ts';
-import { failureText, type Outcome } from './request.ts';
-import { type Progress, readingLimitSeconds, restartHost } from './restart.ts';
 import { selectVms } from './selection.ts';
-import { isAction, planOutput } from './texts.ts';
+import { downCauseText, failureText, planOutput } from './texts.ts';
 
 async function openRestartContext(call: Call, values: Values<typeof options>) {
 	const operator = await call.open(call, values);
@@ -122,11 +130,19 @@ function consentFor(
 	};
 }
 
-function outcomeText(outcome: Outcome): string {
+function outcomeText(outcome: Outcome, { vm, of }: Step): string {
 	if (outcome.kind === 'running') return `runs on ${printable(outcome.host)}`;
 	return outcome.kind === 'gone'
 		? 'was deleted, or stopped by its owner'
-		: `is still down: ${outcome.why}`;
+		: `is still down: ${downCauseText(outcome.cause, vm.id, of.list.name)}`;
+}
+
+async function restartHost(plan: HostPlan, context: RestartContext, mover: Mover): Promise<void> {
+	const actions = plan.steps.filter(isAction);
+	if (actions.length === 0) return;
+	const lock = await tryTakeVmLock(plan.of.facts.host, context);
+	if (lock) return await runBatches(plan, context, { ...mover, lock }).finally(lock.release);
+	for (const step of actions) mover.onOutcome(step, stillDown({ kind: 'locked' }));
 }
 
 /** Returns the outcome for each VM that has one, also after an interruption. */
@@ -140,25 +156,28 @@ async function carryOut(
 	const total = plans.flatMap(({ steps }) => steps.filter(isAction)).length;
 	const vmName = namerOf(plans);
 	const outcomes: Outcome[] = [];
-	const progress: Progress = {
+	const mover: Mover = {
 		signal,
 		// The audit of the command line is only for a run that succeeds.
-		onRequest: ({ vm, of, decision: { kind } }) => {
+		mayRequest: ({ vm, of, decision: { kind } }) => {
 			const fields = { host: of.facts.host, vm: vm.id, ...(why && { reason: why }) };
 			const declared = context.isDeclaredOff ? ' --is-off' : '';
 			const text = `${operatorUserName(env)}: restart-vms${declared}: ${kind} ${vmName(vm)}`;
 			context.log('info', text, fields);
 			printProgress(`${kind === 'start' ? 'Starting' : 'Evacuating'} ${vmName(vm)}.`);
+			return true;
 		},
-		onOutcome: (vm, outcome) => {
+		onOutcome: (step, outcome) => {
 			if (signal.aborted) return;
 			outcomes.push(outcome);
-			printProgress(`[${outcomes.length}/${total}] ${vmName(vm)} ${outcomeText(outcome)}`);
+			printProgress(
+				`[${outcomes.length}/${total}] ${vmName(step.vm)} ${outcomeText(outcome, step)}`,
+			);
 		},
 	};
 	await mapWithLimit(plans, maxHostsAtOnce, async (plan) => {
 		if (signal.aborted) return;
-		await restartHost(plan, context, progress).catch((error: unknown) => {
+		await restartHost(plan, context, mover).catch((error: unknown) => {
 			if (!signal.aborted) throw error;
 		});
 	});

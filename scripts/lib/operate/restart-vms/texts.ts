@@ -1,21 +1,23 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
 import { retryQueueOf } from '#checks/report/findings/retry-queue.ts';
+import type { Obstacle } from '#checks/restart/decision.ts';
+import { expiryAdvice } from '#checks/restart/masakari-work.ts';
+import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
+import type { DownCause } from '#checks/restart/request.ts';
 import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
+import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import { countText, fixes } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
-import { expiryAdvice } from '../vms/masakari-work.ts';
 import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
-import type { Obstacle } from './decision.ts';
-import type { HostPlan, Step } from './plan.ts';
-import { strayBindingsText } from './stray-bindings.ts';
+import { strayBindingsText } from './repair-texts.ts';
 
 const resetCommand = (id: string) => `openstack server set --state error ${id}`;
 const evacuateCommand = (id: string) =>
 	`openstack --os-compute-api-version 2.14 server evacuate ${id}`;
-export const resetText = (id: string): string =>
+const resetText = (id: string): string =>
 	`run \`${resetCommand(id)}\`, and then this command again.`;
 const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`;
 
@@ -40,7 +42,7 @@ function movingText(
 	return `its rebuild hangs on ${hosts}. Unless that host is off, restart its nova-compute, and check with virsh that it has no guest of this VM. Only then, and if ${list.name} is off and the owner has not stopped the VM, run \`${resetCommand(id)} && ${evacuateCommand(id)}\`. Acknowledge the alert evacuated-twice that follows.`;
 }
 
-export const deadDestinationText = (host: string): string =>
+const deadDestinationText = (host: string): string =>
 	`its rebuild cannot end, because its destination ${printable(host)} is down. Try again in 5 min. If fencing has proven that host off by then, this command evacuates the VM again, and otherwise it prints the steps for you.`;
 
 /** Says what Masakari is waited for, and about how long. */
@@ -64,7 +66,7 @@ function masakariText({ of, work, world }: HostPlan): string {
 }
 
 /** Why a VM is left down, and what to do about it. */
-export function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
+function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 	const { of, proof, masakari } = plan;
 	const [{ name }, { id }, task] = [
 		of.list,
@@ -133,4 +135,41 @@ export function planOutput(plan: HostPlan, nameOf: VmNamer): Output {
 	];
 }
 
-export const isAction = ({ decision }: Step): boolean => decision.kind !== 'leave';
+export const failureText = ({ status, error }: NovaFailure): string =>
+	status === 401 || status === 403
+		? `your OpenStack credentials lack the right, which by default takes the role admin (${printable(error)})`
+		: printable(error);
+
+/** Why a VM is still down after its turn, and what to do about it. */
+export function downCauseText(cause: DownCause, id: string, hostName: string): string {
+	const seeEvents = `To see why, run: openstack server event list ${id}`;
+	switch (cause.kind) {
+		case 'obstacle':
+			return obstacleText(cause.obstacle, cause.step, cause.plan);
+		case 'nova-failed':
+			return failureText(cause.failure);
+		case 'has-task':
+			return `Nova refuses because of its task. To end that, ${resetText(id)}`;
+		case 'fault':
+			return `${printable(cause.fault).replace(/\.?$/, '.')} Mend that, and run this command again.`;
+		case 'destination-down':
+			return deadDestinationText(cause.host);
+		case 'not-moved':
+			return `Nova has not moved it. ${seeEvents}`;
+		case 'not-started':
+			return `Nova has not started it. ${seeEvents}`;
+		case 'timed-out':
+			return 'Nova shows no result after 10 min. For the next step, run this command again.';
+		case 'not-shown':
+			return 'Nova does not show it';
+		case 'host-changed':
+		case 'vetoed':
+			return `the state of ${hostName} has changed. Run the command again.`;
+		case 'host-failed':
+			return 'it was to be started, but its host has failed.';
+		case 'other-mover':
+			return 'somebody else is working on these VMs. Try again when that has ended.';
+		case 'locked':
+			return `another restart-vms is working on ${hostName}, or evacuate_vms is. Try again when that has ended.`;
+	}
+}

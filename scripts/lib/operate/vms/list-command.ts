@@ -1,5 +1,12 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
+import {
+	type DownVm,
+	downVmsIn,
+	type HostVms,
+	storedHostVms,
+	withFreshReadings,
+} from '#checks/restart/down-vms.ts';
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
@@ -15,13 +22,6 @@ import type { OperatorContext } from '../../cli/operator.ts';
 import type { Arguments, Options } from '../../cli/options.ts';
 import { type Output, spaced, table } from '../../cli/output.ts';
 import { compactDurationText, jsonText } from '../../cli/tables.ts';
-import {
-	type DownVm,
-	downVmsIn,
-	type HostVms,
-	storedHostVms,
-	withFreshReadings,
-} from './down-vms.ts';
 import { otherVmLines, printable, type VmNamer, vmNamerFor, whyDownText } from './vm-texts.ts';
 
 const readingLimitSeconds = 120;

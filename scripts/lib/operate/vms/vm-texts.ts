@@ -1,17 +1,16 @@
 /** Says in plain words why a VM is down. */
 
+import type { DownVm, HostVms } from '#checks/restart/down-vms.ts';
+import { type MasakariProgress, masakariStateOf } from '#checks/restart/masakari-work.ts';
 import { fixes, shorten } from '#core/messages/text.ts';
-import type { StrayGuest } from '#core/model/vm-list.ts';
 import {
 	isHitByFailure,
 	type ListedVm,
+	type StrayGuest,
 	stoppedPausedVmsOf,
 	strayGuestsOf,
 } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import type { DownVm, HostVms } from './down-vms.ts';
-import type { MasakariProgress } from './masakari-work.ts';
-import { masakariStateOf } from './masakari-work.ts';
 
 /** Users choose the names of their VMs, and Nova quotes them in its errors. */
 export const printable = (text: string, maxLength = 200): string => shorten(text, maxLength);

@@ -5,6 +5,7 @@ import { goLiveStep } from '#checks/messages/holds.ts';
 import type { Finding } from '#checks/model/finding.ts';
 import { mixedModesText, powerOffNotes } from '#checks/report/status/notes.ts';
 import { decideShownOverview, type FindingGroup } from '#checks/report/status/overview.ts';
+import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
@@ -18,7 +19,6 @@ import { compactDurationText } from '../../../cli/tables.ts';
 import { outcomeText } from '../../history.ts';
 import { type Outage, outagesIn } from '../../outages.ts';
 import { blockedAddresses, headlineOf, othersText, problemsOf } from '../../status-output.ts';
-import { downVmsIn, storedHostVms } from '../../vms/down-vms.ts';
 import { acknowledgedLines, describeVm, gapsOf, unreadableVmKeys } from '../../vms/list-command.ts';
 import { printable } from '../../vms/vm-texts.ts';
 import type {

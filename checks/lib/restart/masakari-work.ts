@@ -14,8 +14,7 @@ import {
 	maxFirstMoveMs,
 	maxMoveMs,
 } from '#core/decide/vms/masakari-activity.ts';
-import type { NotificationStatus } from '#core/model/incident.ts';
-import { finalStatuses, hostOfRecord } from '#core/model/incident.ts';
+import { finalStatuses, hostOfRecord, type NotificationStatus } from '#core/model/incident.ts';
 import type { NotificationRow } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';

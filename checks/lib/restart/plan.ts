@@ -1,6 +1,10 @@
-/** Reads all that `restart-vms` decides on for one host: once for its plan, and again for each batch. */
+/**
+ * Reads all that `restart-vms` and `evacuate_vms: auto` decide on for one host: once for the plan, and
+ * again for each batch.
+ */
 
 import type { EpochMs } from '#core/base/time.ts';
+import type { Context } from '#core/context.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
@@ -9,23 +13,21 @@ import { isUpNowhere } from '#core/model/health.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
-import type { StrayGuest } from '#core/model/vm-list.ts';
-import { strayGuestsOf } from '#core/model/vm-list.ts';
-import type { World } from '#core/model/world.ts';
+import { type StrayGuest, strayGuestsOf } from '#core/model/vm-list.ts';
+import { hostsInKv, type World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/observe.ts';
-import { hostsInKv } from '../../cli/host-arguments.ts';
-import type { OperatorContext } from '../../cli/operator.ts';
-import type { OperatorNova } from '../../cli/operator-credentials.ts';
-import { type DownVm, type HostVms, maxHostsAtOnce } from '../vms/down-vms.ts';
-import type { MasakariProgress, MasakariWork } from '../vms/masakari-work.ts';
+import type { Config } from '#core/schema/files/config.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
+import { type DownVm, type HostVms, maxHostsAtOnce } from './down-vms.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+import type { MasakariProgress, MasakariWork } from './masakari-work.ts';
 import { readMasakariState, readNewestLock } from './read-masakari.ts';
-import { readStrayBindings, type StrayBindings } from './stray-bindings.ts';
+import { type ReadBindings, readStrayBindings, type StrayBindings } from './stray-bindings.ts';
 
-/** Its `nova` has the operator's own credentials. A simulated one has no ports or volumes. */
-export type RestartContext = OperatorContext & {
-	readonly nova: Nova & Partial<OperatorNova>;
+export type RestartContext = Context & {
+	readonly config: Pick<Config, 'vmDisks'> & Partial<Pick<Config, 'capacity'>>;
+	/** Only an operator's own credentials can read ports and volumes. */
+	readonly nova: Nova & { readonly readBindings?: ReadBindings };
 	/** `--is-off` */
 	readonly isDeclaredOff: boolean;
 	/** `--vm` names VMs one by one, so it also takes those that are acknowledged. */
@@ -41,6 +43,8 @@ export interface Step extends DownVm {
 	readonly strayGuest?: { readonly source: string; readonly guest: StrayGuest } | undefined;
 	readonly strayBindings?: StrayBindings;
 }
+
+export const isAction = ({ decision }: Step): boolean => decision.kind !== 'leave';
 
 export interface HostPlan {
 	readonly of: HostVms;
@@ -94,10 +98,15 @@ export async function readSurroundings(
 	return { ok: true, value: { world, services: services.byHost, liveOldCopies } };
 }
 
-function isWantedByMasakari(vm: Vm | undefined, { config: { capacity } }: RestartContext): boolean {
-	if (capacity?.evacuate_all_instances !== false) return true;
-	return vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key) === true;
-}
+/** Whether the VM has the metadata key by which its owner asks Masakari for an evacuation. */
+export const isHaEnabled = (
+	vm: Vm | undefined,
+	{ config: { capacity } }: RestartContext,
+): boolean =>
+	!!capacity && !!vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key);
+
+const isWantedByMasakari = (vm: Vm | undefined, context: RestartContext): boolean =>
+	context.config.capacity?.evacuate_all_instances !== false || isHaEnabled(vm, context);
 
 const maxBindingReadsAtOnce = 5;
 

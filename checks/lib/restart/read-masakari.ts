@@ -1,4 +1,4 @@
-/** Reads what Masakari and Nova show of Masakari's work on a host. `vms/masakari-work.ts` judges it. */
+/** Reads what Masakari and Nova show of Masakari's work on a host. `masakari-work.ts` judges it. */
 
 import type { EpochMs } from '#core/base/time.ts';
 import { servicesOf } from '#core/decide/host/heartbeats.ts';
@@ -9,8 +9,8 @@ import type { Nova } from '#core/io/openstack/nova-client.ts';
 import type { NotificationRow } from '#core/model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import type { World } from '#core/model/world.ts';
-import type { HostVms } from '../vms/down-vms.ts';
-import { isLostNotification, type MasakariState, masakariStateOf } from '../vms/masakari-work.ts';
+import type { HostVms } from './down-vms.ts';
+import { isLostNotification, type MasakariState, masakariStateOf } from './masakari-work.ts';
 
 /** By a clock that is further behind, Masakari's newest moves would look old. */
 const maxNovaLagMs = 120_000;

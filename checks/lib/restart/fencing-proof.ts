@@ -10,6 +10,7 @@ import { addressChanges, answeringOldAddress } from '#core/decide/host/address.t
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { isComputeAlive, isHeartbeat, readingOf } from '#core/decide/host/heartbeats.ts';
 import { acceptsConnections } from '#core/decide/host/outage.ts';
+import { networksUpElsewhere } from '#core/decide/host/vote.ts';
 import { contextOf, plan } from '#core/decide/plan.ts';
 import { hasConfirmedBlock, isBeingLifted } from '#core/decide/recovery/block.ts';
 import { hostIpIn, isDownForBlock } from '#core/decide/recovery/block-address.ts';
@@ -21,7 +22,6 @@ import type { ComputeService } from '#core/model/openstack.ts';
 import type { PowerReading } from '#core/model/power.ts';
 import type { HostFacts, PlanContext, World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
-import { networksUpElsewhere } from '../recover.ts';
 
 /** `running`: the host shows a sign of life, so that `--is-off` is refused too. */
 export type FencingProof =

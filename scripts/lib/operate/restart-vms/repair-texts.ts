@@ -1,34 +1,10 @@
 /**
- * Nova gives a VM's ports and volumes to the destination before it starts the guest there, and does not
- * take them back if that fails. On its old host such a VM would be `ACTIVE` without a network, which
- * would end its alarm. So it is left down, with the commands that repair it.
+ * Prints the commands that repair a VM whose ports or volumes a failed evacuation has left on
+ * another host.
  */
 
-import type { NovaResult } from '#core/io/openstack/nova-client.ts';
-import type { Evacuation } from '#core/model/openstack.ts';
-import type { Binding, ReadBindings } from '../../cli/vm-bindings.ts';
+import type { Binding, PlacedVm, StrayBindings } from '#checks/restart/stray-bindings.ts';
 import { printable } from '../vms/vm-texts.ts';
-
-/** The ports and volumes that are not bound to their VM's host, or why that is unknown. */
-export type StrayBindings = NovaResult<readonly Binding[]>;
-
-interface PlacedVm {
-	readonly id: string;
-	readonly host: string;
-}
-
-/** Returns null if there are none. Nothing is read unless another host has begun to rebuild the VM. */
-export async function readStrayBindings(
-	{ id, host }: PlacedVm,
-	evacuations: readonly Evacuation[],
-	readBindings: ReadBindings,
-): Promise<StrayBindings | null> {
-	if (!evacuations.some(({ vm, to }) => vm === id && to !== null && to !== host)) return null;
-	const bindings = await readBindings(id);
-	if (!bindings.ok) return bindings;
-	const value = bindings.value.filter(({ hosts }) => !hosts.includes(host));
-	return value.length > 0 ? { ok: true, value } : null;
-}
 
 /** It starts a VM in `ERROR` as well as one that is stopped. */
 const startCommand = (id: string) => `openstack server reboot --hard ${id}`;

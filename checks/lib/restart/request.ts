@@ -10,10 +10,9 @@ import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import type { Evacuation, Vm } from '#core/model/openstack.ts';
 import { vmConditionOf } from '#core/model/vm-condition.ts';
 import { isSameJson } from '#core/model/world.ts';
-import { printable } from '../vms/vm-texts.ts';
+import type { Obstacle } from './decision.ts';
 import type { HostPlan, RestartContext, Step } from './plan.ts';
 import { readMasakariState } from './read-masakari.ts';
-import { deadDestinationText, resetText } from './texts.ts';
 
 const [pollIntervalMs, pollsPerDestinationCheck] = [3000, 10];
 /** How long Nova may work on a VM, and how long it may show no sign of that. */
@@ -23,14 +22,32 @@ const [maxWorkSeconds, maxIdleSeconds] = [600, 30];
 export type Outcome =
 	| { readonly kind: 'running'; readonly host: string }
 	| { readonly kind: 'gone' }
-	| { readonly kind: 'down'; readonly why: string };
+	| { readonly kind: 'down'; readonly cause: DownCause };
 
-export const stillDown = (why: string): Outcome => ({ kind: 'down', why });
+/** Why a VM is still down after its turn. */
+export type DownCause =
+	/** A new plan has left the VM alone. */
+	| {
+			readonly kind: 'obstacle';
+			readonly obstacle: Obstacle;
+			readonly step: Step;
+			readonly plan: HostPlan;
+	  }
+	/** A request to Nova has failed. `has-task`: Nova has refused it because of the VM's task. */
+	| { readonly kind: 'nova-failed' | 'has-task'; readonly failure: NovaFailure }
+	/** Nova has tried, and has set the VM to `ERROR` with this fault. */
+	| { readonly kind: 'fault'; readonly fault: string }
+	| { readonly kind: 'destination-down'; readonly host: string }
+	/** Nova has accepted the request, and shows neither work nor a result. */
+	| { readonly kind: 'not-moved' | 'not-started' | 'timed-out' | 'not-shown' }
+	/** The host has failed or come back since the plan, or somebody else is at work. */
+	| { readonly kind: 'host-changed' | 'host-failed' | 'other-mover' | 'locked' }
+	/** A check of the `Mover` has stopped the request. */
+	| { readonly kind: 'vetoed' };
 
-export const failureText = ({ status, error }: NovaFailure): string =>
-	status === 401 || status === 403
-		? `your OpenStack credentials lack the right, which by default takes the role admin (${printable(error)})`
-		: printable(error);
+export const stillDown = (cause: DownCause): Outcome => ({ kind: 'down', cause });
+export const failedInNova = (failure: NovaFailure): Outcome =>
+	stillDown({ kind: 'nova-failed', failure });
 
 const essentialsOf = (vm: Vm | null | undefined) =>
 	vm && [vm.status, vm.task, vm.host, vm.isLocked];
@@ -55,11 +72,11 @@ export async function readLastObjection(
 		nova.readActions(vm.id),
 		nova.readEvacuations(of.list.name),
 	]);
-	if (!shown.ok) return stillDown(failureText(shown));
+	if (!shown.ok) return failedInNova(shown);
 	if (!shown.value || !isSameJson(essentialsOf(shown.value), essentialsOf(inNova)))
 		return 'changed';
-	if (!log.ok) return stillDown(failureText(log));
-	if (!all.ok) return stillDown(failureText(all));
+	if (!log.ok) return failedInNova(log);
+	if (!all.ok) return failedInNova(all);
 	const records = currentEvacuations(all.value, of.list);
 	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at))) return { kind: 'gone' };
 	const isOfVm = (record: Evacuation) => record.vm === vm.id;
@@ -106,9 +123,7 @@ async function readResult(
 	} else if (condition === 'running') return { kind: 'running', host };
 	else if (condition === 'stopped' && isEvacuation) return 'arrived-stopped';
 	if (vm.status !== 'ERROR' || !fault) return 'idle';
-	return stillDown(
-		`${printable(fault).replace(/\.?$/, '.')} Mend that, and run this command again.`,
-	);
+	return stillDown({ kind: 'fault', fault });
 }
 
 export async function request(
@@ -122,8 +137,8 @@ export async function request(
 	const answer = await (isEvacuation ? nova.evacuateVm(id) : nova.startVm({ id, status }));
 	// Before Zed, Nova evacuates no VM that has a task.
 	if (!answer.ok && answer.status === 409 && step.inNova?.task)
-		return stillDown(`Nova refuses because of its task. To end that, ${resetText(id)}`);
-	if (!answer.ok) return stillDown(failureText(answer));
+		return stillDown({ kind: 'has-task', failure: answer });
+	if (!answer.ok) return failedInNova(answer);
 	const askedAt = clock.uptime();
 	for (let [workedAt, polls] = [askedAt, 1]; clock.uptime() - askedAt < maxWorkSeconds; polls++) {
 		await clock.sleep(pollIntervalMs, signal);
@@ -131,13 +146,11 @@ export async function request(
 		const isCheckDue =
 			isEvacuation && result === 'working' && polls % pollsPerDestinationCheck === 0;
 		const deadHost = isCheckDue && (await readDeadDestination(step, context));
-		if (deadHost) return stillDown(deadDestinationText(deadHost));
+		if (deadHost) return stillDown({ kind: 'destination-down', host: deadHost });
 		if (result === 'working') workedAt = clock.uptime();
 		else if (result !== 'idle') return result;
 		else if (clock.uptime() - workedAt >= maxIdleSeconds)
-			return stillDown(
-				`Nova has not ${isEvacuation ? 'moved' : 'started'} it. To see why, run: openstack server event list ${id}`,
-			);
+			return stillDown({ kind: isEvacuation ? 'not-moved' : 'not-started' });
 	}
-	return stillDown('Nova shows no result after 10 min. For the next step, run this command again.');
+	return stillDown({ kind: 'timed-out' });
 }

@@ -1,11 +1,11 @@
-/** Decides what `restart-vms` does with one VM that is down. No rule may let a VM run twice. */
+/** Decides whether one VM that is down is started or evacuated. No rule may let a VM run twice. */
 
 import { hasFailed } from '#core/decide/vms/evacuations.ts';
 import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
 import { isInMigration, vmConditionOf } from '#core/model/vm-condition.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
 import type { HostFacts, Stored } from '#core/model/world.ts';
-import type { MasakariProgress } from '../vms/masakari-work.ts';
+import type { MasakariProgress } from './masakari-work.ts';
 
 /**
  * - `out-of-service`: it is up, but blocked in Ceph or forced down in Nova.
