@@ -63,6 +63,10 @@ mode: observe
 # action on every VM: see "OpenStack credentials" in docs/requirements.md.
 # start_vms: manual
 
+# Who evacuates the VMs that Masakari has given up. manual: you run `hostmonitor restart-vms`. auto:
+# hostmonitor does, which needs fencing, vm_disks: shared, and the same credential as start_vms.
+# evacuate_vms: manual
+
 # How an evacuated host gets VMs again. manual: you run `hostmonitor return`. auto: hostmonitor does
 # that once the host has been back for ten minutes.
 # return_to_service: manual

@@ -1954,6 +1954,72 @@
   replace: "return true;"
   test: "without a proof, start_vms leaves the VMs that a retry has moved and stopped"
 
+- name: evacuation-without-setting
+  breaks: "hostmonitor evacuates VMs although evacuate_vms is manual."
+  find: "!settings.evacuatesVms || incident"
+  replace: "incident"
+  test: "without evacuate_vms, hostmonitor evacuates nothing"
+
+- name: evacuation-despite-pause
+  breaks: "evacuate_vms goes on in a pause or a maintenance."
+  find: "if (operatorsObjection(evaluateHost(host, world), world)) return [];"
+  replace: ""
+  test: "a pause stops evacuate_vms between two VMs of a batch"
+
+- name: evacuation-in-old-mode
+  breaks: "evacuate_vms goes on after a change to mode: observe."
+  find: "await withCurrentMode({ ...world, stored }, context); // A VM that has arrived"
+  replace: "{ ...world, stored }; // A VM that has arrived"
+  test: "mode: observe stops evacuate_vms between two VMs of a batch"
+
+- name: evacuation-on-old-proof
+  breaks: "evacuate_vms relies on a proof that it has read for an earlier VM."
+  find: "return isProven(await lastProof);"
+  replace: "await lastProof; return true;"
+  test: "a BMC that stops answering stops evacuate_vms between two VMs of a batch"
+
+- name: evacuation-on-operators-word
+  breaks: "evacuate_vms takes a host for off whose BMC does not answer."
+  find: "nova, isDeclaredOff: false,"
+  replace: "nova, isDeclaredOff: true,"
+  test: "evacuate_vms does not take an operator's word for a proof"
+
+- name: evacuation-without-pauses
+  breaks: "evacuate_vms tries every minute while there is no room."
+  find: "minPauseMs * 2 ** last.failed_rounds"
+  replace: "minPauseMs"
+  test: "the pauses of evacuate_vms grow while there is no room, and after a day it alerts again"
+
+- name: evacuation-of-skipped-vm
+  breaks: "evacuate_vms moves a VM that Masakari is configured to skip."
+  find: "evacuate_all_instances !== false || isHaEnabled"
+  replace: "evacuate_all_instances !== null || isHaEnabled"
+  test: "evacuate_vms leaves the VMs that Masakari is configured to skip"
+
+- name: evacuation-after-stray-guest
+  breaks: "evacuate_vms moves a VM whose disk a stray guest may have damaged."
+  find: "!hasHadStrayGuest && (failed"
+  replace: "(failed"
+  test: "evacuate_vms leaves a VM that has had a stray guest, also after an operator has looked"
+
+- name: evacuation-kills-every-host
+  breaks: "evacuate_vms sends a VM to one host after the other, although each dies of it."
+  find: "const maxFailedDestinations = 2;"
+  replace: "const maxFailedDestinations = 9;"
+  test: "evacuate_vms leaves a VM that two destinations have died of"
+
+- name: evacuation-without-lock
+  breaks: "Two processes evacuate the VMs of one host at once."
+  find: "return isTaken ? { isHeld, release: end } : null;"
+  replace: "return { isHeld: async () => true, release: end };"
+  test: "restart-vms and the other controllers leave the VMs to the one that is evacuating"
+
+- name: evacuation-after-lost-lock
+  breaks: "A process goes on evacuating after it has lost its lock."
+  find: "if (!(await mover.lock.isHeld())) return stillDown({ kind: 'locked' });"
+  replace: ""
+  test: "a controller that has lost its lock makes no further request"
+
 - name: expired-notification-is-final
   breaks: "restart-vms evacuates beside an engine whose notification has expired."
   find: "Math.max(lockedAt + maxMoveMs, mayBeWaiting"

@@ -212,7 +212,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'nova-refuses': ({ request }) => ({
 		summary: `Nova refused ${request}`,
 		outlook: request.includes('/servers/')
-			? 'start_vms cannot start VMs, so a host that is back with stopped VMs pages.'
+			? 'start_vms and evacuate_vms cannot act on VMs, so you must run restart-vms after a failure.'
 			: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
 		next: `grant the permissions in ${permissions}.`,
 	}),

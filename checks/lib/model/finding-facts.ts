@@ -75,6 +75,8 @@ export type NotifiedHostFacts = AboutHost<{
 	queued?: RetryQueue;
 	/** All VMs that are down have been moved by Masakari, and only need a start. */
 	only_stopped?: true;
+	/** `evacuate_vms: auto` is at work on the VMs that are left, or needs an operator for some. */
+	auto_evacuation?: 'trying' | 'stopped';
 }>;
 
 export interface RetryQueue {

@@ -120,9 +120,9 @@ async function readPower(host: string, context: Context): Promise<PowerReading |
 /** `name` is the host's name in Nova. Nova is read first, because a slow answer would age the rest. */
 export async function readFencingProof(
 	{ host, name }: Pick<HostFacts, 'host' | 'name'>,
-	isDeclaredOff: boolean,
-	context: Context & { readonly nova: Nova },
+	context: Context & { readonly nova: Nova; readonly isDeclaredOff: boolean },
 ): Promise<FencingProof> {
+	const { isDeclaredOff } = context;
 	const before = await observe(context);
 	const service = await context.nova.readService(name);
 	const world = contextOf(plan(await observe(context, before)));

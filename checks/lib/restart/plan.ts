@@ -170,10 +170,9 @@ export async function planHost(
 	const needsProof = stepsIf({ isFenced: false }).some(
 		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',
 	);
-	const { isDeclaredOff } = context;
 	const proof =
-		needsProof || isDeclaredOff
-			? await readFencingProof({ host: facts.host, name: list.name }, isDeclaredOff, context)
+		needsProof || context.isDeclaredOff
+			? await readFencingProof({ host: facts.host, name: list.name }, context)
 			: undefined;
 	return {
 		of,

@@ -4,6 +4,7 @@
  */
 
 import type { Context } from '../context.ts';
+import { isStartEnabled } from '../decide/vms/auto-start.ts';
 import { currentEvacuations, withHarmlessMarked } from '../decide/vms/evacuations.ts';
 import { searchesLocks } from '../decide/vms/masakari-activity.ts';
 import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
@@ -85,7 +86,7 @@ const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] 
 	vms
 		.filter(
 			(vm) =>
-				settings.startsVms &&
+				isStartEnabled(vm, settings) &&
 				(vm.is_stopped_by_masakari ||
 					vm.is_cut_off ||
 					(vm.is_stopped_by_nova && vm.status === 'SHUTOFF')),

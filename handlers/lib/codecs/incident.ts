@@ -7,6 +7,7 @@ import * as shape from '../base/shape.ts';
 import type { EpochMs } from '../base/time.ts';
 import { healthShape } from '../model/health.ts';
 import {
+	autoEvacuationShape,
 	type ClosedIncident,
 	commandRecordShape,
 	type Fencing,
@@ -92,6 +93,7 @@ const incidentShape = shape.kvValue({
 			stayed: shape.optional(shape.count),
 		}),
 	),
+	auto_evacuation: shape.optional(autoEvacuationShape),
 	recover: shape.optional(commandRecordShape),
 	acknowledged: shape.optional(commandRecordShape),
 	forgotten: shape.optional(commandRecordShape),

@@ -1,12 +1,12 @@
-/** Finds and starts the executables in `handlers/` that hostmonitor starts itself. */
+/** Finds and starts the executables that hostmonitor starts itself. */
 
 import { realpathSync } from 'node:fs';
 import { extname, join } from 'node:path';
 
-/** Returns the path of such an executable. Every executable is in a folder beside `handlers/`. */
+/** Returns the path of an executable such as `handlers/fence-host`. All are equally deep in the tree. */
 export function executablePath(name: string): string {
 	const self = realpathSync(process.argv[1] ?? '');
-	return join(self, '../../handlers', `${name}${extname(self)}`);
+	return join(self, '../..', `${name}${extname(self)}`);
 }
 
 /** Starts such an executable, which outlives this run. If that fails, the next cycle tries again. */

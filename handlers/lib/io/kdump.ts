@@ -86,5 +86,5 @@ export async function openKdumpReceiver<Sender>(port = kdumpPort) {
 export async function startKdumpListener(configFile: string): Promise<void> {
 	if ((await kdumpPortError()) !== null) return;
 	// Without a listener the host only waits for its grace period.
-	await startDetached('listen-kdump', ['--config', configFile]);
+	await startDetached('handlers/listen-kdump', ['--config', configFile]);
 }

@@ -50,6 +50,8 @@ export interface Incident {
 	readonly status_at?: EpochMs;
 	/** The totals of the host's list of VMs. Absent if Nova has not listed them. */
 	readonly vms?: VmCount;
+	/** Absent until `evacuate_vms: auto` has looked at the VMs that Masakari has left. */
+	readonly auto_evacuation?: AutoEvacuation;
 	/**
 	 * The `recover` override that the last attempt used. It also applies to the next attempt if
 	 * Masakari did not accept that one.
@@ -59,6 +61,26 @@ export interface Incident {
 	readonly acknowledged?: CommandRecord;
 	readonly forgotten?: CommandRecord;
 }
+
+/** What `evacuate_vms: auto` has done. A round is one plan for all VMs that are left, and its requests. */
+export type AutoEvacuation = shape.TypeOf<typeof autoEvacuationShape>;
+
+export const autoEvacuationShape = shape.object({
+	/** When the first round began. No round may begin before `next_try`. */
+	began_at: shape.epochMs,
+	next_try: shape.epochMs,
+	/** The requests to Nova, each of which is counted before it is sent. */
+	requests: shape.count,
+	first_request_at: shape.optional(shape.epochMs),
+	last_request_at: shape.optional(shape.epochMs),
+	/** How many VMs these requests have brought back. */
+	recovered: shape.count,
+	/** How many rounds have made a request in vain, and what Nova said in the last round. */
+	failed_rounds: shape.count,
+	error: shape.optional(shape.text),
+	/** The last round has left a VM down that further rounds will probably not bring back. */
+	needs_operator: shape.optional(shape.boolean),
+});
 
 /** One POST of a notification. It is committed to KV before it is sent. */
 export interface Attempt {

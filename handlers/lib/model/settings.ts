@@ -30,7 +30,10 @@ type OtherProofs = Partial<Pick<Declared['fencing'], 'kdump' | 'block' | 'blockA
  * differs.
  */
 export interface Settings
-	extends Omit<Declared, 'fencing' | 'matrixFile' | 'vmDisks' | 'returnToService' | 'startVms'> {
+	extends Omit<
+		Declared,
+		'fencing' | 'matrixFile' | 'vmDisks' | 'returnToService' | 'startVms' | 'evacuateVms'
+	> {
 	/** The network names, in the order of the matrix's columns. */
 	readonly networks: readonly string[];
 	/** The network whose Consul cluster holds our KV. */
@@ -57,6 +60,8 @@ export interface Settings
 	readonly hasSharedDisks?: true;
 	/** `start_vms: auto`. */
 	readonly startsVms?: true;
+	/** `evacuate_vms: auto`. */
+	readonly evacuatesVms?: true;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
 	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */
@@ -66,3 +71,7 @@ export interface Settings
 /** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */
 export const longestStormHoldMs = ({ storm, fencing }: Settings): number =>
 	Math.max(storm.recoverAfterMs ?? 0, fencing.blockAfterMs ?? 0);
+
+/** Whether hostmonitor starts or evacuates VMs by itself, for which its credential needs a further right. */
+export const actsOnVms = ({ startsVms, evacuatesVms }: Settings): boolean =>
+	!!startsVms || !!evacuatesVms;

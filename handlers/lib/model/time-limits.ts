@@ -76,6 +76,12 @@ export const handlerLimits = {
 		masakariGetMs: timersMs.busyNovaResponse,
 	},
 	fenceCeph: { ...defaultLimits, deadlineSeconds: timers.cephTimeout },
+	/** One round of `evacuate_vms: auto`. Whatever it leaves undone, the next one does. */
+	evacuateVms: {
+		...defaultLimits,
+		deadlineSeconds: 3600,
+		masakariGetMs: timersMs.busyNovaResponse,
+	},
 	/** Its lifetime is short, so that it follows a change of the configuration or an upgrade. */
 	listenKdump: {
 		...defaultLimits,

@@ -167,7 +167,7 @@ export async function openContextWith(
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
 		startPatientCycles: () =>
-			startDetached('aggregate-hosts', ['patient', '--config', config.file]),
+			startDetached('handlers/aggregate-hosts', ['patient', '--config', config.file]),
 		fenceEndDeadline: startedAt + limits.fenceEndSeconds,
 		log,
 	};

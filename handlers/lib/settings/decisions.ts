@@ -193,7 +193,12 @@ export const decisionSettings = section({
 	start_vms: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:
-			'If a host crashes and boots again before it is evacuated, Nova leaves its VMs stopped. With `manual`, you start them with `hostmonitor restart-vms`. With `auto`, hostmonitor [starts them](../vms.md#start-vms-automatically), for which its OpenStack credential needs an additional permission. Even then, hostmonitor never evacuates a VM itself.',
+			'If a host crashes and boots again before it is evacuated, Nova leaves its VMs stopped. With `manual`, you start them with `hostmonitor restart-vms`. With `auto`, hostmonitor [starts them](../vms.md#start-vms-automatically), for which its OpenStack credential needs an additional permission.',
+	}),
+	evacuate_vms: setting(choice('auto', 'manual'), {
+		default: 'manual',
+		description:
+			'If Masakari gives up or loses an evacuation, VMs stay down on the failed host. With `manual`, you move them with `hostmonitor restart-vms`. With `auto`, hostmonitor [evacuates them itself](../vms.md#finish-failed-evacuations-automatically), and tries again while there is no room. That needs fencing, `vm_disks: shared`, and the same additional permission as `start_vms`. The setting is new, and not recommended yet.',
 	}),
 	return_to_service: setting(choice('auto', 'manual'), {
 		default: 'manual',

@@ -16,6 +16,7 @@ import { describeResponse } from '#core/io/openstack/api-request.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-requests.ts';
+import { actsOnVms } from '#core/model/settings.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import { parseServices } from '#core/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
@@ -290,7 +291,8 @@ const options = {
 		help: [
 			'also create a Keystone application credential, with access rules for only the API calls',
 			'that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor installer` copies',
-			'that file to the controllers. Only with start_vms: auto may the credential act on VMs',
+			'that file to the controllers. The credential may act on VMs only if start_vms or',
+			'evacuate_vms is auto',
 		],
 	},
 	renew: {
@@ -331,7 +333,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			: loadCloud(name, { OS_CLIENT_CONFIG_FILE: join(keysDirectory, 'clouds.yaml') }).cloud;
 	await requireMonitorsCloud(admin.cloud, loadMonitors, call.signal);
 	const changes = await addHostsToSegment(admin, hosts, segment);
-	const kinds: AcceptedKinds = settings.startsVms
+	const kinds: AcceptedKinds = actsOnVms(settings)
 		? ['starts-vms']
 		: values.renew
 			? ['default']

@@ -64,6 +64,7 @@ export function openNovaApi(
 			...(project && { project }),
 			...(task && { task }),
 			...(vm.isLocked && { isLocked: true }),
+			...(vm.isHaEnabled && { trueMetadataKeys: ['HA_Enabled'] }),
 			...(!vm.hasLocalDisk && { bootsFromVolume: true }),
 		};
 	};

@@ -20,6 +20,7 @@ export class VirtualVm {
 	name: string;
 	project: string | undefined;
 	hasLocalDisk = false;
+	isHaEnabled = false;
 	host: string;
 	state: VmState = 'active';
 	task: string | null = null;

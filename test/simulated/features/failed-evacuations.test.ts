@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { testFailedEvacuations } from '#test/system/forty-vms/failed-evacuations.ts';
-import { pagesOf } from '#test/system/forty-vms/full-host.ts';
+import { untilPage } from '#test/system/forty-vms/full-host.ts';
 import { fortyVms, type Lab } from '#test/system/forty-vms/lab.ts';
 import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
 
@@ -12,8 +12,6 @@ describe('a failed evacuation', () =>
 
 const untilStatus = (lab: Lab, status: string) =>
 	lab.until(status, async () => (await lab.readStatuses())[0] === status);
-const untilPage = (lab: Lab, code: string) =>
-	lab.until(code, () => pagesOf(lab).find((page) => page.code === code));
 const readGuests = async (lab: Lab) => (await lab.readVms()).flatMap(({ runsOn }) => runsOn);
 
 test('without a proof, start_vms leaves the VMs that a retry has moved and stopped', async () => {

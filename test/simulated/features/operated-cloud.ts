@@ -15,11 +15,12 @@ interface Variant {
 	/** On n01. */
 	readonly vmCount?: number;
 	readonly evacuatesAll?: boolean;
+	readonly otherSettings?: object;
 }
 
 export async function startCloud(variant: Variant = {}) {
 	const { fencing = 'power-off', features = [], vmCount = 2, evacuatesAll = true } = variant;
-	const { settings, capacity } = await loadConfigFor({ fencing, features });
+	const { settings, capacity } = await loadConfigFor({ fencing, features }, variant.otherSettings);
 	const cloud = new Cloud(1, hostNames(4), { ...settings, masakariWaitMs: 60_000 });
 	const { time, nova, engine } = cloud;
 	cloud.skipsIdleCycles = true;

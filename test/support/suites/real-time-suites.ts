@@ -68,6 +68,12 @@ const failedEvacuationsOn = (masakari: 14 | 22, engines: 1 | 3): Row => ({
 	command: `MASAKARI=${masakari} ENGINES=${engines} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'failed-evacuations'))}`,
 });
 
+const autoEvacuationsOn = (masakari: 14 | 22, engines: 1 | 3): Row => ({
+	...fortyVmsOn(masakari),
+	proves: `\`evacuate_vms: auto\` finishes failed evacuations, with Masakari ${masakari} and ${engines === 1 ? 'one engine' : 'three engines'}`,
+	command: `MASAKARI=${masakari} ENGINES=${engines} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'auto-evacuations'))}`,
+});
+
 const pausedUpgradeFrom = (version: string): Row => ({
 	proves: `A cloud is upgraded from ${version} under a pause, while hosts fail`,
 	tier: 'nightly',
@@ -207,6 +213,8 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	'forty-vms/failed': failedEvacuationsOn(14, 1),
 	'forty-vms/failed-three-engines': failedEvacuationsOn(14, 3),
 	'forty-vms/failed-masakari-22': failedEvacuationsOn(22, 3),
+	'forty-vms/auto': autoEvacuationsOn(14, 3),
+	'forty-vms/auto-masakari-22': autoEvacuationsOn(22, 1),
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",

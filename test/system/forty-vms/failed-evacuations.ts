@@ -4,7 +4,18 @@
  */
 
 import assert from 'node:assert/strict';
-import { assertNames, pagesOf, untilBooted } from './full-host.ts';
+import {
+	allClearsOf,
+	assertNames,
+	failWithoutRoom,
+	pagesOf,
+	readGuests,
+	untilAllClear,
+	untilBooted,
+	untilPage,
+	untilRecord,
+	untilStatus,
+} from './full-host.ts';
 import type { Lab, LabSetup } from './lab.ts';
 
 /** Masakari's wait leaves a story the time to make room before a retry. Only one story uses `s3`. */
@@ -15,31 +26,6 @@ const setup: LabSetup = {
 	moveTimeoutSeconds: 60,
 	fencing: 'power-off',
 };
-
-/** For each VM, the hosts on which it runs. */
-const readGuests = async (lab: Lab) => (await lab.readVms()).map(({ runsOn }) => runsOn.join());
-
-const untilStatus = (lab: Lab, status: string) =>
-	lab.until(`the status ${status}`, async () => (await lab.readStatuses()).at(-1) === status);
-
-const untilRecord = (lab: Lab, index: number, status: string) =>
-	lab.until(
-		`attempt ${index + 1} ${status}`,
-		async () => (await lab.readEvacuations())[index]?.status === status,
-	);
-
-const untilPage = (lab: Lab, code: string) =>
-	lab.until(code, () => pagesOf(lab).find((page) => page.code === code));
-
-const allClearsOf = (lab: Lab) => lab.readEvents().filter(({ kind }) => kind === 'host-recovered');
-const untilAllClear = (lab: Lab) => lab.until('the all-clear', () => allClearsOf(lab)[0]);
-
-/** Fails a host whose VMs find no room, and waits until Masakari has given up. */
-async function failWithoutRoom(lab: Lab): Promise<void> {
-	await lab.crash();
-	await untilStatus(lab, 'failed');
-	await untilPage(lab, 'recovery-failed');
-}
 
 async function assertLeftToMasakari(lab: Lab): Promise<void> {
 	const { text } = await lab.run('restart-vms');

@@ -1,4 +1,4 @@
-/** The forty VMs of a story's host, and what the stories ask about them. */
+/** The VMs of a story's host, and what the stories ask about them. */
 
 import assert from 'node:assert/strict';
 import type { Lab, LabEvent, Project, Request } from './lab.ts';
@@ -70,4 +70,32 @@ export const untilListed = (lab: Lab) =>
 
 export function assertNames(text: string, names: readonly string[]): void {
 	for (const name of names) assert.match(text, new RegExp(`\\b${name}\\b`));
+}
+
+/** For each VM, the hosts on which it runs. */
+export const readGuests = async (lab: Lab) =>
+	(await lab.readVms()).map(({ runsOn }) => runsOn.join());
+
+export const untilStatus = (lab: Lab, status: string) =>
+	lab.until(`the status ${status}`, async () => (await lab.readStatuses()).at(-1) === status);
+
+export const untilRecord = (lab: Lab, index: number, status: string) =>
+	lab.until(
+		`attempt ${index + 1} ${status}`,
+		async () => (await lab.readEvacuations())[index]?.status === status,
+	);
+
+export const untilPage = (lab: Lab, code: string) =>
+	lab.until(code, () => pagesOf(lab).find((page) => page.code === code));
+
+export const allClearsOf = (lab: Lab) =>
+	lab.readEvents().filter(({ kind }) => kind === 'host-recovered');
+
+export const untilAllClear = (lab: Lab) => lab.until('the all-clear', () => allClearsOf(lab)[0]);
+
+/** Fails a host whose VMs find no room, and waits until Masakari has given up. */
+export async function failWithoutRoom(lab: Lab): Promise<void> {
+	await lab.crash();
+	await untilStatus(lab, 'failed');
+	await untilPage(lab, 'recovery-failed');
 }

@@ -20,6 +20,8 @@ export interface LabSetup {
 	readonly masakariWaitSeconds: number;
 	readonly moveTimeoutSeconds: number;
 	readonly fencing: 'none' | 'power-off';
+	/** `evacuate_vms: auto` instead of `start_vms: auto`, and the credential that `protect` creates. */
+	readonly evacuatesVms?: true;
 }
 
 export const fortyVms: LabSetup = {
@@ -31,11 +33,11 @@ export const fortyVms: LabSetup = {
 };
 
 /** The grace period outlasts a quick boot, and Nova's `service_down_time`. */
-export const settingsOf = ({ masakariWaitSeconds }: LabSetup) => ({
+export const settingsOf = ({ masakariWaitSeconds, evacuatesVms }: LabSetup) => ({
 	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s` },
 	grace_period: '70s',
 	storm: { at_once: 100, per_hour: 100 },
-	start_vms: 'auto',
+	[evacuatesVms ? 'evacuate_vms' : 'start_vms']: 'auto',
 	vm_disks: 'shared',
 });
 
@@ -124,7 +126,7 @@ export interface Lab {
 	readEvents(): readonly LabEvent[];
 	/** Runs a command about the host as an administrator, who presses Ctrl-C at `interruptAt`. */
 	run(
-		command: 'vms' | 'restart-vms' | 'acknowledge',
+		command: 'vms' | 'restart-vms' | 'acknowledge' | 'history',
 		options?: readonly string[],
 		interruptAt?: RegExp,
 	): Promise<{ readonly ok: boolean; readonly text: string }>;

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import { openBmcs } from '#dev/testbed/bmcs.ts';
+import { runBundle } from '#test/support/bundle.ts';
 import { observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { startCloud } from '#test/support/consul/cloud.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';
@@ -30,6 +31,18 @@ async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Ma
 	return tokens;
 }
 
+/** Returns the clouds.yaml that `protect` writes for these settings. Its access rules are the real ones. */
+async function createCredential({ site, cloudsFile }: OpenStack, setup: LabSetup): Promise<string> {
+	const networks = { storage: { http_addr: '127.0.0.1:8500' } };
+	const settings = { networks, ...settingsOf(setup), fencing: { mode: setup.fencing } };
+	const files = ['--config', site.write('protect.yaml', JSON.stringify(settings))];
+	const args = ['protect', ...files, '--keys', site.path('keys'), ...setup.sources];
+	const env = { OS_CLIENT_CONFIG_FILE: cloudsFile, OS_CLOUD: 'admin' };
+	const { exitCode, all } = await runBundle('scripts/hostmonitor', args, 'null', env);
+	assert.equal(exitCode, 0, all);
+	return site.path('keys', 'clouds.yaml');
+}
+
 const closers: (() => Promise<void>)[] = [];
 after(async () => {
 	for (const close of closers.reverse()) await close();
@@ -54,7 +67,10 @@ async function start(setup: LabSetup) {
 	});
 	closers.push(openstack.close);
 	const [{ imageId }, tokens] = [await openNova(openstack), await addProjects(openstack)];
-	const env = { OS_CLIENT_CONFIG_FILE: openstack.cloudsFile };
+	const cloudsFile = setup.evacuatesVms
+		? await createCredential(openstack, setup)
+		: openstack.cloudsFile;
+	const env = { OS_CLIENT_CONFIG_FILE: cloudsFile };
 	const cloud = await startCloud({ controllers: 1, computes, gossip: 'default', env });
 	closers.push(cloud.close);
 	const [controller = assert.fail()] = cloud.controllers;

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import type { Call } from '#cli/cli/command.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { history } from '#cli/operate/history.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
@@ -17,7 +18,7 @@ import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { finish, untilOn } from '#test/support/simulator/waiting.ts';
 import { fortyVms, type Lab, type LabEvent, settingsOf, timeoutSeconds } from './lab.ts';
 
-const commands = { vms, 'restart-vms': restartVms, acknowledge };
+const commands = { vms, 'restart-vms': restartVms, acknowledge, history };
 
 export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 	const { spares, masakariWaitSeconds, moveTimeoutSeconds, fencing } = setup;

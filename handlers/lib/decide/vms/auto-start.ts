@@ -11,6 +11,7 @@ import type { EpochMs } from '../../base/time.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
 import { isEvacuationOver } from '../../model/incident.ts';
 import type { Entry } from '../../model/kv.ts';
+import type { Settings } from '../../model/settings.ts';
 import {
 	allStrayGuests,
 	isAcknowledged,
@@ -30,6 +31,10 @@ import { type HostFacts, pausesInForce, type Stored, type World } from '../../mo
 import { isLockOfMasakari } from './action-log.ts';
 import type { Circumstances, VmReading } from './reading.ts';
 import { hostByNovaName, isProvenOff } from './stray-guests.ts';
+
+/** Whether a setting asks for this VM's start. `evacuate_vms: auto` also finishes Masakari's moves. */
+export const isStartEnabled = (vm: ListedVm, { startsVms, evacuatesVms }: Settings): boolean =>
+	!!startsVms || (!!evacuatesVms && !!vm.is_stopped_by_masakari);
 
 const maxTries = 3;
 /** VMs that all boot at once would overload their host and its storage. */
@@ -58,8 +63,11 @@ function mayHaveStrayGuest(list: VmList, stored: Stored): boolean {
 const isHealthy = ({ vector, incident }: HostFacts): boolean =>
 	!incident && Object.values(vector).every((health) => health === 'up');
 
-/** Returns what an operator has set that forbids any start for this host. */
-function operatorsObjection({ maintenance }: HostFacts, world: World): StartObjection | null {
+/** Returns what an operator has set that forbids any start or evacuation for this host. */
+export function operatorsObjection(
+	{ maintenance }: HostFacts,
+	world: World,
+): StartObjection | null {
 	if (world.settings.mode === 'observe') return 'observes';
 	if (pausesInForce(world).length > 0) return 'paused';
 	return maintenance ? 'maintenance' : null;
@@ -175,9 +183,10 @@ export function vmsToStart(
 	recovery: Circumstances['recovery'],
 	world: World,
 ): ListedVm[] {
-	if (!world.settings.startsVms || isAcknowledged(facts.host, list, world.stored)) return [];
+	const isEnabled = (vm: ListedVm) => isStartEnabled(vm, world.settings);
+	if (!list.vms?.some(isEnabled) || isAcknowledged(facts.host, list, world.stored)) return [];
 	return judgeStoppedVms(facts, list, world)
-		.flatMap(({ vm, objection }) => (objection === null ? vm : []))
+		.flatMap(({ vm, objection }) => (objection === null && isEnabled(vm) ? vm : []))
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxStartsAtOnce)
 		.filter((vm) => isConfirmedBy(vm, reading, list, { isEvacuating: recovery === 'evacuating' }));

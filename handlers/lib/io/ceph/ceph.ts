@@ -31,7 +31,7 @@ export type Ceph = (action: CephRequest['action'], address?: string) => Promise<
 async function runAgent(request: CephRequest, signal: AbortSignal): Promise<string> {
 	// Imported lazily, because most runs do not use Ceph.
 	const { execFile } = await import('node:child_process');
-	const args = [...process.execArgv, executablePath('fence-ceph')];
+	const args = [...process.execArgv, executablePath('handlers/fence-ceph')];
 	// The agent has a deadline of its own, and ends its commands on SIGTERM.
 	const options = { signal, timeout: timersMs.cephTimeout + 5000, maxBuffer: 16 << 20 };
 	return new Promise((resolve, reject) => {

@@ -15,7 +15,7 @@ export async function startFencingProcess(
 ): Promise<void> {
 	// Imported lazily, because most runs fence no host.
 	const { spawn } = await import('node:child_process');
-	const program = executablePath('fence-host');
+	const program = executablePath('handlers/fence-host');
 	const child = spawn(process.execPath, [...process.execArgv, program, '--config', configFile], {
 		// Consul kills our process group, and waits until our stdout and stderr are closed. So the
 		// child gets a group of its own, and inherits neither pipe.

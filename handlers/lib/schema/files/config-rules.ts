@@ -151,6 +151,22 @@ function* recoverAfterProblems(source: OperatorFile): Generator<Problem> {
 	if (textAt(source, '/masakari/endpoint')) yield { path, message: needsNovaText };
 }
 
+function* evacuateVmsProblems(source: OperatorFile): Generator<Problem> {
+	const path = '/evacuate_vms';
+	if (textAt(source, path) !== 'auto') return;
+	if ((textAt(source, '/fencing/mode') ?? 'none') === 'none')
+		yield {
+			path,
+			message: 'auto needs fencing, which proves that a host is off. See docs/fencing.md',
+		};
+	if (textAt(source, '/vm_disks') !== 'shared')
+		yield {
+			path,
+			message: 'auto needs vm_disks: shared, because an evacuation erases local disks',
+		};
+	if (textAt(source, '/masakari/endpoint')) yield { path, message: `auto ${needsNovaText}` };
+}
+
 /**
  * Yields the problems of a configuration that the schema does not find. Missing required keys are
  * left to the schema.
@@ -182,4 +198,5 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	yield* fencingModeProblems(source);
 	yield* blockProblems(source, networks);
 	yield* recoverAfterProblems(source);
+	yield* evacuateVmsProblems(source);
 }

@@ -1,0 +1,194 @@
+/** `evacuate_vms: auto` on the simulator: the stories of the real lab, and each of its conditions. */
+
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { maintenance, pause } from '#cli/operate/overrides.ts';
+import { recover } from '#cli/operate/recover.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { testAutoEvacuations } from '#test/system/forty-vms/auto-evacuations.ts';
+import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
+import { startCloud } from './operated-cloud.ts';
+
+describe('with evacuate_vms: auto', () =>
+	testAutoEvacuations(openLab, (title, story) => void test(title, story)));
+
+type Variant = Parameters<typeof startCloud>[0];
+
+/** n01 crashes, and Masakari gives up, because no other host has room. Nothing else has happened yet. */
+async function afterMasakariGaveUp(variant: Variant = {}) {
+	const otherSettings = { evacuate_vms: 'auto', vm_disks: 'shared', ...variant.otherSettings };
+	const story = await startCloud({ ...variant, otherSettings });
+	const { cloud, own, events } = story;
+	const { nova } = cloud;
+	nova.fullHosts = new Set(cloud.hosts);
+	cloud.machine('n01').fail('hung', 20);
+	await story.until(() => cloud.masakari.rows[0]?.status === 'failed');
+	/** hostmonitor's evacuations, oldest first, with their times in seconds. */
+	const requests = () =>
+		own
+			.flatMap((vm) => vm.actions.map(({ name, user, at = 0 }) => ({ vm, name, user, at })))
+			.filter(({ name, user }) => name === 'evacuate' && user === 'hostmonitor')
+			.sort((a, b) => a.at - b.at);
+	const alerts = () =>
+		events
+			.filter(({ host, level }) => host === 'n01' && level === 'critical')
+			.map(({ text }) => text);
+	/** On all hosts, or only on one. */
+	const makeRoom = (only?: string) => {
+		nova.fullHosts = new Set(cloud.hosts.filter((host) => only && host !== only));
+	};
+	return { ...story, requests, alerts, makeRoom };
+}
+
+type Story = Awaited<ReturnType<typeof afterMasakariGaveUp>>;
+
+test('without evacuate_vms, hostmonitor evacuates nothing', async () => {
+	const story = await afterMasakariGaveUp({ otherSettings: { evacuate_vms: 'manual' } });
+	story.makeRoom();
+	await story.wait(300);
+	assert.deepEqual(story.requests(), []);
+});
+
+test('the pauses of evacuate_vms grow while there is no room, and after a day it alerts again', async () => {
+	const { wait, requests, alerts, cloud } = await afterMasakariGaveUp({ vmCount: 1 });
+	await wait(1300);
+	const times = requests().map(({ at }) => at);
+	const pauses = times.slice(1).map((at, i) => at - (times[i] ?? 0));
+	assert.equal(pauses.length, 4);
+	for (const [i, seconds] of pauses.entries()) assert.ok(seconds >= 60 * 2 ** i, `${pauses}`);
+	assert.equal(alerts().length, 1);
+
+	const key = 'hosts/n01';
+	const { Value, ModifyIndex } = cloud.kv.read(key) ?? assert.fail();
+	const incident = JSON.parse(atob(Value ?? ''));
+	incident.auto_evacuation.began_at -= 86_400_000;
+	cloud.kv.putCas(key, JSON.stringify(incident), ModifyIndex);
+	await wait(1100);
+	assert.equal(requests().length, 5);
+	assert.match(alerts()[1] ?? '', /cannot bring all its VMs back without you/);
+});
+
+const stops: Readonly<Record<string, (story: Story) => unknown>> = {
+	'a pause': ({ run }) => run(pause, '--reason test'),
+	'a maintenance': ({ run }) => run(maintenance, 'n01 --reason test'),
+	'an acknowledgement': ({ run }) => run(acknowledge, 'n01'),
+	'mode: observe': ({ cloud }) => {
+		for (const one of cloud.controllers) one.settings = { ...one.settings, mode: 'observe' };
+	},
+	'a BMC that stops answering': ({ cloud }) => cloud.power.slowBmcSeconds.set('n01', 1000),
+};
+for (const [what, stop] of Object.entries(stops))
+	test(`${what} stops evacuate_vms between two VMs of a batch`, async () => {
+		const story = await afterMasakariGaveUp({ vmCount: 5 });
+		story.makeRoom();
+		await story.until(() => story.requests().length > 0);
+		await stop(story);
+		await story.wait(400);
+		assert.ok(story.requests().length <= 2, `${story.requests().length} requests`);
+	});
+
+test("evacuate_vms does not take an operator's word for a proof", async () => {
+	const story = await startCloud({ otherSettings: { evacuate_vms: 'auto', vm_disks: 'shared' } });
+	const { cloud, run, until, wait, copies, events } = story;
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	cloud.power.slowBmcSeconds.set('n01', 1000);
+	cloud.machine('n01').enter('off');
+	await wait(240);
+	assert.ok((await run(recover, 'n01 --is-off --reason test')).ok);
+	await until(() => cloud.masakari.rows[0]?.status === 'failed');
+	cloud.nova.fullHosts = new Set();
+	await wait(400);
+	assert.deepEqual(copies(), [0, 0]);
+	assert.ok(!events.some(({ text }) => text.includes('is trying')));
+});
+
+test('evacuate_vms moves the VMs with HA_Enabled first', async () => {
+	const { own, makeRoom, until, requests, copies } = await afterMasakariGaveUp({ vmCount: 7 });
+	const last = Object.assign(own.at(-1) ?? assert.fail(), { isHaEnabled: true });
+	makeRoom();
+	await until(() => copies().every((count) => count === 1));
+	assert.deepEqual([requests()[0]?.vm.id, requests().length], [last.id, 7]);
+});
+
+test('evacuate_vms leaves the VMs that Masakari is configured to skip', async () => {
+	const story = await afterMasakariGaveUp({ evacuatesAll: false });
+	Object.assign(story.own[1] ?? assert.fail(), { isHaEnabled: true });
+	story.makeRoom();
+	await story.until(() => story.alerts().length === 2);
+	assert.deepEqual(story.copies(), [0, 1]);
+});
+
+test('evacuate_vms leaves a VM that has had a stray guest, also after an operator has looked', async () => {
+	const story = await afterMasakariGaveUp({ vmCount: 1 });
+	const { cloud, own, makeRoom, until, wait, run, requests, alerts } = story;
+	const [vm = assert.fail()] = own;
+	makeRoom('n02');
+	await until(() => requests().length > 0);
+	requestOnVm(cloud.nova, vm, 'resetState', 'admin');
+	await until(() => alerts().some((text) => text.includes('without you')));
+	vm.copies.clear();
+	await run(acknowledge, 'n01');
+	await wait(400);
+	assert.equal(requests().length, 1);
+	assert.ok((await run(restartVms, 'n01')).ok);
+});
+
+test('evacuate_vms leaves a VM that two destinations have died of', async () => {
+	const { cloud, own, makeRoom, until, wait, requests } = await afterMasakariGaveUp({
+		vmCount: 1,
+		otherSettings: { storm: { at_once: 9, per_hour: 9 } },
+	});
+	for (const host of ['n02', 'n03']) {
+		for (const vm of cloud.nova.vmsOn(host)) cloud.nova.deleteVm(vm);
+		makeRoom(host);
+		await until(() => cloud.nova.evacuations.some(({ vm, to }) => vm === own[0] && to === host));
+		cloud.machine(host).enter('off');
+	}
+	makeRoom('n04');
+	await wait(900);
+	assert.equal(requests().length, 2);
+});
+
+test('a credential without the right causes a second alert', async () => {
+	const { cloud, until, alerts } = await afterMasakariGaveUp();
+	await until(() => alerts().length === 1);
+	cloud.nova.allowsVmActions = false;
+	await until(() => alerts().length === 2);
+	assert.match(alerts()[1] ?? '', /without you.*restart-vms n01/);
+});
+
+test('restart-vms and the other controllers leave the VMs to the one that is evacuating', async () => {
+	const { makeRoom, until, run, requests, copies } = await afterMasakariGaveUp({ vmCount: 12 });
+	makeRoom();
+	await until(() => requests().length > 0);
+	assert.match((await run(restartVms, 'n01')).text, /is working on n01, or evacuate_vms is/);
+	await until(() => copies().every((count) => count === 1));
+	assert.equal(requests().length, 12);
+});
+
+/** Returns the controller that has the lock of n01's VMs, and the session of that lock. */
+function lockOf({ cloud }: Story) {
+	const { Value, Session = '' } = cloud.kv.read('devices/restart-vms-n01/') ?? assert.fail();
+	return { controller: String(JSON.parse(atob(Value ?? '')).controller), session: Session };
+}
+
+test('another controller goes on if the one that is evacuating dies', async () => {
+	const story = await afterMasakariGaveUp({ vmCount: 7 });
+	const { cloud, makeRoom, until, requests, copies } = story;
+	makeRoom();
+	await until(() => requests().length === 2);
+	cloud.machine(lockOf(story).controller).enter('off');
+	await until(() => copies().every((count) => count === 1));
+	assert.equal(requests().length, 7);
+});
+
+test('a controller that has lost its lock makes no further request', async () => {
+	const story = await afterMasakariGaveUp({ vmCount: 5 });
+	story.makeRoom();
+	await story.until(() => story.requests().length === 1);
+	story.cloud.kv.destroySession(lockOf(story).session);
+	await story.wait(40);
+	assert.equal(story.requests().length, 1);
+});
