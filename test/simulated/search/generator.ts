@@ -251,8 +251,8 @@ export class Generator {
 	}
 
 	#drawFeatures(fencing: Setup['fencing'], given?: readonly Feature[]): Feature[] {
-		const drawn = (Object.keys(features) as Feature[]).filter((name) =>
-			this.#random.chance(features[name]),
+		const drawn = (Object.keys(features) as Feature[]).filter(
+			(name) => features[name] > 0 && this.#random.chance(features[name]),
 		);
 		const isPossible: Partial<Record<Feature, boolean>> = {
 			block: fencing === 'power-off',

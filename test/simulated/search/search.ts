@@ -6,6 +6,7 @@
  *         --verb NAME                              only the stories with this verb
  *         --first NAME, --cloud NAME               only the pairs that begin with it, or of that cloud
  *         --part K/N                               only the Kth of N parts
+ *         --auto-evacuate                          only the clouds with fencing, with `evacuate_vms: auto`
  *     npm run search -- --variants [FILE…]         plays kept stories with other seeds and times
  *     npm run search -- --failed [FOLDER…]         replays the failures of the last of those runs
  *     npm run search -- [--seed N] [--stories N]   plays random stories, and shrinks those that fail
@@ -37,7 +38,7 @@ import { inOrder, Workers } from './workers.ts';
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
 const options = {
 	...{ pairs: flag, singles: flag, sample: text, verb: text, first: text, cloud: text, part: text },
-	...{ variants: flag, failed: flag, kept: flag, exact: flag },
+	...{ variants: flag, failed: flag, kept: flag, exact: flag, 'auto-evacuate': flag },
 	...{ seed: text, stories: text, serious: flag, blocking: flag, rates: flag },
 };
 const parseCommandLine = () => parseArgs({ options, allowPositionals: true });
@@ -72,11 +73,12 @@ function parseSelection({ singles = false, sample, part = '1/1', ...names }: Val
 		first,
 		cloud,
 		part: [number, count],
+		hasAutoEvacuation: names['auto-evacuate'] === true,
 	};
 }
 
 /** A small run has a folder of its own, so that it does not replace the failures of a whole one. */
-const folderNameOf = ({ singles, sample, verb, first, cloud, part }: Values) =>
+const folderNameOf = ({ singles, sample, verb, first, cloud, part, ...flags }: Values) =>
 	[
 		'pairs',
 		singles && 'singles',
@@ -84,6 +86,7 @@ const folderNameOf = ({ singles, sample, verb, first, cloud, part }: Values) =>
 		verb,
 		first,
 		cloud,
+		flags['auto-evacuate'] && 'auto-evacuate',
 		part?.replace('/', '-of-'),
 	]
 		.filter(Boolean)

@@ -1,4 +1,4 @@
-/** Judges the requests by which `restart-vms` and `start_vms` start or evacuate a VM. */
+/** Judges the requests by which `restart-vms`, `start_vms` and `evacuate_vms` start or evacuate a VM. */
 
 import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import type { VmAction } from '#core/model/openstack.ts';

@@ -16,12 +16,27 @@ export interface Selection {
 	readonly cloud: CloudName | undefined;
 	/** The parts from 1 to `count` together have each story once. */
 	readonly part: readonly [number: number, count: number];
+	readonly hasAutoEvacuation: boolean;
 }
 
-function select({ hasSingles, verb, first, cloud, part: [number, count] }: Selection) {
+const withAutoEvacuation = ({ setup, ...story }: Story): Story => ({
+	...story,
+	setup: { ...setup, features: [...setup.features, 'auto-evacuate'] },
+});
+
+function select({
+	hasSingles,
+	verb,
+	first,
+	cloud,
+	part: [number, count],
+	hasAutoEvacuation,
+}: Selection) {
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
-	const singles = hasSingles ? singleFaults() : [];
+	const singles = (hasSingles ? singleFaults() : []).filter(
+		({ setup }) => !hasAutoEvacuation || setup.fencing !== 'none',
+	);
 	const singlesOf = (name: VerbName) => singles.filter(({ steps }) => steps[0]?.do === name);
 	return {
 		// Each verb is divided by itself, so that the first part, which CI plays, has every verb.
@@ -31,6 +46,7 @@ function select({ hasSingles, verb, first, cloud, part: [number, count] }: Selec
 			.filter(
 				(pair) => pair.first === (first ?? pair.first) && pair.cloud === (cloud ?? pair.cloud),
 			)
+			.filter((pair) => !hasAutoEvacuation || pair.cloud !== 'defaults')
 			.filter(isInPart),
 	};
 }
@@ -38,24 +54,26 @@ function select({ hasSingles, verb, first, cloud, part: [number, count] }: Selec
 export async function* playPairs(workers: Workers, selection: Selection): AsyncGenerator<Outcome> {
 	const { singles, pairs } = select(selection);
 	const { pairCount, verb = `${verbNames.length} verbs` } = selection;
+	const play = (story: Story) =>
+		workers.run(selection.hasAutoEvacuation ? withAutoEvacuation(story) : story);
 	const playedAlone = new Map<string, Promise<Outcome>>();
 	const playAlone = (story: Story) => {
 		const key = JSON.stringify(story);
-		const outcome = playedAlone.get(key) ?? workers.run(story);
+		const outcome = playedAlone.get(key) ?? play(story);
 		playedAlone.set(key, outcome);
 		return outcome;
 	};
 	// The operator's steps would hide the harms that take longer to show.
 	const playBothWays = async (story: Story) => {
-		const attended = await workers.run({ ...story, isAttended: true });
-		return attended.played.hasOperatorActed ? [attended, await workers.run(story)] : [attended];
+		const attended = await play({ ...story, isAttended: true });
+		return attended.played.hasOperatorActed ? [attended, await play(story)] : [attended];
 	};
 	const playPair = async (pair: Pair) => {
 		const all = await storiesOf(pair, async (story) => (await playAlone(story)).played.moments);
 		const sampled = Math.floor(lotOf(pair, 'sample') * all.length);
 		const stories = pairCount < Infinity ? all.slice(sampled, sampled + 1) : all;
 		if (pair.first === 'crash') return (await Promise.all(stories.map(playBothWays))).flat();
-		return Promise.all(stories.map((story) => workers.run(story)));
+		return Promise.all(stories.map((story) => play(story)));
 	};
 	const chosen = pairs.slice(0, pairCount);
 	console.log(

@@ -33,6 +33,7 @@ export async function loadConfigFor(
 		...(features.includes('auto-return') && { return_to_service: 'auto' }),
 		...(features.includes('local-disks') && { vm_disks: 'ask' }),
 		...(features.includes('auto-start') && { start_vms: 'auto' }),
+		...(features.includes('auto-evacuate') && { evacuate_vms: 'auto', vm_disks: 'shared' }),
 		...otherSettings,
 	});
 	const known = configs.get(text);
