@@ -5,6 +5,8 @@ import { passwordExpiredMessage } from '#test/support/stand-in/keystone.ts';
 import type { NotificationRow } from '#test/support/stand-in/masakari/state.ts';
 import { hostOf, noValidHost, type Server } from '#test/support/stand-in/nova/state.ts';
 import { monitorUser, type StandIn, segmentName } from '#test/support/stand-in/openstack.ts';
+import type { OpenstackCommand } from './keystone-commands.ts';
+import { keystoneCommands } from './keystone-commands.ts';
 
 /**
  * Returns the output of an `openstack` command. As with the real one, options may be anywhere in
@@ -28,8 +30,6 @@ export function runOpenstackCommand(
 	const usages = commands.map(([usage]) => `  openstack ${usage}`).join('\n');
 	throw new Error(`In this exercise, openstack supports only these commands:\n${usages}`);
 }
-
-type CommandHandler = (openstack: StandIn, args: Readonly<Record<string, string>>) => string;
 
 function findServer({ nova }: StandIn, name: string | undefined): Server {
 	const server = nova.servers.find((candidate) => candidate.name === name || candidate.id === name);
@@ -58,8 +58,7 @@ const notificationRow = ({ uuid, host, status, payload }: NotificationRow): stri
 	status,
 ];
 
-/** The supported commands: the usage text, the pattern that recognises it, and its handler. */
-const commands: readonly (readonly [usage: string, pattern: RegExp, handler: CommandHandler])[] = [
+const commands: readonly OpenstackCommand[] = [
 	[
 		'segment list',
 		/^segment list/,
@@ -76,6 +75,31 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 			if (/true/i.test(on)) masakari.setMaintenance(host);
 			else masakari.clearMaintenance(host);
 			return `${host}: on_maintenance ${on}`;
+		},
+	],
+	[
+		'segment update --is_enabled True|False SEGMENT',
+		/^segment update --is_enabled (?<on>true|false) (?<name>\S+)$/i,
+		({ masakari }, { name = '', on = '' }) => {
+			if (/true/i.test(on)) masakari.enableSegment(name);
+			else masakari.disableSegment(name);
+			return `${name}: is_enabled ${on}`;
+		},
+	],
+	[
+		'segment host list SEGMENT',
+		/^segment host list/,
+		({ masakari }) => {
+			const rows = masakari.hosts.map(({ name, onMaintenance }) => [name, `${onMaintenance}`]);
+			return tableText([['name', 'on_maintenance'], ...rows]);
+		},
+	],
+	[
+		'segment host delete SEGMENT HOST',
+		/^segment host delete \S+ (?<host>\S+)$/,
+		({ masakari }, { host = '' }) => {
+			masakari.removeHost(host);
+			return `Host deleted: ${host}`;
 		},
 	],
 	[
@@ -172,6 +196,31 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		},
 	],
 	[
+		'server unlock SERVER...',
+		/^server unlock (?<names>.+)/,
+		(openstack, { names = '' }) => {
+			for (const name of names.split(' '))
+				openstack.nova.setLock(findServer(openstack, name), 'unlock', 'admin');
+			return '';
+		},
+	],
+	// No VM of these clouds is resized or has a port, so the real services would refuse these, too.
+	[
+		'server resize confirm SERVER',
+		/^server resize confirm (?<name>\S+)$/,
+		(openstack, { name }) => {
+			const { id, status } = findServer(openstack, name);
+			throw new Error(`Cannot confirm a resize of ${id}, whose status is ${status} (HTTP 409)`);
+		},
+	],
+	[
+		'port set --host HOST PORT',
+		/^port set --host \S+ (?<port>\S+)$/,
+		(_openstack, { port }) => {
+			throw new Error(`No Port found for ${port}`);
+		},
+	],
+	[
 		'--os-compute-api-version 2.14 server evacuate SERVER',
 		/^server evacuate (?<name>[\w-]+)$/,
 		(openstack, { name }) => {
@@ -184,12 +233,5 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 			return serverText(server);
 		},
 	],
-	[
-		'user set --password-prompt USER',
-		/^user set (?=.*--password (?<password>\S+)).*hostmonitor/,
-		({ keystone }, { password = '' }) => {
-			keystone.setPassword(monitorUser.name, password);
-			return '';
-		},
-	],
+	...keystoneCommands,
 ];

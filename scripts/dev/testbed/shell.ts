@@ -11,6 +11,7 @@ import { tableText } from '#cli/cli/tables.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import type { Host } from '#test/support/consul/cloud.ts';
+import { hostOf, type Server } from '#test/support/stand-in/nova/state.ts';
 import { controllerPaths, readMonitorPassword, shellCommandsDir } from './controller-files.ts';
 import { runOpenstackCommand } from './openstack-command.ts';
 import { adminUser, isRunning, type Testbed } from './testbed.ts';
@@ -160,16 +161,25 @@ async function runFakeCommand(
 	if (command === 'systemctl')
 		return await systemctl(testbed, cloud.host(hostName), argv.join(' '));
 	if (command === 'journalctl') return testbed.journalOf(hostName);
-	if (command === 'virsh') {
-		const running = openstack.nova.servers.filter(({ hostsWithCopy }) =>
-			hostsWithCopy.includes(hostName),
-		);
-		return tableText([['Name', 'State'], ...running.map((vm) => [vm.name, 'running'])], ' ');
-	}
+	if (command === 'virsh') return virsh(testbed, hostName, argv);
 	if (command === 'uptime') return 'up 41 days';
 	throw new Error(
-		`In this exercise, ${hostName} supports only these commands: virsh list, systemctl, uptime`,
+		`In this exercise, ${hostName} supports only these commands: virsh, systemctl, uptime`,
 	);
+}
+
+/** The fake `virsh`, with `list`, `domstate` and `destroy`. */
+function virsh({ openstack }: Testbed, host: string, [verb, id]: readonly string[]): string {
+	const guests = openstack.nova.servers.filter(({ hostsWithCopy }) => hostsWithCopy.includes(host));
+	const stateOf = ({ status }: Server) => (status === 'SHUTOFF' ? 'shut off' : 'running');
+	if (verb !== 'domstate' && verb !== 'destroy')
+		return tableText([['Name', 'State'], ...guests.map((vm) => [vm.name, stateOf(vm)])], ' ');
+	const guest = guests.find((vm) => vm.id === id || vm.name === id);
+	if (!guest) throw new Error(`error: failed to get domain '${id}'`);
+	if (verb === 'domstate') return stateOf(guest);
+	if (hostOf(guest) === host) guest.status = 'SHUTOFF';
+	else guest.hostsWithCopy = guest.hostsWithCopy.filter((other) => other !== host);
+	return `Domain '${id}' destroyed`;
 }
 
 /** The fake `ipmitool`. A host's BMC is called `HOST-bmc`. */
@@ -218,10 +228,11 @@ async function systemctl(testbed: Testbed, host: Host, line: string): Promise<st
 		testbed.openstack.nova.removeEvacuatedVms(host.name);
 		return '';
 	}
-	const [, verb, network = ''] = /^(status|restart) '?consul@([\w*]+)'?$/.exec(line) ?? [];
+	const [, verb, network = ''] = /^(status|restart|reload) '?consul@([\w*]+)'?$/.exec(line) ?? [];
 	const agents = host.agents.filter((agent) => network === '*' || agent.network === network);
 	if (!verb || agents.length === 0) throw new Error(`Unit ${line} could not be found.`);
-	if (verb === 'restart') {
+	// A restart has the effect of a reload, too.
+	if (verb !== 'status') {
 		const networks = agents.map((agent) => agent.network);
 		await testbed.restartAgents(host, networks);
 		return '';

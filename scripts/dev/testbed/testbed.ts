@@ -224,7 +224,7 @@ export async function openTestbed({
 
 /** Starts the cloud of the exercises, and waits until no check is critical. */
 export async function openHealthyTestbed(options: TestbedOptions = {}): Promise<Testbed> {
-	const testbed = await openTestbed({ resumesGuests: true, ...options });
+	const testbed = await openTestbed(options);
 	const isHealthy = async () => (await testbed.findProblems()).length === 0;
 	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a healthy cloud' });
 	return testbed;

@@ -29,7 +29,7 @@ import {
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern, healthyPipelineText } from '#test/support/findings.ts';
 import { escapeRegExp } from '#test/support/regexp.ts';
-import { slowIf } from '#test/support/suites/slow.ts';
+import { slow, slowIf } from '#test/support/suites/slow.ts';
 
 const runbook = readFileSync(join(root, 'docs/runbook.md'), 'utf8').replaceAll(/\n */g, ' ');
 const waitOptions = { timeoutMs: 120_000, everyMs: 500 };
@@ -286,3 +286,25 @@ for (const [name, night] of Object.entries(nights)) {
 		},
 	);
 }
+
+test(
+	'neighbour-fell: a power-on is not enough, and restart-vms ends the exercise',
+	slow,
+	async () => {
+		await resetCloud();
+		const { nova } = testbed.openstack;
+		const [vm = assert.fail()] = nova.servers;
+		[vm.hostsWithCopy, vm.status] = [['compute-1'], 'ACTIVE'];
+		// The records of the last minutes would count as attempts of this outage.
+		nova.evacuations.length = 0;
+		await nights['neighbour-fell']?.breakCloud(testbed);
+		for (const host of testbed.rackHosts) await testbed.powerOn(host);
+		assert.ok((await testbed.findProblems()).includes(`${vm.name} is not running`));
+		const isRepaired = async () => {
+			const said = await runCommand('hostmonitor restart-vms compute-1 compute-2');
+			assert.deepEqual(await testbed.findProblems(), [], said);
+			return true;
+		};
+		await eventually(isRepaired, { ...waitOptions, everyMs: 5000, what: 'running VMs' });
+	},
+);

@@ -101,6 +101,7 @@ function oneOfEachShape(entries: readonly KvEntry[]): string[] {
 async function captureCloud(): Promise<void> {
 	const testbed = await openHealthyTestbed({
 		hasFencing: true,
+		resumesGuests: true,
 		settings: { storm: { at_once: 2 } },
 	});
 	const stopRecording = recordKv(runningHubUrl(testbed.cloud));

@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { messageOf } from '#core/base/errors.ts';
 import { nights, pagerText } from '#dev/exercise/nights.ts';
 import { runOpenstackCommand } from '#dev/testbed/openstack-command.ts';
+import { readSources } from '#test/support/repository.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
 
 const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3', 'rack2-n1']);
@@ -65,4 +67,41 @@ test('the commands that hostmonitor suggests work, whatever a host is called', a
 	assert.match(runOpenstack('server show vm-2'), /ACTIVE/);
 	assert.match(runOpenstack('server event list vm-2'), /reboot.*resetState/s);
 	assert.match(runOpenstack('server migration list --server vm-2'), /Source Compute/);
+});
+
+test('the playground knows each openstack command that the product prints', async (t) => {
+	const runOpenstack = await startOpenstack(t);
+	const nouns = 'application|compute|notification|port|project|role|segment|server|token|user';
+	const command = new RegExp(
+		`\\bopenstack (?:--os\\S+ [\\d.]+ )?((?:${nouns})(?: [a-z]+){1,2})`,
+		'g',
+	);
+	const printed = [...readSources()]
+		.filter(([file]) => /^(handlers|checks|scripts\/lib)\//.test(file))
+		.flatMap(([, text]) => [...text.matchAll(command)].map(([, words = '']) => words));
+	assert.ok(printed.length > 20);
+	const usages = (
+		await Promise.resolve()
+			.then(() => runOpenstack('--help'))
+			.catch(messageOf)
+	).split('\n');
+	const isKnown = (words: string) =>
+		usages.some((usage) => words.split(' ').every((word) => usage.split(/[ |]/).includes(word)));
+	assert.deepEqual(
+		printed.filter((words) => !isKnown(words)),
+		[],
+	);
+});
+
+test('the commands for segments, locks and credentials change what they name', async (t) => {
+	const runOpenstack = await startOpenstack(t);
+	runOpenstack('segment host delete rack-1 rack2-n1');
+	assert.doesNotMatch(runOpenstack('segment host list rack-1'), /rack2-n1/);
+	assert.match(runOpenstack('segment update --is_enabled True rack-1'), /True/);
+	runOpenstack('server unlock vm-1 vm-2');
+	assert.match(runOpenstack('server event list vm-2'), /unlock/);
+	assert.match(runOpenstack('application credential create --role admin new'), /secret/);
+	assert.match(runOpenstack('application credential show new'), /name +new/);
+	runOpenstack('application credential delete new');
+	assert.throws(() => runOpenstack('application credential show new'), /exists/);
 });

@@ -12,6 +12,7 @@ import {
 	type Events,
 	type Flavour,
 	findByName,
+	type Host,
 	type NotificationRow,
 	type NotificationStatus,
 	type SegmentSpec,
@@ -54,6 +55,8 @@ export interface MasakariApi {
 	setMaintenance(host: string): void;
 	/** Takes a host off maintenance. Unlike a PUT, this is not refused during a recovery. */
 	clearMaintenance(host: string): void;
+	readonly hosts: readonly Host[];
+	removeHost(host: string): void;
 	disableSegment(name: string): void;
 	enableSegment(name: string): void;
 	setEngineDown(away: boolean): void;
@@ -109,6 +112,10 @@ export async function startMasakariApi(options: MasakariOptions): Promise<Masaka
 		injectFault: faults.add,
 		setMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), true),
 		clearMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), false),
+		hosts: state.hosts,
+		removeHost: (host) => {
+			state.hosts.splice(state.hosts.indexOf(findByName(state.hosts, host)), 1);
+		},
 		disableSegment: (name) => {
 			findByName(state.segments, name).enabled = false;
 		},
