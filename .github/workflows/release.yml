@@ -1,4 +1,5 @@
-# For a tag such as v0.4.0: runs CI, and attaches the packages and the Ansible collection to the release.
+# For a tag such as v0.4.0: runs CI, and attaches the packages, the Ansible collection and the bill of
+# materials to the release.
 name: release
 
 on:

@@ -1,7 +1,7 @@
 /**
  * `npm run build`: writes two files to `dist/` for each executable, a bundle that needs only Node,
- * and its launcher. Files are replaced atomically, because a Consul agent may run them at any
- * moment.
+ * and its launcher. It adds the licence notices of the bundled packages. Files are replaced
+ * atomically, because a Consul agent may run them at any moment.
  */
 
 import { createHash } from 'node:crypto';
@@ -14,6 +14,7 @@ import { readEmbeddedFiles } from '#cli/install/embedded.ts';
 import { type PageName, pageNames, readAssets } from '#cli/page/assets.ts';
 import { root } from '#cli/repository.ts';
 import { standaloneValidators } from './build/standalone.ts';
+import { noticesText, readBundledPackages } from './build/third-party.ts';
 
 const dist = join(root, 'dist');
 
@@ -84,7 +85,20 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		await chmod(path, 0o755);
 		return [codePath, path];
 	});
-	return (await Promise.all(written)).flat().map((path) => path.slice(workDir.length + 1));
+	const executables = (await Promise.all(written)).flat();
+	const paths = executables.map((path) => path.slice(workDir.length + 1));
+	return [...paths, ...(await writeThirdParty(metafile, workDir))];
+}
+
+/** Writes the notices, and the list of which `npm run package` makes the bill of materials. */
+async function writeThirdParty(metafile: Metafile, workDir: string): Promise<string[]> {
+	const packages = await readBundledPackages(root, metafile);
+	const files = {
+		'THIRD-PARTY-NOTICES.txt': noticesText(packages),
+		'third-party.json': JSON.stringify(packages.map(({ notice: _, ...component }) => component)),
+	};
+	for (const [name, text] of Object.entries(files)) await writeFile(join(workDir, name), text);
+	return Object.keys(files);
 }
 
 function embeddedFiles(): Plugin {

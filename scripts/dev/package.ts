@@ -2,8 +2,8 @@
 
 /**
  * `npm run package` builds a .deb and an .rpm from `dist/`, with a bundled Node. Both come from the
- * one nfpm configuration in `scripts/package/`. It then packs them into an Ansible collection. Needs
- * Go to build nfpm, but not root.
+ * one nfpm configuration in `scripts/package/`. It then packs them into an Ansible collection, and
+ * writes the bill of materials. Needs Go to build nfpm, but not root.
  */
 
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -16,9 +16,10 @@ import { manualPage } from '#cli/manual.ts';
 import { root } from '#cli/repository.ts';
 import { messageOf } from '#core/base/errors.ts';
 import manifest from '#package.json' with { type: 'json' };
-import { cacheDirectory, ensureCachedFolder, fetchNode } from './build/cached.ts';
+import { cacheDirectory, ensureCachedFolder, fetchNode, nodeVersion } from './build/cached.ts';
 import { packCollection } from './build/collection.ts';
 import { readPackageVersion } from './build/package-version.ts';
+import { billOfMaterials } from './build/third-party.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--version VERSION] [--fast]
 
@@ -85,6 +86,16 @@ async function buildPackages(arch: string, build: Build): Promise<string[]> {
 	);
 }
 
+/** Writes it for the packages, and beside them. Returns the latter path. */
+async function writeBillOfMaterials(version: string, workDir: string, outDir: string) {
+	const bundled = JSON.parse(await readFile(join(root, 'dist/third-party.json'), 'utf8'));
+	const bill = billOfMaterials(version, bundled, nodeVersion);
+	const path = join(outDir, `hostmonitor-${version}.cdx.json`);
+	for (const file of [join(workDir, 'sbom.cdx.json'), path])
+		await writeFile(file, `${JSON.stringify(bill, null, '\t')}\n`);
+	return path;
+}
+
 async function main(): Promise<void> {
 	const string = { type: 'string' } as const;
 	const boolean = { type: 'boolean' } as const;
@@ -105,11 +116,12 @@ async function main(): Promise<void> {
 	try {
 		await writeFile(join(workDir, 'completion'), bashCompletion());
 		await writeFile(join(workDir, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));
+		const bill = await writeBillOfMaterials(version, workDir, outDir);
 		const build = { version, fast: values.fast ?? false, workDir, outDir };
 		const packages: string[] = [];
 		for (const arch of architectures) packages.push(...(await buildPackages(arch, build)));
 		const collection = { version, packages, workDir: join(workDir, 'collection'), outDir };
-		console.log([...packages, await packCollection(collection)].join('\n'));
+		console.log([...packages, await packCollection(collection), bill].join('\n'));
 	} finally {
 		await rm(workDir, { recursive: true, force: true });
 	}

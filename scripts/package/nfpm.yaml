@@ -40,6 +40,8 @@ contents:
   - { src: consul.d/events/webhook, dst: /usr/lib/hostmonitor/events/, file_info: *program }
   - { src: "${NODE}/bin/node", dst: /usr/lib/hostmonitor/bin/node, file_info: *program }
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }
+  - { src: dist/THIRD-PARTY-NOTICES.txt, dst: /usr/share/doc/hostmonitor/, file_info: *text }
+  - { src: "${MADE}/sbom.cdx.json", dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/lib/hostmonitor/hostmonitor.yaml, file_info: *text }
   # The manual and what it links to keep their paths from the repository, so that the links work.
   - { src: README.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }

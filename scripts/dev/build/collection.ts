@@ -23,6 +23,7 @@ const sources = {
 	'README.md': 'scripts/ansible/README.md',
 	'CHANGELOG.md': 'CHANGELOG.md',
 	LICENSE: 'LICENSE',
+	'THIRD-PARTY-NOTICES.txt': 'dist/THIRD-PARTY-NOTICES.txt',
 	// The role's messages refer to these pages.
 	docs: 'docs',
 };
