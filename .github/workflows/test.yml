@@ -1,4 +1,5 @@
 # Runs the suites of .ci/run on each push and pull request, and every suite each night, one job for each.
+# Each night it also tests HashiCorp's newest Consul.
 name: test
 
 on:
@@ -70,6 +71,33 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: logs-${{ strategy.job-index }}
+          path: .cache/logs
+          include-hidden-files: true
+          if-no-files-found: ignore
+
+  newest-consul:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - name: Trust the checkout, which belongs to the runner's user
+        run: git config --global --add safe.directory '*'
+      - name: Download the newest Consul, and verify its checksum
+        run: |
+          binary=$(sh test/support/setup/newest-consul)
+          "$binary" version
+          echo "CONSUL_BIN=$binary" >>"$GITHUB_ENV"
+      - run: npm test -- consul
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-newest-consul
           path: .cache/logs
           include-hidden-files: true
           if-no-files-found: ignore
