@@ -15,7 +15,7 @@ import { mapWithLimit } from '#core/model/selection.ts';
 import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
 import { type StrayGuest, strayGuestsOf } from '#core/model/vm-list.ts';
 import { hostsInKv, type World } from '#core/model/world.ts';
-import { readServices } from '#core/observe/observe.ts';
+import { readServices } from '#core/observe/nova.ts';
 import type { Config } from '#core/schema/files/config.ts';
 import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
 import { type DownVm, type HostVms, maxHostsAtOnce } from './down-vms.ts';

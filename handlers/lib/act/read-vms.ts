@@ -15,7 +15,7 @@ import type { ComputeService, Evacuation, Vm } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import { vmConditionOf } from '../model/vm-condition.ts';
 import { awaitsListing, isUnsettled, type VmList } from '../model/vm-list.ts';
-import { failureReasonOf } from '../observe/observe.ts';
+import { failureReasonOf } from '../observe/nova.ts';
 
 /**
  * A reading of Nova, or why there is none. `service` is the host's service, if that could be read.

@@ -82,6 +82,9 @@ export function vmConditionOf({ status, task, power = 'running' }: ShownVm): VmC
 	return ofStatus === 'by-power' ? byPower[power] : ofStatus;
 }
 
+/** Whether Nova is still creating the VM. Its guest may begin at any moment. */
+export const isBeingCreated = ({ status }: ShownVm): boolean => status === 'BUILD';
+
 export const isInMigration = ({ task = '' }: ShownVm): boolean => byTask.get(task) === 'migration';
 
 export const isStoppedOrBroken = (vm: ShownVm): boolean =>

@@ -10,7 +10,6 @@
 import { messageOf } from '../base/errors.ts';
 import { maxProbes } from '../base/limits.ts';
 import { type Context, withLongNovaTimeout } from '../context.ts';
-import { hostsNeedingVmList, nameInMasakari } from '../decide/gates/disks.ts';
 import { needsServices, unreachableHosts } from '../decide/gates/nova.ts';
 import { evaluateHosts, hostsToEvaluate } from '../decide/host/evaluate.ts';
 import { trackHeartbeats, withEarlierReading } from '../decide/host/heartbeats.ts';
@@ -21,21 +20,12 @@ import {
 } from '../decide/host/reach-checks.ts';
 import { isLastKnownFailed } from '../decide/host/state.ts';
 import { needsMasakari } from '../decide/needs.ts';
-import { hostsOfConsul, rekeyMasakariHosts } from '../decide/network/masakari-names.ts';
-import { servicesByName } from '../decide/network/service-names.ts';
+import { rekeyMasakariHosts } from '../decide/network/masakari-names.ts';
 import { currentSnapshots, movedHosts } from '../decide/network/snapshot.ts';
-import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
+import type { Nova } from '../io/openstack/nova-client.ts';
 import { putHeartbeats, putListedHosts, readStored } from '../kv/store.ts';
 import { reasons } from '../messages/reasons.ts';
-import { rekeyByHost } from '../model/host-match.ts';
-import {
-	type ComputeService,
-	type ComputeServices,
-	isCurrentFor,
-	type MasakariFacts,
-	type Vm,
-} from '../model/openstack.ts';
-import { mapWithLimit } from '../model/selection.ts';
+import { type ComputeServices, isCurrentFor, type MasakariFacts } from '../model/openstack.ts';
 import { timers } from '../model/timers.ts';
 import {
 	correctedWallTime,
@@ -45,6 +35,7 @@ import {
 	type World,
 } from '../model/world.ts';
 import { isPatientLockTaken, type SlowApi } from '../schema/kv/patient-locks.ts';
+import { readServices, readVmsIntoWorld } from './nova.ts';
 
 /** Probes the first `limit` of these hosts, and skips the others. */
 async function probeHosts(
@@ -106,35 +97,6 @@ async function readAllReachChecks(world: World, context: Context) {
 function readHubOutage({ hubOutage, self }: Context, { views }: World['stored']) {
 	const outage = hubOutage.read();
 	return outage?.isStored && views[self] ? null : outage;
-}
-
-/**
- * Classifies a failed request to Nova. `slow`: it has timed out. `refused`: Nova does not accept
- * our credentials, or the catalog has no endpoint for Nova, which has the status 0. `away`: any
- * other failure.
- */
-export const failureReasonOf = ({ status = 500, isSlow }: NovaFailure) =>
-	isSlow ? 'slow' : [0, 401, 403].includes(status) ? 'refused' : 'away';
-
-export async function readServices(
-	nova: Nova,
-	world: Pick<World, 'reads' | 'stored'>,
-): Promise<ComputeServices> {
-	const listed = await nova.readServices();
-	if (!listed.ok) return { ok: false, error: listed.error, reason: failureReasonOf(listed) };
-	// Nova leaves out the services of a cell that it cannot reach, and most clouds have only one
-	// cell. So an empty list means that Nova is not working.
-	if (listed.value.length === 0) return { ok: false, error: reasons.noServices, reason: 'away' };
-	return servicesOfHosts(listed.value, world);
-}
-
-/** Pairs the services that Nova has listed with Consul's hosts. */
-export function servicesOfHosts(
-	all: readonly ComputeService[],
-	world: Pick<World, 'reads' | 'stored'>,
-): ComputeServices {
-	const byName = servicesByName(all, world.stored);
-	return { ok: true, byHost: rekeyByHost(byName, hostsOfConsul(world)), all };
 }
 
 /**
@@ -212,51 +174,6 @@ export function hostsInQuestion(stored: World['stored']): ReadonlySet<string> {
 		value,
 	]);
 	return hostsToEvaluate({ stored, reads: {}, snapshots: Object.fromEntries(snapshots) });
-}
-
-/**
- * Lists a host's VMs. An empty list counts only if Nova lists the host's service, because for an
- * unreachable cell it returns empty lists instead of errors.
- */
-export async function readVmsCheckingCell(
-	host: string,
-	nova: Nova,
-): Promise<NovaResult<readonly Vm[]>> {
-	const list = await nova.readVms(host);
-	if (!list.ok || list.value.length > 0) return list;
-	const service = await nova.readService(host);
-	if (!service.ok) return service;
-	return service.value
-		? list
-		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
-}
-
-/** Nova is asked for the VMs of this many hosts at a time. */
-const maxParallelVmLists = 32;
-
-/**
- * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only with
- * `vm_disks: ask`, where the gate `disks` holds a host if an evacuation would erase local disks.
- * Hosts in `cached` are not read again.
- */
-export async function readVmsIntoWorld<W extends World>(
-	world: W,
-	{ nova }: Context,
-	cached?: World['vms'],
-	extraHosts: readonly string[] = [],
-): Promise<W> {
-	if (!world.settings.holdsForDisks || nova === null) return world;
-	const hosts = new Set([
-		...hostsNeedingVmList(evaluateHosts(world), world.settings),
-		...extraHosts,
-	]);
-	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {
-		const name = nameInMasakari(host, world);
-		return name
-			? [[host, cached?.get(host) ?? (await readVmsCheckingCell(name, nova))] as const]
-			: [];
-	});
-	return { ...world, vms: new Map(lists.flat()) };
 }
 
 /** Stands in for Nova's answer while a separate process is waiting for a slow Nova. */

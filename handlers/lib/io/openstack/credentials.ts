@@ -8,15 +8,17 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ConfigError } from '../../base/errors.ts';
 import {
-	type CloudConfig,
 	type CloudKeys,
-	type CloudUser,
 	cloudKeys,
-	cloudsYamlOptions,
 	deprecatedNamesIn,
 	environmentKeys,
-	toCloud,
 	variablesBesideFile,
+} from '../../schema/files/cloud-keys.ts';
+import {
+	type CloudConfig,
+	type CloudUser,
+	cloudsYamlOptions,
+	toCloud,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
 import { parseYaml, readOperatorFile } from '../config/yaml.ts';
