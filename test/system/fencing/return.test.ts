@@ -65,6 +65,7 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 		});
 		const { exitCode, all } = await child;
 		t.diagnostic(all);
+		assert.doesNotMatch(all, /was cancelled/);
 		return { exitCode, all };
 	}
 	const bootOnceOn = async (name: string) => {
