@@ -203,10 +203,11 @@ export async function simulateHostmonitor(sample: Sample, site: Site): Promise<O
 	const cloud = openCloud(sample, site);
 	cloud.power.bmcReading = (host) => {
 		const outage = sample.outages.find(({ node, bmc }) => node === host && bmc === 'nothing');
+		// A BMC behind a switch answers again with its link, also if its host is off by then.
 		const isSilent =
 			outage?.cause === 'death'
 				? cloud.machine(host).state === 'off'
-				: outage && !cloud.networks.on('management').isOnline(host);
+				: outage && cloud.networks.on('management').has(host, 'link');
 		return isSilent ? 'nothing' : 'on';
 	};
 	for (const controller of cloud.controllers) controller.hasWatches = true;
