@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { idealPageTimes, measureDowntime } from '#dev/bench/year/downtime.ts';
+import { measureDowntime } from '#dev/bench/year/downtime.ts';
 import type { Outage } from '#dev/bench/year/faults.ts';
 import { type Outcome, type Result, tally } from '#dev/bench/year/tally.ts';
 import { openUpstreamMonitor } from '#dev/bench/year/upstream.ts';
@@ -41,7 +41,7 @@ const resultOf = (outage: Partial<Outage>, outcome: Partial<Outcome>, weight = 1
 			twiceSeconds: 0,
 			twoWritersSeconds: 0,
 			leftToOperator: 0,
-			repair: null,
+			repairedAt: null,
 		},
 		...outcome,
 	},
@@ -85,19 +85,18 @@ test('dead hosts, their delays and the pages count with the weight of their samp
 		twoWritersMinutes: 0,
 		needlessRestarts: 0,
 		leftToOperator: 0,
-		leftWithoutPage: 0,
 	});
 });
 
 test('downtime counts with the weight of its sample, and apart from VMs that run twice', () => {
 	const downtime = { downSeconds: 600, twiceSeconds: 60, twoWritersSeconds: 30, leftToOperator: 2 };
-	const { downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator, leftWithoutPage } = tally([
-		resultOf({}, { downtime: { ...downtime, repair: { at: 900, wasPaged: true } } }, 3),
-		resultOf({}, { downtime: { ...downtime, repair: { at: 3600, wasPaged: false } } }, 0.5),
+	const { downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator } = tally([
+		resultOf({}, { downtime: { ...downtime, repairedAt: 900 } }, 3),
+		resultOf({}, { downtime: { ...downtime, repairedAt: 900 } }, 0.5),
 	]);
 	assert.deepEqual(
-		[downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator, leftWithoutPage],
-		[35, 3.5, 1.75, 7, 1],
+		[downMinutes, twiceMinutes, twoWritersMinutes, leftToOperator],
+		[35, 3.5, 1.75, 7],
 	);
 });
 
@@ -109,22 +108,17 @@ const historyOf = (text: string) =>
 	});
 
 // The result: seconds down, seconds run twice, VMs left to the operator, and the time of the repair.
-for (const [title, history, pageTimes, expected] of [
-	['is summed over the VMs', '10:2/0 110:1/0 160:0/0', [20], [250, 0, 0, undefined]],
-	['ends 15 min after the first page', '10:2/0 2000:3/0', [60, 90], [1900, 0, 2, 960]],
-	['ends after an hour without a page', '10:1/0 20:2/0', [], [7190, 0, 2, 3610]],
-	['goes on if the operator came too early', '1000:1/0', [0, 1100], [1000, 0, 1, 2000]],
-	['leaves out a VM that runs twice', '0:1/0 300:0/0 400:0/1', [450], [300, 950, 0, 1350]],
-	['grows until now while nobody has responded', '4900:1/0', [4950], [100, 0, 0, undefined]],
+for (const [title, history, expected] of [
+	['is summed over the VMs', '10:2/0 110:1/0 160:0/0', [250, 0, 0, null]],
+	['ends 15 min after the first VM went down', '10:1/0 20:2/0', [1790, 0, 2, 910]],
+	['goes on if the operator came too early', '0:1/0 10:0/0 1000:1/0', [910, 0, 1, 1900]],
+	['leaves out a VM that runs twice', '0:1/0 300:0/0 400:0/1', [300, 500, 0, 900]],
+	['calls the operator for a VM that runs twice', '0:0/0 400:0/1', [0, 900, 0, 1300]],
+	['grows until now while nobody has responded', '4900:1/0', [100, 0, 0, null]],
 ] as const) {
 	test(`downtime ${title}`, () => {
-		const downtime = measureDowntime(historyOf(history), pageTimes, 5000);
-		const { downSeconds, twiceSeconds, leftToOperator, repair } = downtime;
-		assert.deepEqual([downSeconds, twiceSeconds, leftToOperator, repair?.at], expected);
+		const downtime = measureDowntime(historyOf(history), 5000);
+		const { downSeconds, twiceSeconds, leftToOperator, repairedAt } = downtime;
+		assert.deepEqual([downSeconds, twiceSeconds, leftToOperator, repairedAt], expected);
 	});
 }
-
-test('the monitoring beside masakari-monitors pages whenever more VMs are down or run twice', () => {
-	const history = historyOf('0:0/0 10:1/0 20:2/0 30:1/0 40:0/0 50:0/1');
-	assert.deepEqual(idealPageTimes(history), [10, 20, 50]);
-});

@@ -1,6 +1,6 @@
 /** Turns the true states of a sample's VMs into downtime, up to the moment when an operator repairs the rest. */
 
-import { operatorSeconds, unpagedSeconds } from './faults.ts';
+import { operatorSeconds } from './faults.ts';
 
 /** How many VMs are down, and how many run on two hosts, from this time on. */
 export interface VmCounts {
@@ -19,13 +19,16 @@ export interface Downtime {
 	/** The VMs that were still down when the operator responded. */
 	readonly leftToOperator: number;
 	/** Null if no operator was needed so far. */
-	readonly repair: { readonly at: number; readonly wasPaged: boolean } | null;
+	readonly repairedAt: number | null;
 }
 
 export const isFaulty = ({ down, twice }: VmCounts): boolean => down + twice > 0;
 
-/** When a monitoring that sees each VM at once would page: whenever more are down, or more run twice. */
-export function idealPageTimes(history: readonly VmCounts[]): number[] {
+/**
+ * When the site's other monitoring pages: whenever more VMs are down, or more run twice. Only these
+ * pages call the operator, so that every monitor gets the same help.
+ */
+function pageTimesOf(history: readonly VmCounts[]): number[] {
 	const isWorse = ({ down, twice }: VmCounts, i: number) =>
 		down > (history[i - 1]?.down ?? 0) || twice > (history[i - 1]?.twice ?? 0);
 	return history.filter(isWorse).map(({ at }) => at);
@@ -35,27 +38,18 @@ export function idealPageTimes(history: readonly VmCounts[]): number[] {
  * Adds up a history until `now`. The first operator who finds a VM down or running twice repairs
  * all of them at once, so what the simulation shows after that does not count.
  */
-export function measureDowntime(
-	history: readonly VmCounts[],
-	pageTimes: readonly number[],
-	now: number,
-): Downtime {
+export function measureDowntime(history: readonly VmCounts[], now: number): Downtime {
 	const sums = { downSeconds: 0, twiceSeconds: 0, twoWritersSeconds: 0 };
-	let faultySince = Infinity;
-	const responses = pageTimes.map((at) => at + operatorSeconds);
+	const responses = pageTimesOf(history).map((at) => at + operatorSeconds);
 	for (const [i, counts] of history.entries()) {
-		faultySince = isFaulty(counts) ? Math.min(faultySince, counts.at) : Infinity;
 		if (!isFaulty(counts)) continue;
 		const until = history[i + 1]?.at ?? now;
-		const responseAt = responses.find((at) => at >= counts.at) ?? Infinity;
-		const repairAt = Math.min(responseAt, faultySince + unpagedSeconds);
-		const seconds = Math.min(until, repairAt) - counts.at;
+		const repairedAt = responses.find((at) => at >= counts.at) ?? Infinity;
+		const seconds = Math.min(until, repairedAt) - counts.at;
 		sums.downSeconds += counts.down * seconds;
 		sums.twiceSeconds += counts.twice * seconds;
 		sums.twoWritersSeconds += counts.twoWriters * seconds;
-		if (repairAt > until) continue;
-		const repair = { at: repairAt, wasPaged: repairAt === responseAt };
-		return { ...sums, leftToOperator: counts.down, repair };
+		if (repairedAt <= until) return { ...sums, leftToOperator: counts.down, repairedAt };
 	}
-	return { ...sums, leftToOperator: 0, repair: null };
+	return { ...sums, leftToOperator: 0, repairedAt: null };
 }

@@ -212,9 +212,6 @@ export const assumptions = [
  */
 export const operatorSeconds = 900;
 
-/** Without a page, the owners' complaints get their VMs repaired after this time. */
-export const unpagedSeconds = 3600;
-
 /** One fault in an otherwise healthy cloud. Times are seconds since the start of its simulation. */
 export interface Sample {
 	readonly seed: number;

@@ -13,7 +13,6 @@ import {
 	faultKinds,
 	hosts,
 	operatorSeconds,
-	unpagedSeconds,
 	type Wiring,
 } from './faults.ts';
 import { type Row, rows, simulatorOf } from './rows.ts';
@@ -82,8 +81,7 @@ const columns: Readonly<Record<string, (figures: Tally) => string>> = {
 		seconds ? `${seconds.median.toFixed(0)} / ${seconds.worst.toFixed(0)}` : '-',
 	Pages: ({ pages }) => pages.toFixed(1),
 	'Waited without a page': ({ waitedWithoutPage }) => waitedWithoutPage.toFixed(1),
-	'VMs left to the operator': ({ leftToOperator, leftWithoutPage }) =>
-		`${leftToOperator.toFixed(1)} (${leftWithoutPage.toFixed(1)} unpaged)`,
+	'VMs left to the operator': ({ leftToOperator }) => leftToOperator.toFixed(1),
 };
 
 async function runRow(row: Row, request: Request): Promise<void> {
@@ -121,8 +119,7 @@ function printDefinitionsAndSources(): void {
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
 		'Down: no copy of the VM ran with both its disk and the tenant network. Two writers: a second copy had the disk. An old copy that cannot write is blocked or cut off from storage, but has the tenant network. Neither counts as down.',
-		`The operator repairs all VMs ${operatorSeconds / 60} min after a page. Beside masakari-monitors, other monitoring is assumed to page as soon as a VM is down or runs twice.`,
-		`Unpaged: hostmonitor sent no page in time, and the VM was repaired after ${unpagedSeconds / 60} min.`,
+		`Beside every monitor, other monitoring pages as soon as a VM is down or runs twice. The operator repairs all VMs ${operatorSeconds / 60} min later. The column Pages has only hostmonitor's own.`,
 		'floor: a monitor that knows the future, fences at once, and evacuates no host needlessly.',
 		"upstream-60x1: a model of masakari-monitors' rule that polls every 60 s, and needs 1 sample.",
 	];

@@ -9,13 +9,7 @@ import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { alive } from '#core/protocol/consul.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
-import {
-	type Downtime,
-	idealPageTimes,
-	isFaulty,
-	measureDowntime,
-	type VmCounts,
-} from './downtime.ts';
+import { type Downtime, isFaulty, measureDowntime, type VmCounts } from './downtime.ts';
 import { controllers, hosts, networks, type Outage, type Sample } from './faults.ts';
 import { isWorthEvacuating, type Outcome } from './tally.ts';
 import { openUpstreamMonitor } from './upstream.ts';
@@ -86,11 +80,7 @@ function countVms({ nova, networks: links, time }: Cloud): VmCounts {
 const settleSeconds = 70;
 
 /** Runs the cloud until an operator has repaired it, or until its VMs run and nothing is left to happen. */
-async function runToEnd(
-	cloud: Cloud,
-	{ startsAt, endsAt, outages }: Sample,
-	pageTimesOf: (history: readonly VmCounts[]) => readonly number[],
-): Promise<Downtime> {
+async function runToEnd(cloud: Cloud, { startsAt, endsAt, outages }: Sample): Promise<Downtime> {
 	const { time, journal, masakari } = cloud;
 	let latest = countVms(cloud);
 	const history = [latest];
@@ -114,13 +104,13 @@ async function runToEnd(
 	for (let until = endsAt; ; until += 10) {
 		await time.runUntil(until);
 		if (cloud.bugs.length > 0) throw cloud.bugs[0];
-		const downtime = measureDowntime(history, pageTimesOf(history), until);
+		const downtime = measureDowntime(history, until);
 		const returns = returnTimes();
 		const lastChangeAt = Math.max(happenedAt, latest.at, ...returns.filter((at) => at <= until));
 		const isQuiet = until >= lastChangeAt + settleSeconds;
 		const isOpen =
 			isFaulty(latest) || masakari.rows.some(isUnfinished) || returns.some((at) => at > until);
-		if (downtime.repair || (isQuiet && !isOpen)) return downtime;
+		if (downtime.repairedAt !== null || (isQuiet && !isOpen)) return downtime;
 		// Saves run time, and can delay a late page by half a minute.
 		cloud.isThrottled = isQuiet;
 	}
@@ -173,7 +163,7 @@ async function replayNotifications(
 		const notification = { type: 'COMPUTE_HOST', hostname: host, generated_time, payload } as const;
 		cloud.time.at(at, () => cloud.masakari.post({ notification }, controllers[0]));
 	}
-	const downtime = await runToEnd(cloud, sample, idealPageTimes);
+	const downtime = await runToEnd(cloud, sample);
 	if (cloud.controllers.some(({ lastPlan }) => lastPlan !== null))
 		throw new Error('hostmonitor has run beside another monitor');
 	const restarted = restartedHostsOf(cloud);
@@ -211,11 +201,11 @@ export async function simulateHostmonitor(sample: Sample, site: Site): Promise<O
 		return isSilent ? 'nothing' : 'on';
 	};
 	for (const controller of cloud.controllers) controller.hasWatches = true;
-	const pages: { at: number; text: string }[] = [];
+	const pages: string[] = [];
 	new Programs(cloud).startChecks(({ level, text }) => {
-		if (level === 'critical') pages.push({ at: cloud.time.seconds, text });
+		if (level === 'critical') pages.push(text);
 	});
-	const downtime = await runToEnd(cloud, sample, () => pages.map(({ at }) => at));
+	const downtime = await runToEnd(cloud, sample);
 	return {
 		notifications: cloud.masakari.stoppedNotifications.map(({ host, createdAt: at }) => ({
 			host,
@@ -223,7 +213,7 @@ export async function simulateHostmonitor(sample: Sample, site: Site): Promise<O
 		})),
 		restarted: restartedHostsOf(cloud),
 		pages: pages.length,
-		pagedHosts: new Set(hosts.filter((host) => pages.some(({ text }) => text.includes(host)))),
+		pagedHosts: new Set(hosts.filter((host) => pages.some((text) => text.includes(host)))),
 		downtime,
 	};
 }

@@ -47,8 +47,6 @@ export interface Tally {
 	readonly twoWritersMinutes: number;
 	/** VMs that were down until an operator responded. */
 	readonly leftToOperator: number;
-	/** Those of them for which no page had called the operator. */
-	readonly leftWithoutPage: number;
 }
 
 /** A running host whose link is back within this time gains nothing from a restart of its VMs. */
@@ -91,19 +89,16 @@ export function tally(results: readonly Result[]): Tally {
 		twiceMinutes: 0,
 		twoWritersMinutes: 0,
 		leftToOperator: 0,
-		leftWithoutPage: 0,
 	};
 	const delays: Delay[] = [];
 	for (const { sample, outcome } of results) {
 		const { weight, startsAt, outages } = sample;
 		sums.pages += weight * outcome.pages;
-		const { downSeconds, twiceSeconds, twoWritersSeconds, leftToOperator, repair } =
-			outcome.downtime;
+		const { downSeconds, twiceSeconds, twoWritersSeconds, leftToOperator } = outcome.downtime;
 		sums.downMinutes += (weight * downSeconds) / 60;
 		sums.twiceMinutes += (weight * twiceSeconds) / 60;
 		sums.twoWritersMinutes += (weight * twoWritersSeconds) / 60;
 		sums.leftToOperator += weight * leftToOperator;
-		if (!repair?.wasPaged) sums.leftWithoutPage += weight * leftToOperator;
 		for (const host of hosts) {
 			const outage = outages.find(({ node }) => node === host);
 			const notifiedAt = outcome.notifications.find((sent) => sent.host === host)?.at ?? Infinity;
