@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isLockedOut } from '#dev/bench/year/ceph-lock.ts';
 import { measureDowntime } from '#dev/bench/year/downtime.ts';
 import type { Outage } from '#dev/bench/year/faults.ts';
 import { type Outcome, type Result, tally } from '#dev/bench/year/tally.ts';
@@ -120,5 +121,17 @@ for (const [title, history, expected] of [
 		const downtime = measureDowntime(historyOf(history), 5000);
 		const { downSeconds, twiceSeconds, leftToOperator, repairedAt } = downtime;
 		assert.deepEqual([downSeconds, twiceSeconds, leftToOperator, repairedAt], expected);
+	});
+}
+
+// The old copy is cut off from Ceph at 0 s.
+for (const [title, newCopyAt, backAt, expected] of [
+	['is back before the new copy starts', 100, 90, false],
+	['is back before its lock can be broken', 10, 25, false],
+	['is back after the new copy has broken its lock', 100, 110, true],
+	['is back after its entry in the blocklist has expired', 100, 3800, false],
+] as const) {
+	test(`an old copy that ${title} ${expected ? 'cannot write' : 'is a second writer'}`, () => {
+		assert.equal(isLockedOut({ from: 0, to: backAt }, newCopyAt), expected);
 	});
 }

@@ -6,8 +6,9 @@ import { operatorSeconds } from './faults.ts';
 export interface VmCounts {
 	readonly at: number;
 	readonly down: number;
+	/** Those whose old copy has its disk or the tenant network, even if that copy is blocked in Ceph. */
 	readonly twice: number;
-	/** Those of them whose copies both write. The others' old copy has only the tenant network. */
+	/** Those of them whose storage lets both copies write. */
 	readonly twoWriters: number;
 }
 

@@ -201,8 +201,9 @@ export const assumptions = [
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	'Assumed: in half of the faults of a switch that carries the management network, the BMCs are behind it.',
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
-	'The VMs have their disks in Ceph. A host that reboots does not resume them, as the manual advises.',
-	"A guest's boot and Ceph's lock are left out. Nova is as fast with many evacuations as with one.",
+	'The VMs have their disks in Ceph, unless a row names other storage. Each disk has exclusive-lock, and has been written to.',
+	'A host that reboots does not resume its VMs, as the manual advises.',
+	"A guest's boot and its wait for Ceph's lock are left out. Nova is as fast with many evacuations as with one.",
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
 ];
 

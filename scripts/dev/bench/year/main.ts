@@ -64,9 +64,8 @@ function printHeader(titles: readonly string[]): void {
 
 const columns: Readonly<Record<string, (figures: Tally) => string>> = {
 	'VM-minutes down': ({ downMinutes }) => downMinutes.toFixed(0),
-	'With an old copy that is not blocked': ({ twoWritersMinutes }) => twoWritersMinutes.toFixed(1),
-	'With an old copy that cannot write': ({ twiceMinutes, twoWritersMinutes }) =>
-		Math.max(0, twiceMinutes - twoWritersMinutes).toFixed(0),
+	'Running twice': ({ twiceMinutes }) => twiceMinutes.toFixed(0),
+	'With two writers': ({ twoWritersMinutes }) => twoWritersMinutes.toFixed(1),
 	'Needless restarts': ({ needlessRestarts }) => needlessRestarts.toFixed(1),
 	'Needless reports': ({ needless }) => {
 		const parts = [needless.blip, needless.link, needless.switch];
@@ -118,7 +117,8 @@ function printDefinitionsAndSources(): void {
 		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min. Alone: no other host had an outage.`,
 		'Pages: critical events. masakari-monitors sends none.',
 		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
-		'Down: no copy of the VM ran with both its disk and the tenant network. Two writers: a second copy had the disk. An old copy that cannot write is blocked or cut off from storage, but has the tenant network. Neither counts as down.',
+		'Running twice: an old copy has its disk or the tenant network, even if it is blocked in Ceph. That does not count as down.',
+		"With two writers: those of these minutes in which neither a block nor Ceph's exclusive lock stops the old copy's writes.",
 		`Beside every monitor, other monitoring pages as soon as a VM is down or runs twice. The operator repairs all VMs ${operatorSeconds / 60} min later. The column Pages has only hostmonitor's own.`,
 		'floor: a monitor that knows the future, fences at once, and evacuates no host needlessly.',
 		"upstream-60x1: a model of masakari-monitors' rule that polls every 60 s, and needs 1 sample.",

@@ -17,7 +17,12 @@ import {
 import type { Outcome } from './tally.ts';
 
 /** `config` has the lines that a row adds to a minimal hostmonitor.yaml. `waitSeconds` is Masakari's. */
-export type Row = { readonly name: string; readonly waitSeconds?: number } & (
+export type Row = {
+	readonly name: string;
+	readonly waitSeconds?: number;
+	/** Ceph, unless it is set. */
+	readonly storage?: Storage;
+} & (
 	| { readonly kind: 'floor' }
 	| { readonly kind: 'upstream'; readonly polling: Polling }
 	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
@@ -33,7 +38,7 @@ const defaultPolling = { intervalSeconds: 60, sampleCount: 1 };
 
 function recommended(name: string, storage: Storage): Row {
 	const { yaml, waitSeconds } = readRecommended(storage);
-	return { name, kind: 'hostmonitor', config: [yaml], waitSeconds };
+	return { name, kind: 'hostmonitor', config: [yaml], waitSeconds, storage };
 }
 
 export const rows: readonly Row[] = [
@@ -82,9 +87,11 @@ async function loadSettings(config: readonly string[]): Promise<Settings> {
 
 export async function simulatorOf(
 	row: Row,
-	cloud: Omit<Site, 'settings'>,
+	cloud: Pick<Site, 'waitSeconds' | 'vmsPerHost'>,
 ): Promise<(sample: Sample) => Promise<Outcome>> {
-	const site = { ...cloud, settings: await loadSettings('config' in row ? row.config : []) };
+	const { storage = 'ceph' } = row;
+	const settings = await loadSettings('config' in row ? row.config : []);
+	const site = { ...cloud, settings, hasCeph: storage === 'ceph' };
 	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, site, row.polling);
 	return (sample) => (row.kind === 'floor' ? simulateFloor : simulateHostmonitor)(sample, site);
 }

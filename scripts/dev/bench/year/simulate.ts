@@ -6,9 +6,11 @@ import { Networks } from '#cli/simulator/networks.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { Timeline } from '#cli/simulator/timeline.ts';
 import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { alive } from '#core/protocol/consul.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
+import { isLockedOut } from './ceph-lock.ts';
 import { type Downtime, isFaulty, measureDowntime, type VmCounts } from './downtime.ts';
 import { controllers, hosts, networks, type Outage, type Sample } from './faults.ts';
 import { isWorthEvacuating, type Outcome } from './tally.ts';
@@ -39,6 +41,8 @@ export interface Site {
 	/** Masakari's `wait_period_after_service_update`. */
 	readonly waitSeconds: number;
 	readonly vmsPerHost: number;
+	/** Whether the disks are in Ceph. Other storage is assumed to let two copies of a VM write. */
+	readonly hasCeph: boolean;
 }
 
 /** Returns the cloud that all rules share, with the sample's faults scheduled. */
@@ -58,34 +62,47 @@ function openCloud(sample: Sample, { settings, waitSeconds, vmsPerHost }: Site):
 }
 
 /**
- * Counts by the copies that really run, whatever Nova shows. A copy serves if it has its disk and
- * the tenant network. With either of them it can collide with another copy.
+ * Returns a function that counts by the copies that really run, whatever Nova shows. A copy serves
+ * if it has its disk and the tenant network. With either of them it can collide with another copy.
  */
-function countVms({ nova, networks: links, time }: Cloud): VmCounts {
+function openVmCounter({ nova, networks: links, time }: Cloud, sample: Sample, site: Site) {
 	const hasTenants = (host: string) => links.on('tenant').isOnline(host);
-	let [down, twice, twoWriters] = [0, 0, 0];
-	for (const { copies } of nova.vms) {
-		const reaching = [...copies].filter(([host]) => hasTenants(host) || nova.canWrite(host));
-		if (
-			!reaching.some(([host, { isBroken }]) => !isBroken && hasTenants(host) && nova.canWrite(host))
-		)
-			down++;
-		else if (reaching.length > 1) twice++;
-		if (reaching.filter(([host]) => nova.canWrite(host)).length > 1) twoWriters++;
-	}
-	return { at: time.seconds, down, twice, twoWriters };
+	const secondCopyAt = new Map<VirtualVm, number>();
+	const hasLostLock = (vm: VirtualVm, host: string) => {
+		const outage = sample.outages.find(({ node }) => node === host);
+		const [oldHost] = vm.copies.keys();
+		if (!site.hasCeph || host !== oldHost || !outage || !sample.cutNetworks.includes('storage'))
+			return false;
+		const from = sample.startsAt + outage.after;
+		return isLockedOut({ from, to: from + outage.seconds }, secondCopyAt.get(vm) ?? Infinity);
+	};
+	return (): VmCounts => {
+		let [down, twice, twoWriters] = [0, 0, 0];
+		for (const vm of nova.vms) {
+			if (vm.copies.size > 1 && !secondCopyAt.has(vm)) secondCopyAt.set(vm, time.seconds);
+			const reaching = [...vm.copies].filter(([host]) => hasTenants(host) || nova.canWrite(host));
+			const withDisk = reaching.filter(([host]) => nova.canWrite(host));
+			if (!withDisk.some(([host, { isBroken }]) => !isBroken && hasTenants(host))) down++;
+			if (reaching.length < 2) continue;
+			twice++;
+			if (withDisk.filter(([host]) => !hasLostLock(vm, host)).length > 1) twoWriters++;
+		}
+		return { at: time.seconds, down, twice, twoWriters };
+	};
 }
 
 /** Time for the pages that follow the return of a host, or the end of a recovery. */
 const settleSeconds = 70;
 
 /** Runs the cloud until an operator has repaired it, or until its VMs run and nothing is left to happen. */
-async function runToEnd(cloud: Cloud, { startsAt, endsAt, outages }: Sample): Promise<Downtime> {
+async function runToEnd(cloud: Cloud, sample: Sample, site: Site): Promise<Downtime> {
+	const { startsAt, endsAt, outages } = sample;
 	const { time, journal, masakari } = cloud;
-	let latest = countVms(cloud);
+	const countVms = openVmCounter(cloud, sample, site);
+	let latest = countVms();
 	const history = [latest];
 	journal.on('change', () => {
-		const counts = countVms(cloud);
+		const counts = countVms();
 		if (isDeepStrictEqual({ ...counts, at: latest.at }, latest)) return;
 		// One event makes several changes, and only their result is a state of the cloud.
 		if (counts.at === latest.at) history.pop();
@@ -154,6 +171,7 @@ const restartedHostsOf = ({ power, ceph, nova }: Cloud): Set<string> =>
 async function replayNotifications(
 	cloud: Cloud,
 	sample: Sample,
+	site: Site,
 	notifications: Outcome['notifications'],
 ): Promise<Outcome> {
 	for (const name of controllers) cloud.networks.stoppedControllers.add(name);
@@ -163,7 +181,7 @@ async function replayNotifications(
 		const notification = { type: 'COMPUTE_HOST', hostname: host, generated_time, payload } as const;
 		cloud.time.at(at, () => cloud.masakari.post({ notification }, controllers[0]));
 	}
-	const downtime = await runToEnd(cloud, sample);
+	const downtime = await runToEnd(cloud, sample, site);
 	if (cloud.controllers.some(({ lastPlan }) => lastPlan !== null))
 		throw new Error('hostmonitor has run beside another monitor');
 	const restarted = restartedHostsOf(cloud);
@@ -171,7 +189,7 @@ async function replayNotifications(
 }
 
 export const simulateUpstream = async (sample: Sample, site: Site, polling: Polling) =>
-	replayNotifications(openCloud(sample, site), sample, await pollUpstream(sample, polling));
+	replayNotifications(openCloud(sample, site), sample, site, await pollUpstream(sample, polling));
 
 /** A monitor that knows how long each outage will last, and fences a host in the moment it fails. */
 export function simulateFloor(sample: Sample, site: Site): Promise<Outcome> {
@@ -184,7 +202,7 @@ export function simulateFloor(sample: Sample, site: Site): Promise<Outcome> {
 		cloud.machine(host).fail('off', at);
 		cloud.time.at(at, () => cloud.nova.editService(host, { isForcedDown: true }));
 	}
-	return replayNotifications(cloud, sample, notifications);
+	return replayNotifications(cloud, sample, site, notifications);
 }
 
 /** Runs the product's own checks and handlers on three controllers. */
@@ -205,7 +223,7 @@ export async function simulateHostmonitor(sample: Sample, site: Site): Promise<O
 	new Programs(cloud).startChecks(({ level, text }) => {
 		if (level === 'critical') pages.push(text);
 	});
-	const downtime = await runToEnd(cloud, sample);
+	const downtime = await runToEnd(cloud, sample, site);
 	return {
 		notifications: cloud.masakari.stoppedNotifications.map(({ host, createdAt: at }) => ({
 			host,
