@@ -1,6 +1,6 @@
 /**
  * Simulates the two sources of evidence that a host is off: its BMC, which can be dead, slow or
- * wrong, and its heartbeats in Nova.
+ * wrong, and its heartbeats in Nova. A host can also have a switched PDU as its BMC's fallback.
  */
 
 import type { Outlet } from '#core/io/fence/power-control.ts';
@@ -32,6 +32,10 @@ export class VirtualPower {
 	readonly slowPowerOffSeconds = new Map<string, number>();
 	/** By host, a device that it shares with others. It refuses a login while it has another. */
 	readonly singleLoginDevices = new Map<string, string>();
+	/** By host, the PDU that is its fallback. */
+	readonly pdus = new Map<string, string>();
+	/** Whether the host's PDU answers. It does not if its rack has no power. */
+	pduAnswers: (host: string) => boolean = () => true;
 	/** Each outlet takes a login of its own. All outlets of a host have the same state. */
 	outletsPerHost = 1;
 	/** How many logins such devices have refused. */
@@ -48,6 +52,8 @@ export class VirtualPower {
 	hasNova = true;
 	/** By device, when its current login ends. */
 	readonly #busyUntil = new Map<string, number>();
+	/** By host, its `life` when its outlet was switched off, which also leaves its BMC without power. */
+	readonly #cutAtLife = new Map<string, number>();
 	readonly #cloud: Surroundings;
 
 	constructor(cloud: Surroundings) {
@@ -57,6 +63,7 @@ export class VirtualPower {
 	/** Returns what a controller reads if it asks for the power of this host. */
 	readingOf(target: string, controller: string): BmcAnswer {
 		const host = this.wrongBmcs.get(target) ?? target;
+		if (this.#isCutByPdu(host)) return 'nothing';
 		const reading = this.bmcReading(host, controller);
 		return reading === 'on' && this.#cloud.machine(host).state === 'off' ? 'off' : reading;
 	}
@@ -69,7 +76,6 @@ export class VirtualPower {
 	}
 
 	#cutPower(host: string, sentAt: number): void {
-		if (this.ignoringBmcs.has(host)) return;
 		this.poweredOff.add(host);
 		this.#cloud.journal.emit('action', 'power-off', host, sentAt);
 		this.#cloud.machine(host).enter('off');
@@ -89,7 +95,8 @@ export class VirtualPower {
 			const runSeconds = Math.min(seconds, limitMs / 1000);
 			if (sharedDevice !== undefined && !this.#logIn(sharedDevice, runSeconds)) return 'nothing';
 			// A slow BMC cuts the power even after the fence agent has timed out.
-			if (action === 'off') time.after(seconds, () => this.#cutPower(host, sentAt));
+			if (action === 'off')
+				time.after(seconds, () => this.ignoringBmcs.has(host) || this.#cutPower(host, sentAt));
 			await process.sleep(runSeconds);
 			return seconds > runSeconds ? 'nothing' : this.readingOf(target, controller);
 		};
@@ -109,6 +116,42 @@ export class VirtualPower {
 				return (await request('off', limitMs)) === 'nothing' ? { ok: false, error } : { ok: true };
 			},
 		};
+	}
+
+	/** Whoever has started the host since has also switched its outlet on. */
+	#isCutByPdu(host: string): boolean {
+		const life = this.#cutAtLife.get(host);
+		return life !== undefined && life === this.#cloud.machine(host).life;
+	}
+
+	/** Returns a host's outlet on its PDU, if it has one. The outlet stays on if only the host is off. */
+	openFallback(process: Process, host: string): Outlet[] {
+		const device = this.pdus.get(host);
+		if (device === undefined) return [];
+		const machine = this.#cloud.machine(host);
+		const error = 'the fence agent did not end in time';
+		const answers = async (limitMs: number) => {
+			const seconds = this.pduAnswers(host) ? assumedTimes.bmc.seconds : Infinity;
+			await process.sleep(Math.min(seconds, limitMs / 1000));
+			return seconds <= limitMs / 1000;
+		};
+		const outlet: Outlet = {
+			device: async () => device,
+			read: async (limitMs) => {
+				if (!(await answers(limitMs))) return { kind: 'error', error };
+				return { kind: this.#isCutByPdu(host) ? 'off' : 'on' };
+			},
+			switch: async (action, limitMs) => {
+				const sentAt = this.#cloud.time.seconds;
+				if (!(await answers(limitMs))) return { ok: false, error };
+				if (action === 'off') {
+					this.#cutPower(host, sentAt);
+					this.#cutAtLife.set(host, machine.life);
+				} else if (this.#isCutByPdu(host)) machine.enter('booting');
+				return { ok: true };
+			},
+		};
+		return [outlet];
 	}
 
 	#logIn(device: string, seconds: number): boolean {

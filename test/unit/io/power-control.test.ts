@@ -119,6 +119,13 @@ test('a device that stays locked is not read by a routine, but delays a fencing 
 	assert.deepEqual(waits, [17, 135, 0]);
 });
 
+test('a routine reading leaves the PDU free while another process is waiting for the BMC', async () => {
+	const locks: DeviceLocks = async (device) => (device === 'p0' ? null : async () => {});
+	const { fence, calls } = fenceOf(['dead'], ['on'], { locks });
+	const routine = await fence.readPower('n1', 20_000, { isRoutine: true });
+	assert.deepEqual([routine.kind === 'error' && routine.isDeviceBusy, calls], [true, []]);
+});
+
 test('one process logs in to a device once at a time, and to several devices at once', async () => {
 	const active: string[] = [];
 	const seen = new Set<string>();

@@ -12,6 +12,7 @@ import type { EpochMs, Seconds, UptimeSeconds } from '../../base/time.ts';
 import { type Fencing, lastReadingAt } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries } from '../../model/view.ts';
+import type { World } from '../../model/world.ts';
 import { isHeldByStormGates } from './state.ts';
 
 /** Consecutive readings of `off`. */
@@ -106,16 +107,20 @@ export function unexpiredPowerSeries(last: HostState | undefined, uptime: Uptime
  * reading extends it. A series in which the BMC did not answer (`nothing`) is not kept that way.
  *
  * The host counts as in a storm if a gate against mass evacuations held it in the previous cycle,
- * or if its series is already long enough for a proof.
+ * or if its series is already long enough for a proof. With `storm.recover_after`, a long series of
+ * `on` outlasts the hold, too. While the first power-offs keep a rack's PDU busy, the last hosts
+ * cannot be read, and a new series would begin their wait for a boot anew.
  */
 export function keptPowerSeries(
 	last: HostState | undefined,
-	uptime: UptimeSeconds,
+	{ uptime, settings }: Pick<World, 'uptime' | 'settings'>,
 ): PowerSeries | null {
 	const unexpired = unexpiredPowerSeries(last, uptime);
 	if (unexpired || !last?.power) return unexpired;
 	const { answer, firstAt, lastAt } = last.power;
-	const isInStorm = isHeldByStormGates(last) || hasLongBeenOff(last.power);
+	const awaitsPowerOff =
+		!!settings.storm.recoverAfterMs && answer === 'on' && lastAt - firstAt >= timers.stormWindow;
+	const isInStorm = isHeldByStormGates(last) || hasLongBeenOff(last.power) || awaitsPowerOff;
 	if (!isInStorm || answer === 'nothing' || uptime - lastAt > timers.maxPowerReadingGap)
 		return null;
 	return { answer, firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1), lastAt };

@@ -47,7 +47,7 @@ export function nextState(facts: HostFacts, entry: LedgerEntry, world: World): H
 	const state: HostState = {
 		...stateForVerdict(facts, entry, world),
 		// The recent readings of the host's BMC.
-		power: keptPowerSeries(facts.last, world.uptime),
+		power: keptPowerSeries(facts.last, world),
 		runsWithout: lostNetworksSince(facts, world),
 	};
 	return mustBeStored(state, facts, world) ? state : null;

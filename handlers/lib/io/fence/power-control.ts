@@ -20,6 +20,8 @@ import {
 interface ReadOptions {
 	/** A routine reading has low priority: it waits while a recovery needs the device. */
 	readonly isRoutine?: boolean;
+	/** Further time for the fallback. Without it, the primary outlets get only half of the call's limit. */
+	readonly fallbackMs?: number;
 	/** Called for each agent that has answered, with the start and end of its run. */
 	readonly onAnswer?: (run: Period) => void;
 }
@@ -69,6 +71,11 @@ interface Call extends Setup, ReadOptions {
 	readonly inTurn: ReturnType<typeof makeDeviceSerializer>;
 	/** The sequence number of a routine reading. At each device the lowest number goes first. */
 	readonly rank?: number;
+	/**
+	 * Whether the fallback bears half of the wait for a busy BMC. Otherwise a BMC that shows `off` would
+	 * time out after that wait, and the outlet's `on` would pass for the host's state.
+	 */
+	readonly sharesWait?: boolean;
 }
 
 const notRead: PowerReading = { kind: 'error', error: reasons.deviceBusy, isDeviceBusy: true };
@@ -92,9 +99,11 @@ function minRunMs({ readsAllOutlets, isRoutine, timeoutMs }: Call): number {
 async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
 	const { clock, queue, endsAt, rank, isRoutine = false } = call;
 	const wait = { isRoutine, rank, until: endsAt - minRunMs(call) / 1000 };
+	const queuedAt = clock.uptime();
 	const answer = await queue(await outlet.device(), wait, async () => {
 		const began = clock.uptime();
-		const limitMs = Math.min(call.timeoutMs, Math.max(minRunMs(call), (endsAt - began) * 1000));
+		const leftSeconds = endsAt - began + (call.sharesWait ? (began - queuedAt) / 2 : 0);
+		const limitMs = Math.min(call.timeoutMs, Math.max(minRunMs(call), leftSeconds * 1000));
 		const reading = await outlet.read(limitMs);
 		if (reading.kind !== 'error') call.onAnswer?.({ began, ended: clock.uptime() });
 		return reading;
@@ -153,6 +162,9 @@ async function readFallback(
 	first: Extract<PowerReading, { kind: 'error' }>,
 	call: Call,
 ): Promise<PowerReading> {
+	// Whoever is waiting for that BMC reads the fallback next. A rack's PDU has no time for readings
+	// whose `on` would not count.
+	if (call.isRoutine && isDeviceBusy(first)) return notRead;
 	const second = await readOutlets(fallback, call);
 	// A PDU's outlet stays on while its host is off. So `on` from the fallback does not count if the
 	// BMC was only busy: it might have reported off.
@@ -228,15 +240,18 @@ export function powerControl(
 			const call = { ...unlimited, ...options, rank, endsAt: startedAt + limitMs / 1000 };
 			if (setup.readsAllOutlets) return readBoth(outlets, call);
 			if (outlets.fallback.length === 0) return readOutlets(outlets.primary, call);
+			const { fallbackMs = 0 } = options;
 			const first = await readOutlets(outlets.primary, {
 				...call,
-				endsAt: startedAt + limitMs / 2000,
+				endsAt: fallbackMs > 0 ? call.endsAt : startedAt + limitMs / 2000,
+				sharesWait: !options.isRoutine && fallbackMs === 0,
 				timeoutMs: hostsWithFailedPrimary.has(host)
 					? Math.min(timeoutMs, timersMs.bmcResponse)
 					: timeoutMs,
 			});
+			const rest = { ...call, endsAt: call.endsAt + fallbackMs / 1000 };
 			const reading =
-				first.kind === 'error' ? await readFallback(outlets.fallback, first, call) : first;
+				first.kind === 'error' ? await readFallback(outlets.fallback, first, rest) : first;
 			hostsWithFailedPrimary[first.kind === 'error' && reading.kind === 'off' ? 'add' : 'delete'](
 				host,
 			);
