@@ -178,12 +178,23 @@ use_address() {
 	esac
 }
 
+# PID: succeeds if that agent listens on an address that this host no longer has. An agent keeps the
+# address that its interface had at its start, and its files name only the interface.
+has_old_address() {
+	ip -o addr show 2>/dev/null | awk '{ sub("/.*", "", $4); print $4 }' >"$work/addresses"
+	[ -s "$work/addresses" ] || return 1
+	ss -Hltnp 2>/dev/null | grep -F "pid=$1," | awk '{ sub(/(%.*)?:[0-9]+$/, "", $4); print $4 }' | tr -d '[]' |
+		grep -vxE '[*]|::|0[.]0[.]0[.]0|127[.].*' | grep -qvxFf "$work/addresses"
+}
+
 # Prints start, restart, reload, or nothing.
 needed_action() {
 	systemctl -q is-active "$unit" || { echo start; return; }
 	{
+		pid=$(systemctl show -p MainPID --value "$unit")
 		# The binary was replaced, and the agent still runs the old one.
-		case $(readlink "/proc/$(systemctl show -p MainPID --value "$unit")/exe") in *' (deleted)') echo restart ;; esac
+		case $(readlink "/proc/$pid/exe") in *' (deleted)') echo restart ;; esac
+		! has_old_address "$pid" || echo restart
 		[ ! -e "$todo-$network" ] || cat "$todo-$network"
 		changed | awk -v network="$network" '$1 == network { print $2 }'
 	} | sort | tail -n 1
