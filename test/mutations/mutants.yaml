@@ -225,7 +225,7 @@
 
 - name: early-read-once
   breaks: "One early reading of off is a proof."
-  find: "readAt = clock.uptime(); reading = await fence.readPower(host, timersMs.bmcResponse);"
+  find: "readAt = clock.uptime(); reading = await read();"
   replace: "readAt = clock.uptime();"
   test: "a single reading of off does not shorten the grace period (I10)"
 
@@ -2049,3 +2049,11 @@
   find: "at - started_at < timersMs.repeatedCrash) return 'crashed-again';"
   replace: "at - started_at < 0) return 'crashed-again';"
   test: "start_vms pages instead if the host crashes again within the hour"
+
+# Storage arrays
+
+- name: one-fabric-loses-disks
+  breaks: "A host that has lost one of two fabrics counts as one without its disks."
+  find: "all.length > 0 && all.every((network) => lost.includes(network))"
+  replace: "all.some((network) => lost.includes(network))"
+  test: "VMs that lose storage use the other fabric"

@@ -101,10 +101,11 @@ export interface EarlyReturnFacts {
 /**
  * A link that is up, but loses packets, as `controllers` have measured it. It is a host's, which is
  * `planned` to be out of use if it is in maintenance or evacuated. Or it is that of a controller, which
- * alone loses packets to so many `hosts`.
+ * alone loses packets to so many `hosts`. A `redundant` link is one of two storage fabrics, of which
+ * the other works.
  */
 export type LinkFacts = LinkFault & { network: string; controllers: readonly string[] } & (
-		| AboutHost<{ vms: number | null; planned?: true }>
+		| AboutHost<{ vms: number | null; planned?: true; redundant?: true }>
 		| { controller: string; hosts: number }
 	);
 
@@ -253,7 +254,14 @@ export interface ControllerFindingFacts {
 	'hub-silent': NoFacts;
 	/** `silent`: the nodes that have failed in gossip, if a server is among them. */
 	'hub-unreadable': { error: string; silent?: readonly string[] };
-	'network-unreadable': { controller?: string; network: string; error: string; all?: true };
+	/** `redundant`: it is one of two storage fabrics, and the other one can be queried. */
+	'network-unreadable': {
+		controller?: string;
+		network: string;
+		error: string;
+		all?: true;
+		redundant?: true;
+	};
 	'networks-lost': { networks: readonly string[] };
 	'key-unreadable': { prefix: string; key: string; error: string };
 	'key-too-new': { key: string; error: string };

@@ -4,6 +4,7 @@
  */
 
 import type { WithheldRecovery } from '#core/model/incident.ts';
+import type { StoragePaths } from '#core/model/storage-paths.ts';
 import type { FindingFacts } from './finding-facts.ts';
 
 /** Identifies a kind of finding in check output, the runbook, metrics and JSON. */
@@ -41,6 +42,7 @@ export interface Situation {
 	readonly hasSharedDisks?: boolean;
 	/** The management network, if neither the VMs' traffic nor their disks share it. */
 	readonly networkWithoutVms?: string | undefined;
+	readonly storagePaths?: StoragePaths | undefined;
 	/** With `mode: observe`: what would have been done about the host by now. */
 	readonly withheld?: WithheldRecovery | undefined;
 	/** Evacuated hosts on which the old copies of their VMs may still run. */

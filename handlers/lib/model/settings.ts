@@ -6,6 +6,7 @@
 import type { decisionSettings } from '../settings/decisions.ts';
 import type { ValueOf } from '../settings/setting.ts';
 import type { Matrix } from './matrix.ts';
+import type { StoragePaths } from './storage-paths.ts';
 
 /** `power-off` powers a failed host off, and verifies that. With `verify` it must be off already. */
 export type FencingMode = 'verify' | 'power-off';
@@ -53,6 +54,11 @@ export interface Settings
 	 * It follows from the network names, and is not part of the digest.
 	 */
 	readonly heartbeatNetwork?: string;
+	/**
+	 * Absent if the disks depend on one network. It follows from the network names, and is not part of
+	 * the digest.
+	 */
+	readonly storagePaths?: StoragePaths;
 	readonly fencing: FencingSettings;
 	/** `vm_disks: ask`: a host waits for an operator if its recovery would erase a VM's disk. */
 	readonly holdsForDisks?: true;

@@ -37,10 +37,13 @@ export class VirtualCeph {
 	monitorFailedAt = -Infinity;
 	/** By host, when its last VM lost its connection. */
 	readonly #disconnectedAt = new Map<string, number>();
+	readonly #paths: readonly string[];
 	readonly #cloud: Surroundings;
 
-	constructor(network: string, cloud: Surroundings) {
+	/** `paths` are for a storage array in Ceph's place: two fabrics, or none with Fibre Channel. */
+	constructor(network: string, cloud: Surroundings, paths: readonly string[] = [network]) {
 		this.network = network;
+		this.#paths = paths;
 		this.#cloud = cloud;
 	}
 
@@ -53,7 +56,9 @@ export class VirtualCeph {
 	}
 
 	isReachedBy(machine: string): boolean {
-		return this.#cloud.networks.on(this.network).isOnline(machine);
+		const { networks } = this.#cloud;
+		if (this.#paths.length === 0) return !networks.on(this.network).has(machine, 'stop');
+		return this.#paths.some((network) => networks.on(network).isOnline(machine));
 	}
 
 	setConnected(host: string, isConnected: boolean): void {

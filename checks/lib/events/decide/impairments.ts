@@ -8,6 +8,7 @@ import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { dependsOn } from '#core/model/matrix.ts';
 import { addressIn } from '#core/model/snapshot.ts';
+import { isRedundantPath } from '#core/model/storage-paths.ts';
 import type { View } from '#core/model/view.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/impairments.ts';
@@ -86,7 +87,10 @@ function ofControllers(world: World): Impairment[] {
 			// The event about the hosts names that trouble, of which this is only a symptom.
 			if (isDownForMostHosts(network, world)) return undecided('network-unreadable');
 			const level = levelOf(facts.all && dependsOn(settings.matrix, network), world);
-			return impairmentOf(finding('network-unreadable', level, { ...facts, network }), network);
+			const unread = settings.networks.filter((other) => !world.reads[other]?.ok);
+			const isRedundant = isRedundantPath(network, unread, settings.storagePaths);
+			const all = { ...facts, network, ...(isRedundant && { redundant: true as const }) };
+			return impairmentOf(finding('network-unreadable', level, all), network);
 		}),
 		...(stored.annotations['no-spare']['masakari']?.value.segments ?? []).map((segment) =>
 			impairmentOf(finding('no-reserved-host', levels.warning, { segment }), segment),

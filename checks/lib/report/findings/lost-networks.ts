@@ -7,6 +7,8 @@
 import type { Seconds } from '#core/base/time.ts';
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
+import type { Vector } from '#core/model/health.ts';
+import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { pausesInForce } from '#core/model/world.ts';
 import { type Finding, levels } from '../../model/finding.ts';
 import { networkWithoutVms } from './situation.ts';
@@ -17,6 +19,8 @@ export const minLossSeconds: Seconds = 180;
 /** Whether the host should run VMs: it is neither in maintenance nor evacuated. */
 export const isInService = (host: string, { hosts, world }: Plan): boolean =>
 	!hosts.get(host)?.maintenance && !isEvacuated(host, world.stored);
+
+const downOn = (vector: Vector) => Object.keys(vector).filter((n) => vector[n] === 'down');
 
 /**
  * Makes `left-alone` critical for hosts in service that have been down for `seconds` on a network
@@ -32,6 +36,7 @@ export function withCutOffRacksCritical(
 	if (settings.mode === 'observe' || pausesInForce(plan.world).length > 0) return findings;
 	const hasLost = ({ code, host, why: facts }: Finding, network: string) => {
 		if (code !== 'left-alone' || host === null || facts.ill[network] !== 'down') return false;
+		if (isRedundantPath(network, downOn(facts.ill), settings.storagePaths)) return false;
 		const since = plan.view.hosts.get(host)?.runsWithout[network] ?? uptime;
 		return uptime - since >= seconds && isInService(host, plan);
 	};

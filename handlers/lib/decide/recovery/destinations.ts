@@ -5,6 +5,7 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
+import { losesDisks } from '../../model/storage-paths.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, mustRun } from '../../model/vm-list.ts';
@@ -17,10 +18,12 @@ export const nameInNova = ({ host, name }: HostFacts, { services }: World): stri
 /** Whether Nova may send VMs to this host, although they could not run there. */
 export function isFailedDestination(facts: HostFacts, { settings, services, now }: World): boolean {
 	const { host, verdict, vector, incident } = facts;
-	// A host counts if it has failed, or has lost the storage network. That is the network that
-	// `fencing.block` names, or else the network called `storage`.
-	if (verdict !== 'recovery' && vector[settings.fencing.block ?? 'storage'] !== 'down')
-		return false;
+	// A host counts if it has failed, or has lost its storage. That is the network that
+	// `fencing.block` names, or else every path to the disks.
+	const { block } = settings.fencing;
+	const lost = settings.networks.filter((network) => vector[network] === 'down');
+	const lacksStorage = block ? lost.includes(block) : losesDisks(lost, settings.storagePaths);
+	if (verdict !== 'recovery' && !lacksStorage) return false;
 	// A host that Consul has up on no network is either dead, so that Nova will mark it down by
 	// itself, or only its Consul agents have failed, so that it can run VMs. It counts only once we
 	// have begun to recover it.
