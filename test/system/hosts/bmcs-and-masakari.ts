@@ -1,8 +1,8 @@
 /**
  * Runs an embedded Masakari for h2 and h3, and their simulated BMCs at the addresses of
  * docs/ansible-fencing.md, in the network namespace of the test hosts. It prints `listens`, and
- * then each notification with the power of both hosts at that moment. A line on stdin swaps the
- * BMCs' addresses.
+ * then each notification with the power of both hosts at that moment. On stdin, the line `power` prints
+ * that at once, and any other swaps the BMCs' addresses.
  */
 
 import { createInterface } from 'node:readline';
@@ -21,14 +21,18 @@ const startBmcOf = (host: 2 | 3) =>
 
 let [h2, h3] = [await startBmcOf(2), await startBmcOf(3)];
 const masakari = await startMasakariApi({ address: '10.77.0.1', port: 15868, hosts: ['h2', 'h3'] });
+const powerText = () => `h2 is ${h2.power()}, h3 is ${h3.power()}`;
 // The event fires again whenever a row is updated. Only new rows are printed.
 masakari.on('notification', ({ host, payload, updatedAt }) => {
-	if (updatedAt === null)
-		console.log(`${payload['event']} ${host.name}: h2 is ${h2.power()}, h3 is ${h3.power()}`);
+	if (updatedAt === null) console.log(`${payload['event']} ${host.name}: ${powerText()}`);
 });
 console.log('listens');
 
-for await (const _ of createInterface(process.stdin)) {
+for await (const line of createInterface(process.stdin)) {
+	if (line === 'power') {
+		console.log(powerText());
+		continue;
+	}
 	const powerOffs = h2.powerOffCount() + h3.powerOffCount();
 	await Promise.all([h2.close(), h3.close()]);
 	addresses.reverse();

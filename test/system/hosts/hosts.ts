@@ -17,6 +17,10 @@ export interface Hosts {
 	/** Cuts the host's power, without a shutdown. */
 	powerOff(host: string): Promise<void>;
 	powerOn(host: string): Promise<void>;
+	/** Gives a running host a further interface, such as `iscsi0`, with this address and prefix. */
+	plug(host: string, name: string, address: string): Promise<void>;
+	/** Sets the switch's port of such an interface up or down. */
+	setPort(host: string, name: string, state: 'up' | 'down'): Promise<void>;
 	/** Runs a TypeScript file of this folder on the hosts' bridge, at 10.77.0.1, until `close`. */
 	startOnBridge(file: string): void;
 	/** Returns a command line that runs a command of this machine on the hosts' bridge. */
@@ -68,6 +72,13 @@ export function openHosts(env: Readonly<Record<string, string>>): Hosts {
 		},
 		powerOff: async (host) => void (await execa(script, ['kill', host], { env })),
 		powerOn: async (host) => void (await execa(script, ['start', host], { env })),
+		plug: async (host, name, address) => {
+			await execa(script, ['plug', host, name], { env });
+			await run(host, `ip addr add ${address} dev ${name} && ip link set ${name} up`);
+		},
+		setPort: async (host, name, state) => {
+			await execa(script, ['exec', '0', 'ip', 'link', 'set', `${host}-${name}`, state], { env });
+		},
 		startOnBridge: (file) => {
 			const path = resolve(import.meta.dirname, file);
 			const run = [script, 'exec', '0', process.execPath, '--import', 'tsx', path];

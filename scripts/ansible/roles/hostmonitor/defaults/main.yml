@@ -47,8 +47,13 @@ hostmonitor_tenant_interface: >-
   {{ tunnel_interface | default(network_interface) | default(tunnel_bridge) | default(_hostmonitor_bridges.tunnel)
   | default(hostmonitor_management_interface) }}
 # The interface of the storage network. It can be set per host. Only openstack-ansible provides a
-# default.
+# default. With Fibre Channel, set it to `none` for all hosts. A host is then evacuated only if it is
+# down on all networks, unless you set `hostmonitor_matrix`.
 hostmonitor_storage_interface: "{{ _hostmonitor_bridges.storage | default('') }}"
+# The interface of a second storage fabric, if the hosts use multipath. It can be set per host, but the
+# controllers need one, too. A host is then evacuated only if it has lost both fabrics, unless you set
+# `hostmonitor_matrix`.
+hostmonitor_storage2_interface: ""
 # A host's name in Consul, which must match its name in Nova. Set it per host if the host's own name
 # is different.
 # hostmonitor_name: "{{ ansible_facts.nodename }}"

@@ -71,6 +71,13 @@ argument_specs:
         type: str
       hostmonitor_storage_interface:
         description: The interface of the storage network. It can be set per host. Only openstack-ansible provides a default.
+          With Fibre Channel, set it to C(none) for all hosts. A host is then evacuated only if it is down on all
+          networks, unless you set C(hostmonitor_matrix).
+        type: str
+      hostmonitor_storage2_interface:
+        description: The interface of a second storage fabric, if the hosts use multipath. It can be set per host, but the
+          controllers need one, too. A host is then evacuated only if it has lost both fabrics, unless you set
+          C(hostmonitor_matrix).
         type: str
       hostmonitor_name:
         description: A host's name in Consul, which must match its name in Nova. Set it per host if the host's own name is

@@ -110,6 +110,31 @@
     quiet: true
   run_once: true
 
+- name: Note each host's networks
+  ansible.builtin.set_fact:
+    _hostmonitor_own_networks: "{{ _hostmonitor_interfaces | list | sort | join(', ') }}"
+
+- name: Check that all hosts have the same storage networks
+  ansible.builtin.assert:
+    that: _hostmonitor_by_networks | length == 1
+    fail_msg: >-
+      hostmonitor_storage_interface and hostmonitor_storage2_interface: all hosts need the same networks, also the controllers.
+      {% for networks in _hostmonitor_by_networks %}{{ _hostmonitor_by_networks[networks] }} has {{ networks }}. {% endfor %}Nothing was changed.
+    quiet: true
+  vars:
+    _hostmonitor_by_networks: >-
+      {{ ansible_play_hosts | hostmonitor_host_values(['_hostmonitor_own_networks'])
+      | items2dict(key_name='_hostmonitor_own_networks', value_name='inventory_hostname') }}
+  run_once: true
+
+- name: Check that a second storage fabric has a first one
+  ansible.builtin.assert:
+    that: "'storage' in _hostmonitor_interfaces or 'storage2' not in _hostmonitor_interfaces"
+    fail_msg: >-
+      hostmonitor_storage2_interface: it is set, although hostmonitor_storage_interface is none. With Fibre Channel, remove it.
+    quiet: true
+  run_once: true
+
 - name: Read the address that Consul takes on each interface
   ansible.builtin.command:
     argv: ["{{ _hostmonitor_python }}", -I, "-"]
@@ -124,6 +149,7 @@
     fail_msg: >-
       hostmonitor_{{ item.key }}_interface: {{ inventory_hostname }} has no interface '{{ item.value }}' with an IPv4
       address. Set the variable to one of its interfaces: {{ _hostmonitor_bindable.stdout | from_json | sort | join(', ') }}.
+      {{ 'With Fibre Channel, set it to none.' if item.key == 'storage' else '' }}
     quiet: true
   loop: "{{ _hostmonitor_interfaces | dict2items }}"
 

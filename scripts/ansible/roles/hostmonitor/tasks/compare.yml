@@ -19,6 +19,8 @@
       {% endif %}
       {% if hostmonitor_matrix | length > 0 %}
       has_checksum {{ _hostmonitor_installed_matrix }} {{ lookup('ansible.builtin.file', _hostmonitor_path.matrix, rstrip=false) | hash('sha256') }}
+      {% elif _hostmonitor_matrix_networks %}
+      has_checksum {{ _hostmonitor_installed_matrix }} {{ _hostmonitor_derived_matrix | hash('sha256') }}
       {% endif %}
   vars:
     _hostmonitor_newline: "\n"

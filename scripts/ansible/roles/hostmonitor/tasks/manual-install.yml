@@ -20,9 +20,12 @@
   ansible.builtin.shell:
     cmd: |
       {{ _hostmonitor_preflight_script }}
-      # Without the settings that name further files, which a removal does not send.
+      # Without the settings that name further files, which a removal does not send. The default
+      # matrix then needs a network named storage.
       cat >hostmonitor.yaml <<'END'
-      {{ _hostmonitor_settings | dict2items | rejectattr('key', 'in', ['fencing', 'matrix_file']) | items2dict | to_nice_yaml }}
+      {{ _hostmonitor_settings | dict2items | rejectattr('key', 'in', ['fencing', 'matrix_file']) | items2dict
+      | combine({} if 'storage' in _hostmonitor_settings.networks else {'networks': {'storage': {'same_as': 'management'} } }, recursive=True)
+      | to_nice_yaml }}
       END
       rm -f keys/*/ca-key.pem # in this copy only, so that no certificate is renewed: Consul may be missing
       hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null

@@ -53,6 +53,15 @@
     mode: "0640"
   when: _hostmonitor_role == 'controller' and hostmonitor_matrix | length > 0
 
+- name: Write the matrix for a storage array
+  ansible.builtin.copy:
+    content: "{{ _hostmonitor_derived_matrix }}"
+    dest: "{{ _hostmonitor_installed_matrix }}"
+    owner: root
+    group: consul
+    mode: "0640"
+  when: _hostmonitor_role == 'controller' and _hostmonitor_matrix_networks | length > 0
+
 - name: Write the curl options for events
   ansible.builtin.copy:
     content: "{{ hostmonitor_events_curl }}\n"

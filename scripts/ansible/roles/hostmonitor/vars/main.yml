@@ -33,10 +33,17 @@ _hostmonitor_disk_variables:
   - nova_system_home_folder
   - nova_instance_datadir_volume
   - enable_nova_libvirt_container
-_hostmonitor_interfaces:
-  management: "{{ hostmonitor_management_interface }}"
-  tenant: "{{ hostmonitor_tenant_interface }}"
-  storage: "{{ hostmonitor_storage_interface }}"
+_hostmonitor_interfaces: >-
+  {{ {'management': hostmonitor_management_interface, 'tenant': hostmonitor_tenant_interface}
+  | combine({} if hostmonitor_storage_interface == 'none' else {'storage': hostmonitor_storage_interface},
+  {'storage2': hostmonitor_storage2_interface} if hostmonitor_storage2_interface else {}) }}
+# The default matrix does not fit a storage array with two fabrics, or with Fibre Channel. The playbook
+# then writes one that evacuates a host only if it is down on all of these networks.
+_hostmonitor_matrix_networks: >-
+  {{ [] if hostmonitor_matrix or 'matrix_file' in hostmonitor_config
+  else ['storage', 'storage2'] if 'storage2' in _hostmonitor_interfaces
+  else [] if 'storage' in _hostmonitor_interfaces else ['management', 'tenant'] }}
+_hostmonitor_has_matrix: "{{ hostmonitor_matrix | default('', true) | length > 0 or _hostmonitor_matrix_networks | length > 0 }}"
 _hostmonitor_bridges: "{{ ['provider_networks'] | hostmonitor_own_values | hostmonitor_bridges(group_names) }}"
 _hostmonitor_max_instances: "{{ _hostmonitor_scheduler_variables | hostmonitor_own_values | hostmonitor_max_instances }}"
 _hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
@@ -82,7 +89,14 @@ _hostmonitor_clouds_text: >-
   if hostmonitor_clouds else '' }}
 _hostmonitor_keys_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}"
 # An empty matrix becomes a comment, to tell it from none.
-_hostmonitor_matrix_base64: "{{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix else '' }}"
+_hostmonitor_matrix_base64: >-
+  {{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix
+  else _hostmonitor_derived_matrix | b64encode if _hostmonitor_matrix_networks else '' }}
+_hostmonitor_derived_matrix: |
+  # Written by the hostmonitor playbook, which overwrites every change.
+  sequence: [{{ _hostmonitor_matrix_networks | join(', ') }}]
+  matrix:
+    - { health: [down, down], action: [recovery] }
 _hostmonitor_left_out: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) | sort }}"
 _hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 # A directory in the first controller's memory, which exists while the play runs. It keeps secrets off the disk.
