@@ -2,22 +2,37 @@
 
 import { readFileSync } from 'node:fs';
 
-export const storages = ['ceph', 'other'] as const;
+export const storages = ['ceph', 'block', 'nfs'] as const;
 export type Storage = (typeof storages)[number];
+
+const headings: Readonly<Record<Storage, string>> = {
+	ceph: 'Ceph',
+	block: 'Block storage',
+	nfs: 'NFS',
+};
 
 /** The path is relative, because bundles of this file lie elsewhere. They all run in the repository's root. */
 const page = 'docs/recommended.md';
 
+/** Returns the code block below a heading of the page whose first line, a comment, names this file. */
+export function readRecommendedBlock(heading: string, file: string): string {
+	const sections = readFileSync(page, 'utf8').split(/^## /m);
+	const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
+	const blocks = [...section.matchAll(/^```\w+\n([^`]+)/gm)].map(([, text = '']) => text);
+	const block = blocks.find((text) => text.split('\n', 1)[0]?.endsWith(`/${file}`));
+	if (block === undefined) throw new Error(`${page} has no ${file} below "${heading}"`);
+	return block;
+}
+
 export function readRecommended(storage: Storage) {
-	const text = readFileSync(page, 'utf8');
-	const blockOf = (language: string) => {
-		const blocks = [...text.matchAll(new RegExp(`\`\`\`${language}\n([^\`]+)`, 'g'))];
-		const block = blocks[storages.indexOf(storage)]?.[1];
-		if (block === undefined) throw new Error(`${page} has no ${language} block for ${storage}`);
-		return block;
-	};
-	const options = [...blockOf('ini').matchAll(/^(\w+) = (\d+)$/gm)];
+	const blockOf = (file: string) => readRecommendedBlock(headings[storage], file);
+	const options = [...blockOf('masakari.conf').matchAll(/^(\w+) = (\d+)$/gm)];
 	const masakari = new Map(options.map(([, key = '', value]) => [key, Number(value)]));
 	const waitSeconds = masakari.get('wait_period_after_service_update') ?? Number.NaN;
-	return { yaml: blockOf('yaml'), masakari, waitSeconds };
+	return {
+		yaml: blockOf('hostmonitor.yaml'),
+		variables: blockOf('hostmonitor.yml'),
+		masakari,
+		waitSeconds,
+	};
 }

@@ -3,6 +3,7 @@
  *
  *     npm run search -- --pairs                    plays every fault alone, and every pair of faults
  *         --singles, --sample N                    only the single faults, only N fixed pairs, or both
+ *         --singles --storage block|nfs            the single faults, as recommended for that storage
  *         --verb NAME                              only the stories with this verb
  *         --first NAME, --cloud NAME               only the pairs that begin with it, or of that cloud
  *         --part K/N                               only the Kth of N parts
@@ -38,7 +39,14 @@ import { inOrder, Workers } from './workers.ts';
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
 const options = {
 	...{ pairs: flag, singles: flag, sample: text, verb: text, first: text, cloud: text, part: text },
-	...{ variants: flag, failed: flag, kept: flag, exact: flag, 'auto-evacuate': flag },
+	...{
+		storage: text,
+		variants: flag,
+		failed: flag,
+		kept: flag,
+		exact: flag,
+		'auto-evacuate': flag,
+	},
 	...{ seed: text, stories: text, serious: flag, blocking: flag, rates: flag },
 };
 const parseCommandLine = () => parseArgs({ options, allowPositionals: true });
@@ -68,6 +76,7 @@ function parseSelection({ singles = false, sample, part = '1/1', ...names }: Val
 	const pairCount = sample !== undefined ? parseCount('sample', sample) : singles ? 0 : Infinity;
 	return {
 		hasSingles: singles || !(sample || first || cloud),
+		storage: parseChoice('storage', names.storage, ['block', 'nfs'] as const),
 		pairCount,
 		verb,
 		first,
@@ -78,10 +87,11 @@ function parseSelection({ singles = false, sample, part = '1/1', ...names }: Val
 }
 
 /** A small run has a folder of its own, so that it does not replace the failures of a whole one. */
-const folderNameOf = ({ singles, sample, verb, first, cloud, part, ...flags }: Values) =>
+const folderNameOf = ({ singles, storage, sample, verb, first, cloud, part, ...flags }: Values) =>
 	[
 		'pairs',
 		singles && 'singles',
+		storage,
 		sample && 'sample',
 		verb,
 		first,

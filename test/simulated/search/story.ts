@@ -61,6 +61,8 @@ export interface Setup {
 	readonly features: readonly Feature[];
 	/** The response time of all BMCs, for a kept story whose timing depends on it. */
 	readonly bmcSeconds?: number;
+	/** It has the very lines that `docs/recommended.md` has for this storage. `block` has PDUs, too. */
+	readonly storage?: 'block' | 'nfs';
 }
 
 /** This many seconds after a moment: `start`, the id of a step, or a name such as `power-off n01`. */
@@ -92,6 +94,9 @@ export interface Story {
 	readonly isAttended?: true;
 }
 
+/** By how much `storm.recover_after` exceeds the usual five minutes. */
+export const extraHoldSeconds = ({ storage }: Setup): number => (storage === 'nfs' ? 300 : 0);
+
 export const hostsOf = ({ hosts }: Pick<Setup, 'hosts'>): string[] =>
 	Array.from({ length: hosts }, (_, i) => `n${String(i + 1).padStart(2, '0')}`);
 
@@ -122,6 +127,7 @@ export function storyLines({ seed, setup, steps, isAttended }: Story): string[] 
 		`${setup.hosts} hosts`,
 		`${setup.controllers} controllers`,
 		`fencing ${setup.fencing}`,
+		...(setup.storage ? [`recommended for ${setup.storage}`] : []),
 		...(isAttended ? ['attended'] : []),
 	];
 	return [[...cloud, ...setup.features, `seed ${seed}`].join(', '), ...steps.map(stepText)];

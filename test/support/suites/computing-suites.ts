@@ -168,6 +168,14 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		covers: [...stories],
 		cores: 2,
 	},
+	'search/storage': {
+		proves: 'The single faults do no harm with the configurations for block storage and for NFS',
+		tier: 'nightly',
+		setup: ['node24'],
+		command: `${search} --singles --storage block && ${search} --singles --storage nfs`,
+		covers: [...stories, 'docs/recommended.md'],
+		cores: 2,
+	},
 	'search/pairs': {
 		proves: 'No pair of faults does serious harm, or causes a false statement about VMs',
 		tier: 'nightly',

@@ -25,7 +25,7 @@ const parsers: Readonly<Record<string, (text: string) => unknown>> = {
 	// Most examples show only some keys, so they are added to a minimal configuration.
 	'# /etc/hostmonitor/hostmonitor.yaml': (text) => minimalConfig(parse(text)),
 	'# /etc/hostmonitor/matrix.yaml': (text) =>
-		parseMatrix(parseYaml('matrix.yaml', text), standardNetworks),
+		parseMatrix(parseYaml('matrix.yaml', text), [...standardNetworks, 'storage2']),
 	'# /etc/hostmonitor/fencing.yaml': (text) =>
 		parseFencingFile(parseYaml('fencing.yaml', text, fencingYamlOptions)),
 	"# policy.yaml of Masakari's API and of Nova's": (text) => parse(text),
@@ -36,7 +36,8 @@ function checkAnsibleVariables(text: string): void {
 	const names = text.match(/\bhostmonitor_\w+(?=:)/g) ?? assert.fail(`names no file:\n${text}`);
 	for (const name of names) assert.match(roleDefaults, new RegExp(`^${name}:`, 'm'));
 	// Ansible reads YAML 1.1, in which `off` is false.
-	minimalConfig(parse(text, { version: '1.1' }).hostmonitor_config);
+	const { hostmonitor_config: keys, hostmonitor_fencing: mode } = parse(text, { version: '1.1' });
+	minimalConfig({ ...(mode && { fencing: { mode } }), ...keys });
 }
 
 for (const { path, text } of pages) {

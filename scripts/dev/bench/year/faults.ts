@@ -9,7 +9,9 @@ import { hostNames } from '#test/simulated/scenarios/scenario.ts';
 export const hosts = hostNames(40);
 export const controllers = ['c1', 'c2', 'c3'] as const;
 export const networks = ['management', 'tenant', 'storage'] as const;
-const rack = hosts.slice(0, 10);
+const rackSize = 10;
+const rack = hosts.slice(0, rackSize);
+export const rackOf = (host: string): number => Math.floor(hosts.indexOf(host) / rackSize);
 
 /** With one bond a link fault cuts all networks. With three cables it cuts one of them. */
 export type Wiring = 'bond' | 'cables';
@@ -29,6 +31,8 @@ export interface Outage {
 	readonly seconds: number;
 	/** What its BMC reports from then on, unless that is `on`. `nothing` is a dead BMC, or one behind the failed switch. */
 	readonly bmc?: 'off' | 'nothing';
+	/** Set if its PDU has lost its power, too. */
+	readonly pdu?: 'nothing';
 }
 
 /** The random inputs of one sample. */
@@ -124,7 +128,14 @@ export const faultKinds: readonly FaultKind[] = [
 		sampleCount: 1,
 		isNetworkFault: false,
 		outages: () =>
-			rack.map((node) => ({ node, cause: 'death', after: 0, seconds: Infinity, bmc: 'nothing' })),
+			rack.map((node) => ({
+				node,
+				cause: 'death',
+				after: 0,
+				seconds: Infinity,
+				bmc: 'nothing',
+				pdu: 'nothing',
+			})),
 	},
 	{
 		name: "a rack's switch dies",
@@ -200,6 +211,7 @@ export const assumptions = [
 	'Assumed: with kdump, the hosts that reboot have had a panic, and announce their crash kernel after 20 s.',
 	'Assumed: after a restart of a switch its ports return within 10 s, and one in twenty 30 to 50 s later.',
 	'Assumed: in half of the faults of a switch that carries the management network, the BMCs are behind it.',
+	"Assumed: in a row with PDUs, each rack has one. It is not behind the rack's switch, is as fast as a BMC, and fails only with its rack's power.",
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
 	'The VMs have their disks in Ceph, unless a row names other storage. Each disk has exclusive-lock, and has been written to.',
 	'A host that reboots does not resume its VMs, as the manual advises.',

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Settings } from '#core/model/settings.ts';
-import { readRecommended, type Storage } from '#test/support/recommended.ts';
+import { readRecommended, readRecommendedBlock, type Storage } from '#test/support/recommended.ts';
 import { networks, type Sample } from './faults.ts';
 import {
 	type Polling,
@@ -22,10 +22,11 @@ export type Row = {
 	readonly waitSeconds?: number;
 	/** Ceph, unless it is set. */
 	readonly storage?: Storage;
+	readonly hasPdus?: boolean;
 } & (
 	| { readonly kind: 'floor' }
 	| { readonly kind: 'upstream'; readonly polling: Polling }
-	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
+	| { readonly kind: 'hostmonitor'; readonly config: readonly string[]; readonly matrix?: string }
 );
 
 const [fencing, confirm, startVms] = [
@@ -36,20 +37,38 @@ const [fencing, confirm, startVms] = [
 
 const defaultPolling = { intervalSeconds: 60, sampleCount: 1 };
 
-function recommended(name: string, storage: Storage): Row {
+function recommended(name: string, storage: Storage) {
 	const { yaml, waitSeconds } = readRecommended(storage);
-	return { name, kind: 'hostmonitor', config: [yaml], waitSeconds, storage };
+	return { name, kind: 'hostmonitor', config: [yaml], waitSeconds, storage } as const;
 }
+
+/** The configuration for Ceph, without the hold of hosts that fail together. It is not recommended. */
+const noRackHold = readRecommended('ceph')
+	.yaml.replace(/^storm:.*/m, 'storm: { at_once: 13, per_hour: 20 }')
+	.replace(/^grace_period:.*/m, 'grace_period: 90s');
 
 export const rows: readonly Row[] = [
 	{ name: 'floor', kind: 'floor', waitSeconds: 0 },
 	{ name: 'upstream-60x1', kind: 'upstream', polling: defaultPolling },
 	// Without fencing, the wait must exceed Nova's `service_down_time`.
 	{ name: 'upstream-tuned', kind: 'upstream', polling: defaultPolling, waitSeconds: 61 },
+	{
+		name: 'upstream-fastest',
+		kind: 'upstream',
+		polling: { intervalSeconds: 5, sampleCount: 1 },
+		waitSeconds: 5,
+	},
 	{ name: 'upstream-10x3', kind: 'upstream', polling: { intervalSeconds: 10, sampleCount: 3 } },
 	{ name: 'default', kind: 'hostmonitor', config: [] },
 	recommended('recommended-ceph', 'ceph'),
-	recommended('recommended-other', 'other'),
+	{ ...recommended('recommended-block', 'block'), hasPdus: true },
+	recommended('recommended-nfs', 'nfs'),
+	recommended('block-without-pdu', 'block'),
+	{
+		...recommended('ceph-tenant-matrix', 'ceph'),
+		matrix: readRecommendedBlock('If the tenant network has its own cables', 'matrix.yaml'),
+	},
+	{ ...recommended('no-rack-hold', 'ceph'), config: [noRackHold] },
 	{ name: 'power-off', kind: 'hostmonitor', config: [fencing] },
 	{
 		name: 'power-off-kdump-block',
@@ -71,13 +90,18 @@ export const rows: readonly Row[] = [
 ];
 
 /** Loads a real configuration file, so that the rows follow the product's defaults. */
-async function loadSettings(config: readonly string[]): Promise<Settings> {
+async function loadSettings(row: Row): Promise<Settings> {
+	const { config = [], matrix = '' } = row.kind === 'hostmonitor' ? row : {};
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-year-'));
 	const file = join(directory, 'hostmonitor.yaml');
 	const agents = networks.map((name) => `  ${name}: { http_addr: "unix:///run/${name}.sock" }`);
 	try {
 		const masakari = /^masakari:/m.test(config.join('\n')) ? [] : ['masakari: { cloud: monitor }'];
 		const lines = ['networks:', ...agents, ...masakari, ...config];
+		if (matrix) {
+			writeFileSync(join(directory, 'matrix.yaml'), matrix);
+			lines.push('matrix_file: matrix.yaml');
+		}
 		writeFileSync(file, `${lines.join('\n')}\n`);
 		return (await loadConfig(file)).settings;
 	} finally {
@@ -89,9 +113,13 @@ export async function simulatorOf(
 	row: Row,
 	cloud: Pick<Site, 'waitSeconds' | 'vmsPerHost'>,
 ): Promise<(sample: Sample) => Promise<Outcome>> {
-	const { storage = 'ceph' } = row;
-	const settings = await loadSettings('config' in row ? row.config : []);
-	const site = { ...cloud, settings, hasCeph: storage === 'ceph' };
+	const { storage = 'ceph', hasPdus = false } = row;
+	const site = {
+		...cloud,
+		settings: await loadSettings(row),
+		hasCeph: storage === 'ceph',
+		hasPdus,
+	};
 	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, site, row.polling);
 	return (sample) => (row.kind === 'floor' ? simulateFloor : simulateHostmonitor)(sample, site);
 }

@@ -12,7 +12,7 @@ import { alive } from '#core/protocol/consul.ts';
 import { clearCaches } from '#test/support/simulator/memo.ts';
 import { isLockedOut } from './ceph-lock.ts';
 import { type Downtime, isFaulty, measureDowntime, type VmCounts } from './downtime.ts';
-import { controllers, hosts, networks, type Outage, type Sample } from './faults.ts';
+import { controllers, hosts, networks, type Outage, rackOf, type Sample } from './faults.ts';
 import { isWorthEvacuating, type Outcome } from './tally.ts';
 import { openUpstreamMonitor } from './upstream.ts';
 
@@ -43,6 +43,8 @@ export interface Site {
 	readonly vmsPerHost: number;
 	/** Whether the disks are in Ceph. Other storage is assumed to let two copies of a VM write. */
 	readonly hasCeph: boolean;
+	/** Whether each rack has a switched PDU, as the fallback of its BMCs. */
+	readonly hasPdus: boolean;
 }
 
 /** Returns the cloud that all rules share, with the sample's faults scheduled. */
@@ -218,6 +220,10 @@ export async function simulateHostmonitor(sample: Sample, site: Site): Promise<O
 				: outage && cloud.networks.on('management').has(host, 'link');
 		return isSilent ? 'nothing' : 'on';
 	};
+	for (const host of site.hasPdus ? hosts : []) cloud.power.pdus.set(host, `pdu-${rackOf(host)}`);
+	cloud.power.pduAnswers = (host) =>
+		cloud.machine(host).state !== 'off' ||
+		!sample.outages.some(({ node, pdu }) => node === host && pdu === 'nothing');
 	for (const controller of cloud.controllers) controller.hasWatches = true;
 	const pages: string[] = [];
 	new Programs(cloud).startChecks(({ level, text }) => {

@@ -8,7 +8,7 @@ const option = 'wait_period_after_service_update';
 /** Nova's `service_down_time`, and Masakari's wait. No API shows either. */
 const defaultMs = { serviceDown: 60_000, wait: 180_000 };
 /** A dead client's locks last for Linux's lease of 90 s, and until the server has noticed its end. */
-const nfsWaitMs = 120_000;
+export const nfsWaitMs = 120_000;
 /** A wait that is longer than needed by less than this is not worth a note. */
 const minWasteMs = 60_000;
 
@@ -22,7 +22,7 @@ function setWaitText(ms: number): string {
 }
 
 /** The playbook adds the version to the name of an export whose locks the server keeps. */
-const hasDisksOnNfs = ({ declared }: Config, version: 3 | 4): boolean =>
+export const hasDisksOnNfs = ({ declared }: Config, version: 3 | 4): boolean =>
 	(declared.nova.diskStores ?? []).some((store) => store.endsWith(`(NFS ${version})`));
 
 function isForcingDown({ config, findings }: ChecklistFacts): boolean {

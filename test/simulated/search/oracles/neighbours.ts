@@ -1,5 +1,6 @@
 /** Whether the failures of other hosts entitle the product to hold a failed host. */
 
+import { extraHoldSeconds } from '../story.ts';
 import type { Period } from '../world/history.ts';
 import type { World } from '../world/world.ts';
 import { failureTimesOf, observedAt, outagesOf } from './questions.ts';
@@ -94,9 +95,9 @@ function isReleased(world: World, host: string, lagSeconds: number): boolean {
 	);
 	return (
 		canFence &&
+		!history('reachable', host).was(seconds + extraHoldSeconds(setup)) &&
 		// Nova would send VMs to those.
 		!unreachable.some((one) => history('heard', one).was(seconds)) &&
-		!history('reachable', host).was(seconds) &&
 		!history('heard', host).was(seconds) &&
 		!history('ceph-cannot-write').was(seconds) &&
 		!history('ceph-monitors-away').was(seconds) &&

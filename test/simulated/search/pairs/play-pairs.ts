@@ -1,13 +1,15 @@
 /** Plays the chosen single faults and pairs on all cores, and says what they cover. */
 
-import type { Story } from '../story.ts';
+import type { Setup, Story } from '../story.ts';
 import { type VerbName, verbNames } from '../vocabulary.ts';
 import { inOrder, type Outcome, type Workers } from '../workers.ts';
 import { allPairs, lotOf, type Pair, storiesOf } from './pairs.ts';
-import { type CloudName, singleFaults } from './singles.ts';
+import { type CloudName, singleFaults, singleFaultsWith } from './singles.ts';
 
 export interface Selection {
 	readonly hasSingles: boolean;
+	/** Plays the single faults with the recommended configuration for this storage instead. */
+	readonly storage?: Setup['storage'];
 	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
 	readonly pairCount: number;
 	readonly verb: VerbName | undefined;
@@ -26,6 +28,7 @@ const withAutoEvacuation = ({ setup, ...story }: Story): Story => ({
 
 function select({
 	hasSingles,
+	storage,
 	verb,
 	first,
 	cloud,
@@ -34,7 +37,8 @@ function select({
 }: Selection) {
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
-	const singles = (hasSingles ? singleFaults() : []).filter(
+	const allSingles = storage ? singleFaultsWith(storage) : singleFaults();
+	const singles = (hasSingles ? allSingles : []).filter(
 		({ setup }) => !hasAutoEvacuation || setup.fencing !== 'none',
 	);
 	const singlesOf = (name: VerbName) => singles.filter(({ steps }) => steps[0]?.do === name);

@@ -2,7 +2,7 @@
 
 import { randomFor } from '#cli/simulator/random.ts';
 import { controllersOf, hostsOf, rackSize, type Setup, type Step, type Story } from '../story.ts';
-import { featuresFor, type VerbName, verbNames, vocabulary } from '../vocabulary.ts';
+import { featuresFor, isPossibleIn, type VerbName, verbNames, vocabulary } from '../vocabulary.ts';
 
 export const clouds = ['defaults', 'fencing', 'recommended'] as const;
 export type CloudName = (typeof clouds)[number];
@@ -118,3 +118,18 @@ export const singleFaults = (): Story[] =>
 			.flatMap(formsOf)
 			.flatMap((form) => withAndWithoutAutoStart(storyOf(cloud, alone(form)))),
 	);
+
+/**
+ * Returns the single faults with the recommended configuration for other storage than Ceph. Its
+ * features only tell the oracles what the page's lines do.
+ */
+export const singleFaultsWith = (storage: NonNullable<Setup['storage']>): Story[] =>
+	verbNames
+		.flatMap(formsOf)
+		.map((form) => {
+			const story = storyOf('recommended', alone(form));
+			const lacked = ['block', 'block-after', ...(storage === 'nfs' ? ['no-wait'] : [])];
+			const features = story.setup.features.filter((name) => !lacked.includes(name));
+			return { ...story, setup: { ...story.setup, features, storage } };
+		})
+		.filter(({ setup, steps }) => steps.every((step) => isPossibleIn(setup, step.do)));

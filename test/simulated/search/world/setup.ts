@@ -3,16 +3,18 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parse } from 'yaml';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Config } from '#core/schema/files/config.ts';
+import { readRecommended } from '#test/support/recommended.ts';
 import { type Feature, networks, rackSize, type Setup } from '../story.ts';
 
 const configs = new Map<string, Config>();
 
 /** Uses the product's own parser and defaults. */
 export async function loadConfigFor(
-	{ fencing: mode, features }: Pick<Setup, 'fencing' | 'features'>,
+	{ fencing: mode, features, storage }: Pick<Setup, 'fencing' | 'features' | 'storage'>,
 	otherSettings: object = {},
 ): Promise<Config> {
 	const text = JSON.stringify({
@@ -34,6 +36,7 @@ export async function loadConfigFor(
 		...(features.includes('local-disks') && { vm_disks: 'ask' }),
 		...(features.includes('auto-start') && { start_vms: 'auto' }),
 		...(features.includes('auto-evacuate') && { evacuate_vms: 'auto', vm_disks: 'shared' }),
+		...(storage && parse(readRecommended(storage).yaml)),
 		...otherSettings,
 	});
 	const known = configs.get(text);
@@ -46,7 +49,7 @@ export async function loadConfigFor(
 	return config;
 }
 
-export function applySetup(cloud: Cloud, { features, bmcSeconds }: Setup): void {
+export function applySetup(cloud: Cloud, { features, bmcSeconds, storage }: Setup): void {
 	const { hosts, controllers, nova, engine, power } = cloud;
 	const has = (feature: Feature) => features.includes(feature);
 	const [first = '', second = ''] = hosts;
@@ -64,6 +67,9 @@ export function applySetup(cloud: Cloud, { features, bmcSeconds }: Setup): void 
 	for (const vm of nova.vms)
 		vm.hasLocalDisk = has('local-disks') && [first, second].includes(vm.host);
 	engine.waitSeconds = has('no-wait') ? 1 : 180;
+	if (storage) engine.waitSeconds = readRecommended(storage).waitSeconds;
+	for (const [i, host] of storage === 'block' ? hosts.entries() : [])
+		power.pdus.set(host, `pdu-${Math.floor(i / rackSize)}`);
 	engine.waitsForVms = !has('masakari-finishes-at-once');
 	if (bmcSeconds !== undefined) power.bmcSeconds = bmcSeconds;
 	if (has('wrong-bmc')) power.wrongBmcs.set(first, second);
