@@ -132,7 +132,9 @@ describe('a storage array with two fabrics', slow, () => {
 		await eventually(isOff, { ...wait, what: 'the power-off' });
 		// The simulated BMC does not stop its host.
 		await hosts.powerOff('h2');
-		await eventually(() => notifications().length > 0, { ...wait, what: 'the notification' });
+		const isReported = async () =>
+			notifications().length > 0 || assert.fail(JSON.stringify(await readFindings()));
+		await eventually(isReported, { ...wait, what: 'the notification' });
 		assert.deepEqual(notifications(), ['STOPPED h2: h2 is off, h3 is on']);
 	});
 
