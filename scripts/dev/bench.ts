@@ -13,6 +13,7 @@
  *
  *     --kinds          adds a line for each kind of fault
  *     --bond           leaves out the cloud with three cables
+ *     --publish        stores the rows' figures for the manual, and draws docs/year.svg anew
  *     --wait SECONDS   sets Masakari's wait in all rows
  *     --vms COUNT      sets the number of VMs on a host, which is 1
  *     --slow-switches  doubles the time in which a switch restarts

@@ -47,6 +47,7 @@ contents:
   - { src: README.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: docs/*.md, dst: /usr/share/doc/hostmonitor/docs/, file_info: *text }
   - { src: docs/*.png, dst: /usr/share/doc/hostmonitor/docs/, file_info: *text }
+  - { src: docs/*.svg, dst: /usr/share/doc/hostmonitor/docs/, file_info: *text }
   - { src: docs/reference/*.md, dst: /usr/share/doc/hostmonitor/docs/reference/, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - src: consul.d/management/hostmonitor.json

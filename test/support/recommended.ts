@@ -15,7 +15,7 @@ const headings: Readonly<Record<Storage, string>> = {
 const page = 'docs/recommended.md';
 
 /** Returns the code block below a heading of the page whose first line, a comment, names this file. */
-export function readRecommendedBlock(heading: string, file: string): string {
+function readRecommendedBlock(heading: string, file: string): string {
 	const sections = readFileSync(page, 'utf8').split(/^## /m);
 	const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
 	const blocks = [...section.matchAll(/^```\w+\n([^`]+)/gm)].map(([, text = '']) => text);

@@ -15,6 +15,7 @@ import {
 	operatorSeconds,
 	type Wiring,
 } from './faults.ts';
+import { publish, publishedSeeds } from './published.ts';
 import { type Row, rows, simulatorOf } from './rows.ts';
 import { deadSwitchSeconds, type Result, shortOutageSeconds, type Tally, tally } from './tally.ts';
 
@@ -28,6 +29,7 @@ function parseRequest(args: string[]) {
 		options: {
 			kinds: { type: 'boolean' },
 			bond: { type: 'boolean' },
+			publish: { type: 'boolean' },
 			'slow-switches': { type: 'boolean' },
 			wait: { type: 'string' },
 			vms: { type: 'string', default: '1' },
@@ -43,9 +45,18 @@ function parseRequest(args: string[]) {
 		throw new Error(`${what} must be an integer of at least ${min}`);
 	};
 	const wirings: Wiring[] = values.bond ? ['bond'] : ['bond', 'cables'];
+	const seeds = (process.env['SEED'] ?? '1')
+		.split(',')
+		.map((text) => parseInteger('SEED', text, 0));
+	const isVariant = values['slow-switches'] || values.wait !== undefined || values.vms !== '1';
+	if (values.publish && (isVariant || seeds.join() !== publishedSeeds.join()))
+		throw new Error(
+			`--publish needs SEED=${publishedSeeds.join()}, and none of --wait, --vms and --slow-switches`,
+		);
 	return {
 		selected: rows.filter(({ name }) => names.length === 0 || names.includes(name)),
-		seeds: (process.env['SEED'] ?? '1').split(',').map((text) => parseInteger('SEED', text, 0)),
+		seeds,
+		publishes: values.publish,
 		wirings,
 		printsKinds: values.kinds,
 		restartFactor: values['slow-switches'] ? 2 : 1,
@@ -105,7 +116,9 @@ async function runRow(row: Row, request: Request): Promise<void> {
 			if (kind.isNetworkFault || !year.has(kind)) year.set(kind, await runKind(kind, wiring));
 			if (request.printsKinds) print(`${row.name}: ${kind.name}`, year.get(kind));
 		}
-		print(row.name, [...year.values()].flat());
+		const results = [...year.values()].flat();
+		print(row.name, results);
+		if (request.publishes) publish(row.name, wiring, tally(results));
 	}
 }
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadConfig } from '#core/io/config/load-config.ts';
 import type { Settings } from '#core/model/settings.ts';
-import { readRecommended, readRecommendedBlock, type Storage } from '#test/support/recommended.ts';
+import { readRecommended, type Storage } from '#test/support/recommended.ts';
 import { networks, type Sample } from './faults.ts';
 import {
 	type Polling,
@@ -26,7 +26,7 @@ export type Row = {
 } & (
 	| { readonly kind: 'floor' }
 	| { readonly kind: 'upstream'; readonly polling: Polling }
-	| { readonly kind: 'hostmonitor'; readonly config: readonly string[]; readonly matrix?: string }
+	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
 );
 
 const [fencing, confirm, startVms] = [
@@ -63,11 +63,6 @@ export const rows: readonly Row[] = [
 	recommended('recommended-ceph', 'ceph'),
 	{ ...recommended('recommended-block', 'block'), hasPdus: true },
 	recommended('recommended-nfs', 'nfs'),
-	recommended('block-without-pdu', 'block'),
-	{
-		...recommended('ceph-tenant-matrix', 'ceph'),
-		matrix: readRecommendedBlock('If the tenant network has its own cables', 'matrix.yaml'),
-	},
 	{ ...recommended('no-rack-hold', 'ceph'), config: [noRackHold] },
 	{ name: 'power-off', kind: 'hostmonitor', config: [fencing] },
 	{
@@ -90,18 +85,13 @@ export const rows: readonly Row[] = [
 ];
 
 /** Loads a real configuration file, so that the rows follow the product's defaults. */
-async function loadSettings(row: Row): Promise<Settings> {
-	const { config = [], matrix = '' } = row.kind === 'hostmonitor' ? row : {};
+async function loadSettings(config: readonly string[]): Promise<Settings> {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-year-'));
 	const file = join(directory, 'hostmonitor.yaml');
 	const agents = networks.map((name) => `  ${name}: { http_addr: "unix:///run/${name}.sock" }`);
 	try {
 		const masakari = /^masakari:/m.test(config.join('\n')) ? [] : ['masakari: { cloud: monitor }'];
 		const lines = ['networks:', ...agents, ...masakari, ...config];
-		if (matrix) {
-			writeFileSync(join(directory, 'matrix.yaml'), matrix);
-			lines.push('matrix_file: matrix.yaml');
-		}
 		writeFileSync(file, `${lines.join('\n')}\n`);
 		return (await loadConfig(file)).settings;
 	} finally {
@@ -114,12 +104,8 @@ export async function simulatorOf(
 	cloud: Pick<Site, 'waitSeconds' | 'vmsPerHost'>,
 ): Promise<(sample: Sample) => Promise<Outcome>> {
 	const { storage = 'ceph', hasPdus = false } = row;
-	const site = {
-		...cloud,
-		settings: await loadSettings(row),
-		hasCeph: storage === 'ceph',
-		hasPdus,
-	};
+	const settings = await loadSettings('config' in row ? row.config : []);
+	const site = { ...cloud, settings, hasCeph: storage === 'ceph', hasPdus };
 	if (row.kind === 'upstream') return (sample) => simulateUpstream(sample, site, row.polling);
 	return (sample) => (row.kind === 'floor' ? simulateFloor : simulateHostmonitor)(sample, site);
 }

@@ -1,0 +1,38 @@
+/**
+ * The figures of the year that the manual shows. A row takes many minutes, so they are kept in a
+ * file, in which `--publish` replaces only the rows that it has run.
+ */
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { chartFile, drawChart } from './chart.ts';
+import type { Wiring } from './faults.ts';
+import type { Tally } from './tally.ts';
+
+export const publishedSeeds = [1, 2, 3];
+
+/** The paths are relative, because the bundle of this file lies elsewhere. It runs in the repository's root. */
+const figuresFile = 'scripts/dev/bench/year/published.json';
+
+function figuresOf(year: Tally) {
+	const tenths = (value: number) => Math.round(10 * value) / 10;
+	return {
+		downMinutes: Math.round(year.downMinutes),
+		needlessRestarts: tenths(year.needlessRestarts),
+		twiceMinutes: Math.round(year.twiceMinutes),
+		twoWritersMinutes: Math.round(year.twoWritersMinutes),
+		pages: Math.round(year.pages),
+	};
+}
+export type Figures = ReturnType<typeof figuresOf>;
+
+/** By the name of a row. */
+export type Published = Record<string, Partial<Record<Wiring, Figures>>>;
+
+export const readPublished = (): Published => JSON.parse(readFileSync(figuresFile, 'utf8'));
+
+export function publish(row: string, wiring: Wiring, year: Tally): void {
+	const published = readPublished();
+	published[row] = { ...published[row], [wiring]: figuresOf(year) };
+	writeFileSync(figuresFile, `${JSON.stringify(published, null, '\t')}\n`);
+	writeFileSync(chartFile, drawChart(published));
+}
