@@ -4,8 +4,9 @@ import { messageOf } from '#core/base/errors.ts';
 import type { Context } from '#core/context.ts';
 import { updateAnnotation } from '#core/kv/store.ts';
 import type { CheckName } from '#core/model/time-limits.ts';
-import { isSameJson, type World } from '#core/model/world.ts';
+import { isSameJson } from '#core/model/world.ts';
 import type { Finding } from './model/finding.ts';
+import type { ProtectedCloud } from './report/findings/published-findings.ts';
 import {
 	findingsToPublish,
 	needsProtection,
@@ -19,7 +20,7 @@ import {
  */
 export async function publishFindings(
 	{ kv, self, log }: Pick<Context, 'kv' | 'self' | 'log'>,
-	cloud: Pick<World, 'stored' | 'now'>,
+	cloud: ProtectedCloud,
 	check: CheckName,
 	found: readonly Finding[],
 	{

@@ -1,6 +1,6 @@
 # Prometheus alert rules. README.md describes how the metrics are collected. One problem fires one
 # alert, however many controllers report it. A controller's own finding counts only if half of the
-# controllers report it. Summary and description have 40 words at most, with one next step.
+# controllers report it. Summary and description have 70 words at most, with one next step.
 groups:
   - name: hostmonitor
     rules:

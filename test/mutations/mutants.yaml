@@ -317,6 +317,18 @@
   replace: "=> (left.length > 9 ? {"
   test: "the gate leaving holds a failed host: its kernel still answers where its agent left"
 
+- name: drained-not-held
+  breaks: "A host that is disabled and empty in Nova is powered off."
+  find: "(isDrained(host, stored) ? { kind: 'drained' } : null)"
+  replace: "(isDrained(host, stored) && !host ? { kind: 'drained' } : null)"
+  test: "a drained host keeps its power, and causes no event"
+
+- name: drained-despite-vms
+  breaks: "A disabled host counts as drained although it has stopped VMs."
+  find: "if (onHost.length > 0 || last.vms?.length || recovery"
+  replace: "if (onHost.length > 99 || last.vms?.length || recovery"
+  test: "a host that is disabled, but has stopped VMs is recovered"
+
 - name: local-disk-is-erased
   breaks: "With vm_disks: ask, a host with one local disk is recovered."
   find: "withLocalDisk.length > 0 ?"
@@ -1006,8 +1018,8 @@
 
 - name: late-maintenance-is-planned
   breaks: "A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours."
-  find: "kind === 'failure' && isConfirmed(outage) && outage.end === undefined"
-  replace: "isConfirmed(outage) && outage.end === undefined"
+  find: "return kind === 'failure' ? { ...outage, kind } : outage;"
+  replace: "return { ...outage, kind };"
   test: "a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)"
 
 # Following a recovery
@@ -1102,7 +1114,7 @@
 
 - name: date-is-replaced
   breaks: "The end of a host's heartbeats replaces the date of its failure."
-  find: "...last.outages.map((outage) => withCurrentKind(outage, kind)),"
+  find: "...last.outages.map((outage) => withCurrentKind(outage, kind, facts, world)),"
   replace: "...(hasFallenSilent ? [] : last.outages),"
   test: "in the ledger, the end of heartbeats adds a date"
 
@@ -1671,6 +1683,12 @@
   find: "if (level === 'critical' || host === null) return false;"
   replace: "if (level || host === null) return false;"
   test: "a fenced host that boots during its evacuation is powered off again, and pages"
+
+- name: lapsed-alarm-forgotten
+  breaks: "An alarm gets no all-clear if its host is repaired in a maintenance."
+  find: "needsAllClear(event) && !queued.has(event.id)"
+  replace: "needsAllClear(event) && queued.size < 0"
+  test: "the warning about a host that is repaired in a maintenance gets one all-clear"
 
 - name: most-hosts-are-dark
   breaks: "Hosts are blocked as dark although the controllers may be the ones that are cut off."

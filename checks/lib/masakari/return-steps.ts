@@ -5,8 +5,8 @@
  * VMs while Masakari ignores its failure.
  */
 
+import { disabledByOperator } from '#core/decide/host/disabled.ts';
 import { isComputeAlive } from '#core/decide/host/heartbeats.ts';
-import { disabledByOperator } from '#core/decide/recovery/baseline.ts';
 import {
 	awaitsReturnToService,
 	lastClosedIncident,
@@ -56,7 +56,9 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const disabled = disabledByOperator(service, before);
 	if (disabled) {
 		const why = reasons.disabledByOthers(disabled.reason);
-		return { kind: 'refuse', why, remedy: reasons.enableByHand(host) };
+		const isUntouched = !host.on_maintenance && !service.isForcedDown && evacuations.length === 0;
+		const remedy = isUntouched ? reasons.enableInNova(host) : reasons.enableByHand(host);
+		return { kind: 'refuse', why, remedy };
 	}
 	if (returning.lacksRequiredBaseline && !service.isEnabled)
 		return { kind: 'refuse', why: reasons.baselineUnknown };

@@ -30,11 +30,17 @@ export const unfenceableWording = (
 const backSummaries: Partial<Record<Code, string>> = {
 	'no-controller-works': 'A controller is running its checks again',
 	'controller-silent': 'All controllers are running their checks again',
-	'bmc-unreadable': 'The hosts in service can be fenced again',
+	'bmc-unreadable': 'The alert about hosts that cannot be fenced is over',
 	'nova-unreadable': 'Nova answers again',
 	'hub-unreadable': "This controller can use Consul's KV again",
 	'controller-cannot-notify': 'The controllers can notify Masakari again',
 	'network-unreadable': 'The controllers can query Consul on all networks again',
+};
+
+const backOutlooks: Partial<Record<Code, string>> = {
+	'bmc-unreadable':
+		'Each of their BMCs answers again, or its host is now evacuated or in maintenance.',
+	'hub-unreadable': 'That alert is over. VMs that are still down get their own events.',
 };
 
 /** Compat 0.5.0 (peer): that release may send the event, and would take one without parts for an evacuation. */
@@ -42,7 +48,7 @@ export function controllersBackMessage(code: Code): Message & { parts: Parts } {
 	const parts = {
 		summary: backSummaries[code] ?? `The finding ${code} has ended`,
 		evidence: '',
-		outlook: `That alert is over.${code === 'hub-unreadable' ? ' VMs that are still down get their own events.' : ''}`,
+		outlook: backOutlooks[code] ?? 'That alert is over.',
 		next: 'nothing.',
 		more: 'hostmonitor status',
 		details: '',

@@ -13,6 +13,7 @@ const openGateTexts: Readonly<Record<GateCode, (facts: OpenGateFacts) => string>
 	unreadable: () => 'the KV keys that concern it can be parsed',
 	paused: () => 'recoveries are not paused',
 	maintenance: () => 'it is not in maintenance',
+	drained: () => 'it was not both disabled in Nova and without VMs when it failed',
 	overdue: () => 'no maintenance expired while it was down',
 	leaving: () => 'none of its Consul agents left gracefully',
 	power: () => 'nothing contradicts the readings of its BMC',

@@ -100,7 +100,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'out-of-service': ({ name }) => ({
 		summary: `${name} is up, but Masakari still has it on maintenance`,
-		outlook: unprotected,
+		outlook: 'It would not be evacuated if it failed now, even if Nova has it enabled.',
 		...run('if it is fit to run VMs again', fixes.return({ name })),
 	}),
 	'forced-down': ({ name }) => ({

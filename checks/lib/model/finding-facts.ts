@@ -46,7 +46,18 @@ export type HeldHostFacts = AboutHost<{
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
 	dark?: HoldEndFacts;
+	timing?: HoldTiming;
 }>;
+
+/** When the outage began that holds a host, and when that hold ends. Both are whole minutes. */
+export interface HoldTiming {
+	/** When the first of the other hosts failed. */
+	readonly others_at?: EpochMs;
+	/** They failed together with an earlier outage of the host, and not with its current one. */
+	readonly is_earlier?: true;
+	/** Absent while the end depends on other hosts that are still down. */
+	readonly until?: EpochMs;
+}
 
 /** The end of a host's hold by time. `StormHoldEnd` explains the fields. */
 export interface HoldEndFacts {
@@ -77,7 +88,15 @@ export type NotifiedHostFacts = AboutHost<{
 	only_stopped?: true;
 	/** `evacuate_vms: auto` is at work on the VMs that are left, or needs an operator for some. */
 	auto_evacuation?: 'trying' | 'stopped';
+	/** An operator has acknowledged that its recovery has failed or stalled. */
+	acknowledged?: true;
 }>;
+
+/**
+ * How far the recovery of VMs has come that have been down for too long. `unheard`: only the host's
+ * earlier heartbeats hold it. `left`: the host is back, or its evacuation is over.
+ */
+export type DownVmsStage = 'unreported' | 'unheard' | 'evacuating' | 'left';
 
 export interface RetryQueue {
 	/** The host on which Masakari is working. */
@@ -131,8 +150,8 @@ export type IncidentProgress =
 export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHostFacts> {
 	'maintenance-ends': AboutHost<{ until: number }>;
 	'pause-ends': AboutHost<{ until: number }>;
-	/** The host is failed, and Masakari is about to be notified. */
-	'to-be-reported': AboutHost<{ ill: Vector }>;
+	/** The host is failed, and Masakari is about to be notified, or is `overdue` to be. */
+	'to-be-reported': AboutHost<{ ill: Vector; overdue?: true }>;
 	/** `silent`: neither the host nor its BMC answers. */
 	'not-reported-yet': Omit<HeldHostFacts, 'dead'> & { progress: IncidentProgress; silent?: true };
 	/** The host is up on no network, and Consul cannot confirm that it is down. */
@@ -174,6 +193,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		since?: number;
 		last_outage?: number;
 		blocked?: true;
+		/** Their old host is down, and they are stopped on other hosts. */
+		moved?: true;
 		maybe?: true;
 		starting?: true;
 		not_started?: StartObjection;
@@ -187,6 +208,11 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		since: number;
 		unreadable?: true;
 		in_maintenance?: true;
+		stage?: DownVmsStage;
+		/** The first VMs in ERROR, each with Nova's reason. */
+		faults?: readonly string[];
+		/** Masakari was notified, and nothing proves that the host is off. */
+		unproven?: true;
 	}>;
 	/** Nova has rebuilt each of these VMs on several `hosts` at once. */
 	'evacuated-twice': AboutHost<{ overlaps: readonly StrayGuest[] }>;
@@ -243,8 +269,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
  */
 export interface ControllerFindingFacts {
 	'no-controller-works': NoFacts;
-	/** A Consul server of the hub has no view in KV. */
-	'controller-silent': { controller: string };
+	/** A Consul server of the hub has no view in KV. `down`: gossip does not have it alive either. */
+	'controller-silent': { controller: string; down?: true };
 	/** `all`: every live controller has this problem, and `controller` is one of them. */
 	'controller-cannot-notify': { controller: string; error: string; all?: true };
 	/** A controller yields: after `error` it leaves recoveries to the others for a while. */

@@ -207,3 +207,7 @@ export function eventGraceMs(code: Code): number | null {
 export const alertCodes: readonly Code[] = Object.keys(findingTraits)
 	.filter(isCode)
 	.filter((code) => eventGraceMs(code) !== null);
+
+/** Whether this alarm about a host says that its VMs run. It then cannot stand in for one about down VMs. */
+export const saysThatVmsRun = (code: string | null): boolean =>
+	code === 'left-alone' || code === 'held-by-heartbeat' || code === 'agent-dead';

@@ -59,11 +59,11 @@ export interface Parts {
 	readonly evidence: string;
 	/** What hostmonitor will do, and when. */
 	readonly outlook: string;
-	/** One safe step. It follows "Next: ". */
+	/** The step, all the way to running VMs. A dangerous command comes after its condition. */
 	readonly next: string;
 	/** The command or the runbook's entry that has the rest. */
 	readonly more: string;
-	/** Branches, and dangerous commands with their conditions, for `explain`. It may be empty. */
+	/** The rare branches, for `explain`. A mail does not have them. It may be empty. */
 	readonly details: string;
 }
 

@@ -16,6 +16,7 @@ export type StoredGates = Readonly<Record<string, string>>;
  * hold has the real gate in its field `gates`.
  */
 const storedNames: Readonly<Record<string, GateName>> = {
+	drained: 'leaving',
 	overdue: 'leaving',
 	gap: 'together',
 	'hourly-limit': 'together',

@@ -35,6 +35,7 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 	maintenance: ({ said }) => `it is in maintenance (by ${overrideText(said)})`,
 	'consul-maint': ({ networks }) =>
 		`it is in Consul's maintenance mode on ${networksText(networks)}`,
+	drained: () => 'somebody has disabled it in Nova, and it has no VM',
 	overdue: ({ said }) =>
 		`it was still down when its maintenance expired (by ${overrideText(said)})`,
 	left: ({ networks }) =>
@@ -100,7 +101,7 @@ export const whatIfCauseText = (cause: Cause): string =>
  */
 export function causesText(holds: readonly Hold[]): string {
 	const isVoteExplained = holds.some(({ gate }) =>
-		['together', 'leaving', 'overdue', 'heartbeat'].includes(gate),
+		['together', 'drained', 'leaving', 'overdue', 'heartbeat'].includes(gate),
 	);
 	const shownHolds = holds.filter(({ gate }) => gate !== 'outvoted' || !isVoteExplained);
 	return shownHolds.map(causeText).join('; also, ');

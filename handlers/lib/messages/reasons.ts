@@ -110,6 +110,8 @@ export const reasons = {
 		const enable = `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)} && openstack compute service set --enable ${shellQuote(name)} nova-compute`;
 		return `To protect its VMs while it stays disabled, run only the first command below. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
+	enableInNova: ({ name }: Pick<SegmentHost, 'name'>) =>
+		`Nothing else keeps it out of service. Only if no operator objects, run: openstack compute service set --enable ${shellQuote(name)} nova-compute`,
 	baselineUnknown: `${baselineUnknownText}.`,
 	enabledWithoutBaseline: (name: string) =>
 		`${baselineUnknownText}. If it should stay disabled, run: openstack compute service set --disable ${shellQuote(name)} nova-compute`,
@@ -119,5 +121,7 @@ export const reasons = {
 		'its nova-compute sends no heartbeats to Nova. Check that it is running, and reaches RabbitMQ.',
 	oldCopies: (count: number) =>
 		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}. It does that when it starts: if this lasts, restart it.`,
+	segmentInUse:
+		'Masakari changes no host of a segment while it is working on a notification of that segment.',
 	changeNotShown: 'Nova has accepted the change, but does not show it yet.',
 };

@@ -140,6 +140,8 @@ export const fixes = {
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
 	restartVms: ({ name }: Named) => `hostmonitor restart-vms ${shellQuote(name)}`,
+	restartAcknowledgedVms: ({ names }: { readonly names: readonly string[] }) =>
+		`hostmonitor restart-vms ${names.map(shellQuote).join(' ')} --vm '*'`,
 	unblock: ({ address }: { readonly address: string }) =>
 		`ceph osd blocklist rm ${blocklistEntry(address)}`,
 	// Without a duration a block lasts an hour, and Ceph keeps the end of an entry that it has.

@@ -11,6 +11,7 @@ export const gateNames = [
 	'unreadable',
 	'paused',
 	'maintenance',
+	'drained',
 	'overdue',
 	'leaving',
 	'power',
@@ -51,6 +52,8 @@ export interface Causes {
 	paused: { pause: string; said: Override };
 	maintenance: { said: Override };
 	'consul-maint': { networks: readonly string[] };
+	/** An operator had disabled the host in Nova, and it had no VM, when it went down. */
+	drained: unknown;
 	/** The host was still down when this maintenance expired. */
 	overdue: { said: Override };
 	left: { networks: readonly string[] };

@@ -22,7 +22,8 @@ const signedEpochMs: shape.Shape<EpochMs> = shape.number;
  * the host's agents and the later end of its heartbeats. The first three kinds count as confirmed.
  *
  * - `failure`: the matrix calls for a recovery, and nobody has planned the outage.
- * - `planned`: the same for a host that is in maintenance, or out of service after its evacuation.
+ * - `planned`: the same for a host that is in maintenance, drained in Nova, or out of service after
+ *   its evacuation.
  * - `shutdown`: the same for a host that was shut down cleanly.
  * - `suspected`: Consul has lost the host, but a reading that would confirm its failure is missing
  *   or may be stale.

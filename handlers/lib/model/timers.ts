@@ -394,10 +394,14 @@ export const timers = inSeconds({
 	vmStart: 60,
 	/** If a host crashes within this time of our starting its VMs, they are not started again. */
 	repeatedCrash: 3600,
-	/** VMs that Nova has not shown running for this long cause an alarm, if nothing else has. */
-	unconfirmedVms: 600,
-	/** Replaces `unconfirmedVms` after a shutdown of the VMs' host. A reboot is over long before. */
-	vmsAfterShutdown: 1500,
+	/**
+	 * VMs that have been down for this long cause an alarm, whatever has stopped them, and whoever is
+	 * working on them. Its event then comes within ten minutes. A reboot or an evacuation that goes well
+	 * is over before.
+	 */
+	vmsDown: 480,
+	/** Acknowledged VMs that are down stay on their list for this long, so that they can still be restarted. */
+	acknowledgedVms: 7 * 86_400,
 	/** Every cycle follows a recovery whose VMs are down for this long after Masakari has ended it. */
 	followAfterEnd: 7200,
 	/** Masakari's status is followed for this long after the host came back. */

@@ -94,6 +94,8 @@ export const vmListShape = shape.kvValue({
 	at: shape.epochMs,
 	/** The host was shut down, or was in maintenance and did not crash. */
 	is_planned: shape.optional(shape.boolean),
+	/** An operator had disabled the host in Nova, and Nova lists no VM on it, not even a stopped one. */
+	is_drained: shape.optional(shape.boolean),
 	/** When the first of several shutdowns began, if VMs have been down ever since. */
 	planned_since: shape.optional(shape.epochMs),
 	/** Absent until Nova has listed them. */
@@ -115,6 +117,8 @@ export const vmListShape = shape.kvValue({
 	stopped_after: shape.optional(shape.epochMs),
 	/** The host may never have stopped: it went on sending heartbeats, or no controller saw it fail. */
 	is_doubtful: shape.optional(shape.boolean),
+	/** When such a host's heartbeats ended too. Its VMs count as down only from then. */
+	silent_at: shape.optional(shape.epochMs),
 	/** When the host was seen up again, without an open incident. */
 	back_at: shape.optional(shape.epochMs),
 	/**
@@ -184,6 +188,7 @@ export const stoppedPausedVmsOf = (list: VmList | undefined): PausedVm[] =>
 export const mayChange = (list: VmList): boolean =>
 	awaitsListing(list) ||
 	!!list.vms?.some(isUnsettled) ||
+	(!!list.is_drained && list.back_at === undefined) ||
 	!!list.locked?.length ||
 	strayGuestsOf(list).length > 0 ||
 	(list.back_at !== undefined && list.paused !== undefined);

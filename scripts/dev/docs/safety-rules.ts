@@ -36,6 +36,12 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 		reason: 'Somebody is working on the host',
 		end: 'you clear the maintenance',
 	},
+	drained: {
+		condition:
+			'it was [disabled in Nova and had no VM](maintenance.md#a-host-that-is-drained-in-nova) when it went down',
+		reason: 'Somebody is probably working on the host, and an evacuation would bring no VM back',
+		end: 'the host is back, or Nova lists a VM on it',
+	},
 	overdue: {
 		condition: 'it was still down when its maintenance expired',
 		reason: 'Somebody may still be working on the host',

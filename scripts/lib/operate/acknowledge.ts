@@ -80,17 +80,21 @@ function decideAlerts(host: string, current: Plan, kvPrefix: string): Alerts {
 		...problemsOfReturnedHosts(world),
 		...powerOffsWithoutNotification(world).filter((one) => one.needsOperator),
 	].filter(isAbout);
-	// A stalled recovery that then fails alerts again, so its VMs stay on their list.
+	const incident = world.stored.incidents[host]?.value;
+	const isSlowRecovery =
+		incident?.state === 'notified' && findings.some(({ code }) => code === 'vms-down');
+	// A slow or stalled recovery that then fails is critical again, so its VMs stay on their list.
 	const hasVmList =
+		!isSlowRecovery &&
 		closed.every(({ record }) => record.state !== 'notified') &&
 		hasVmAlert(host, findings, world.stored);
 	// A harmless one has no alert, but its acknowledgement still prevents the next power-off.
 	const hasEarlyReturn = currentEarlyReturns(world).some(
 		(one) => isAbout(one) && !one.earlyReturn.acknowledged,
 	);
-	const incident = world.stored.incidents[host]?.value;
 	const openIncident =
-		incident && (hasEarlyReturn || needsOperator(host, incident, current, kvPrefix))
+		incident &&
+		(hasEarlyReturn || isSlowRecovery || needsOperator(host, incident, current, kvPrefix))
 			? incident
 			: null;
 	if (closed.length === 0 && !hasVmList && !hasEarlyReturn && !openIncident)
@@ -203,7 +207,7 @@ async function runAcknowledge(
 	await updateKvValue(withDryRunKv(operator), incidentKey(host), parseIncident, (same) => same);
 	const alerts = decideAlerts(host, plan(world), operator.config.kvPrefix);
 	const downVms = await readDownVms(host, world, operator);
-	const hint = `Acknowledged VMs are no longer listed, and restart-vms then leaves them down. To bring them back instead, run: ${fixes.restartVms({ name: host })}`;
+	const hint = `Acknowledged VMs are no longer listed. To bring them back, now or later, run: ${fixes.restartAcknowledgedVms({ names: [host] })}`;
 	if (hasText(downVms)) call.printToStderr([downVms, '', hint]);
 	const question = 'This starts no VM. End the alert all the same? [y/N] ';
 	if (hasText(downVms) && !values.yes && (await call.screen?.confirm?.(question)) === false)
@@ -235,9 +239,9 @@ export const acknowledge = defineCommand({
 		],
 		[
 			'The command first lists the VMs that are still down. On a terminal, it then asks',
-			'before it acts. Afterwards `hostmonitor vms` no longer lists those VMs, so run',
-			'`hostmonitor restart-vms` first if they should run. hostmonitor also no longer powers',
-			'the host off again if it boots during its evacuation.',
+			'before it acts. Afterwards `hostmonitor vms` no longer lists those VMs, and you need',
+			"`hostmonitor restart-vms HOST --vm '*'` to bring them back. hostmonitor also no longer",
+			'powers the host off again if it boots during its evacuation.',
 		],
 		[
 			'If the host has the alert `evacuated-twice`, the command ends only that alert. By',

@@ -25,7 +25,7 @@ import { requestRecovery } from './recover.ts';
  * is in doubt.
  */
 function mayApprove(host: string, { hosts, view }: Plan): boolean {
-	const needsRecover = isHeldBy(view.hosts.get(host), 'leaving', 'overdue', 'power');
+	const needsRecover = isHeldBy(view.hosts.get(host), 'drained', 'leaving', 'overdue', 'power');
 	return hosts.get(host)?.verdict === 'recovery' && !needsRecover;
 }
 

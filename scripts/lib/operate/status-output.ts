@@ -22,6 +22,7 @@ import {
 	type ShownOverview,
 } from '#checks/report/status/overview.ts';
 import type { UnprotectedFinding } from '#checks/report/status/protection.ts';
+import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
 import { encodeHolds, type StoredHolds } from '#core/codecs/holds.ts';
 import { incidentCodec, type StoredIncident } from '#core/codecs/incident.ts';
 import { type StoredView, viewCodec } from '#core/codecs/view.ts';
@@ -153,9 +154,13 @@ export function problemBlock({ first, others }: FindingGroup, { showAll = false 
 const [maxProblems, maxHostRows] = [5, 4];
 
 /** Returns the problems, the worst first. If Masakari is unreadable here, the peers join that one. */
-export function problemsOf(findings: readonly Finding[], currentPlan: Plan): FindingGroup[] {
+export function problemsOf(
+	findings: readonly Finding[],
+	currentPlan: Plan,
+	{ mergesHosts = true } = {},
+): FindingGroup[] {
 	const { world } = currentPlan;
-	const problems = groupFindings(withHostGroups(findings, currentPlan));
+	const problems = groupFindings(withHostGroups(findings, currentPlan), { mergesHosts });
 	const own = problems.find(({ first }) => first.code === 'masakari-unreadable');
 	for (const [name] of otherViews(world))
 		if (world.stored.notifyFaults[name]?.value.faults.length) own?.others.push(name);
@@ -216,7 +221,7 @@ function lastOutageLines({ history, heldOutages }: Stored): string[] {
 }
 
 /** Says how many hosts are protected. */
-export function headlineOf({ protection, ifActing }: ShownOverview, world: Plan['world']): string {
+function headlineOf({ protection, ifActing }: ShownOverview, world: Plan['world']): string {
 	const total = protection.size;
 	const countProtected = (all: typeof protection) => [...all.values()].filter((one) => !one).length;
 	const protectedCount = countProtected(protection);
@@ -226,6 +231,32 @@ export function headlineOf({ protection, ifActing }: ShownOverview, world: Plan[
 		return `No host is protected in mode observe. In mode act, ${countProtected(ifActing)} of ${total} would be.`;
 	return `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`;
 }
+
+/**
+ * Counts the VMs of hosts that are back, which Nova has yet to show running. They cause no finding at
+ * first, and an operator who has just repaired their host must not take that for an all-clear.
+ */
+function unconfirmedVmsText({ findings }: ShownOverview, world: Plan['world']): string | null {
+	const named = new Set(
+		findings.flatMap(({ code, host }) => (code.startsWith('vms-') ? host : [])),
+	);
+	const back = storedHostVms(world).filter(
+		({ facts, list }) => list.back_at !== undefined && !named.has(facts.host),
+	);
+	const count = downVmsIn(back).length;
+	return count > 0
+		? `Nova has yet to confirm that ${countText(count, 'VM runs', 'VMs run')} again. To see which, run: hostmonitor vms`
+		: null;
+}
+
+/** Returns the headline, and what must be read together with it. */
+export const headlineLines = (
+	overview: ShownOverview,
+	world: Plan['world'],
+): [string, ...string[]] => [
+	headlineOf(overview, world),
+	...[mixedModesText(world), unconfirmedVmsText(overview, world)].flatMap((text) => text ?? []),
+];
 
 interface StatusOptions {
 	readonly showAll?: boolean;
@@ -248,11 +279,12 @@ export function statusOutput(
 	const { stored } = world;
 	const overview = decideShownOverview(currentPlan, extraFindings, kvPrefix);
 	const { findings, ifActing } = overview;
+	const [headline, ...notes] = headlineLines(overview, world);
 	const controllers = Object.keys(stored.views).sort();
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	return [
-		headlineOf(overview, world),
-		mixedModesText(world) ?? [],
+		headline,
+		notes,
 		problemBlocks(problemsOf(findings, currentPlan), showAll),
 		hostTable(findings, currentPlan, showAll ? Infinity : maxHostRows),
 		'',

@@ -1,8 +1,9 @@
-/** A simulated cloud of four hosts, on which an operator runs commands. */
+/** A simulated cloud, on which an operator runs commands. */
 
 import assert from 'node:assert/strict';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import type { Call, Command } from '#cli/cli/command.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { hostNames } from '#test/simulated/scenarios/scenario.ts';
@@ -12,6 +13,8 @@ import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 interface Variant {
 	readonly fencing?: Setup['fencing'];
 	readonly features?: readonly Feature[];
+	/** Four, unless given. */
+	readonly hostCount?: number;
 	/** On n01. */
 	readonly vmCount?: number;
 	readonly evacuatesAll?: boolean;
@@ -21,7 +24,8 @@ interface Variant {
 export async function startCloud(variant: Variant = {}) {
 	const { fencing = 'power-off', features = [], vmCount = 2, evacuatesAll = true } = variant;
 	const { settings, capacity } = await loadConfigFor({ fencing, features }, variant.otherSettings);
-	const cloud = new Cloud(1, hostNames(4), { ...settings, masakariWaitMs: 60_000 });
+	const hosts = hostNames(variant.hostCount ?? 4);
+	const cloud = new Cloud(1, hosts, { ...settings, masakariWaitMs: 60_000 });
 	const { time, nova, engine } = cloud;
 	cloud.skipsIdleCycles = true;
 	[nova.resumesVms, engine.waitSeconds] = [false, 60];
@@ -51,7 +55,16 @@ export async function startCloud(variant: Variant = {}) {
 	const own = nova.vmsOn('n01');
 	const copies = () => own.map((vm) => vm.copies.size);
 	const wait = (seconds: number) => time.runUntil(time.seconds + seconds);
-	return { cloud, run, until, wait, own, copies, events };
+	/** Waits for a finding that causes no event of its own, and returns the output of `status`. */
+	const untilFinding = async (code: string) => {
+		for (const end = time.seconds + 1500; time.seconds < end; await wait(30)) {
+			const { text } = await run(status);
+			if (text.includes(`[${code}]`)) return text;
+		}
+		return assert.fail(`no finding ${code}`);
+	};
+	const pages = () => events.filter(({ level }) => level === 'critical');
+	return { cloud, run, until, untilFinding, wait, own, copies, events, pages };
 }
 
 /** n01 crashes, and is back before it is reported. */

@@ -200,11 +200,14 @@ test('VMs are started while Masakari waits, and history does not call that a fai
 });
 
 test('a rebuild that hangs is blamed on Nova, and the printed step ends it', async () => {
-	const { cloud, run, until, wait, own, copies, events } = await startCloud();
+	const { cloud, run, untilFinding, wait, own, copies, events } = await startCloud();
 	cloud.nova.hostsWithHangingEvacuations.add('n01');
 	cloud.machine('n01').fail('hung', 20);
-	await until(() => events[0]);
-	assert.match(events[0]?.text ?? '', /: failed\. .* hangs in Nova.* restart-vms n01$/);
+	assert.match(
+		await untilFinding('recovery-stalled'),
+		/: failed\b.* hangs in Nova.* restart-vms n01$/ms,
+	);
+	assert.match(events[0]?.text ?? '', /restart-vms n01$/);
 	cloud.nova.hostsWithHangingEvacuations.clear();
 	assert.match((await run(restartVms, 'n01')).text, /openstack server set --state error vm1/);
 	for (const vm of own) requestOnVm(cloud.nova, vm, 'resetState', 'admin');
@@ -248,12 +251,12 @@ test('a VM that was evacuated twice is started only after that is acknowledged',
 });
 
 test('a recovery that 0.6.0 has seen stall stays stalled, and is finished and counted', async () => {
-	const { cloud, run, until, wait, events } = await startCloud({ vmCount: 7 });
+	const { cloud, run, until, untilFinding, wait, events } = await startCloud({ vmCount: 7 });
 	const { kv, nova, engine } = cloud;
 	cloud.machine('n01').fail('hung', 20);
 	await until(() => nova.evacuations.length > 0);
 	engine.restart();
-	await until(() => events[0]);
+	await untilFinding('recovery-stalled');
 	const { Value, ModifyIndex } = kv.read('must-run/n01/') ?? assert.fail();
 	const asOf060 = (key: string, value: unknown) =>
 		['record', 'locked'].includes(key) ? undefined : value;

@@ -40,30 +40,12 @@ export interface OpenFault extends Signature {
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
 export const openFaults: Readonly<Record<string, OpenFault>> = {
-	'kv-is-lost-while-a-host-is-shut-down': {
-		harm: 'silent-outage/host-is-down',
-		furtherHarms: ['silent-outage/host-runs'],
-		verbs: [['shut-down', 'clean-reboot'], ['kv-lost']],
-		effect: 'late-alert',
-		description:
-			'A host is shut down with running VMs, and KV is lost while it is off. If the host stays off, you get only the warning `segment-host-unknown`, and no critical alert. If it boots, the 25 minutes until the alert about its stopped VMs begin again.',
-		remedy:
-			'after a loss of KV, look for hosts that are down in `openstack compute service list`, and check their VMs.',
-	},
 	'guest-shuts-down-just-after-its-move': {
 		harm: 'needless/revived',
 		effect: 'needless-start',
 		description:
 			'A guest shuts itself down within seconds of its evacuation. hostmonitor counts the VM as down, so `restart-vms` starts it.',
 		remedy: 'leave that VM out with `--except`, or stop it again.',
-	},
-	'controllers-reboot-during-a-long-crash-dump': {
-		harm: 'silent-outage/host-is-down',
-		effect: 'late-alert',
-		description:
-			"Most controllers reboot while a converged host writes a long crash dump. The five minutes after which that host's `only-kernel-runs` becomes critical then begin again.",
-		remedy:
-			'run `hostmonitor status` after controllers have rebooted, and look at the console of any host that has this warning.',
 	},
 	'most-hosts-of-a-small-cloud-fail': {
 		harm: 'false-finding/network-unreadable',
@@ -102,50 +84,6 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		description:
 			'Two converged hosts lose the storage network, and only one of them comes back. The Consul cluster of that network can then stay unreadable. Hosts that fail meanwhile raise an alert, but are not evacuated.',
 		remedy: 'repair the storage link of the second converged host.',
-	},
-	'core-switch-fails-during-a-clean-reboot': {
-		harm: 'silent-outage/host-runs',
-		effect: 'late-alert',
-		description:
-			'The core switch fails while a host with running VMs reboots cleanly. The alert about its stopped VMs can then come after 28 minutes instead of 25.',
-		remedy: 'run `hostmonitor vms` once the switch is back.',
-	},
-	'host-boots-while-rabbitmq-is-away': {
-		harm: 'silent-outage/host-runs',
-		verbs: [['crash', 'power-loss'], ['rabbitmq-away']],
-		effect: 'late-alert',
-		description:
-			'A host crashes and boots again while RabbitMQ is down. The alert about its VMs can then come after 12 minutes instead of 10.',
-		remedy: 'run `hostmonitor vms` once RabbitMQ is back.',
-	},
-	'reported-host-boots-behind-a-firewall': {
-		harm: 'silent-outage/host-runs',
-		effect: 'late-alert',
-		description:
-			"Masakari's engine restarts during an evacuation, and the failed host boots while a firewall hides it from Consul. Its stopped VMs raise no alert until the evacuation counts as stalled.",
-		remedy: 'run `hostmonitor vms` after an engine has restarted during an evacuation.',
-	},
-	'hidden-host-dies-before-rabbitmq': {
-		harm: 'silent-outage/host-is-down',
-		effect: 'late-alert',
-		description:
-			"An alert says that a host is down in Consul, but that its VMs probably run. The host then really dies, and Nova cannot show that, because RabbitMQ or the host's cell is down. The alert is not corrected.",
-		remedy: 'while Nova is impaired, check such a host at its console.',
-	},
-	'boot-loop-begins-behind-a-firewall': {
-		harm: 'silent-outage/host-is-down',
-		furtherHarms: ['silent-outage/host-runs'],
-		effect: 'late-alert',
-		description:
-			'An alert says that a host is down in Consul, but that its VMs probably run. The host then crashes again after each boot. The alert is not corrected, although the VMs are down.',
-		remedy: "check the host's console and its uptime.",
-	},
-	'vm-is-deleted-as-its-host-fails-again': {
-		harm: 'silent-outage/host-is-down',
-		effect: 'late-alert',
-		description:
-			'An owner deletes a VM on a dead host, so that the deletion is stuck. hostmonitor counts the VM as deleted. If Masakari then moves the VM and leaves it stopped, no alert says so.',
-		remedy: 'ask the owner to delete the VM again.',
 	},
 	'core-switch-fails-just-after-a-boot': {
 		harm: 'false-vms/all-clear',

@@ -66,10 +66,9 @@ export class Script {
 		return this.repair((step) => !stays(step));
 	}
 
-	hasLastingCrash(host: string): boolean {
-		return [...this.#endings.keys()].some(
-			(step) => step.do === 'crash' && !step.until && step.on.includes(host),
-		);
+	/** Returns the faults of a host that have begun, and have not ended. */
+	openFaultsOf(host: string): Step[] {
+		return [...this.#endings.keys()].filter((step) => step.on.includes(host));
 	}
 
 	/** Ends these faults before their time. Returns whether there were any. */

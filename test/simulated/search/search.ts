@@ -6,6 +6,7 @@
  *         --singles --storage block|nfs            the single faults, as recommended for that storage
  *         --verb NAME                              only the stories with this verb
  *         --first NAME, --cloud NAME               only the pairs that begin with it, or of that cloud
+ *         --attended                               leaves out the unattended play of attended stories
  *         --part K/N                               only the Kth of N parts
  *         --auto-evacuate                          only the clouds with fencing, with `evacuate_vms: auto`
  *     npm run search -- --variants [FILE…]         plays kept stories with other seeds and times
@@ -45,6 +46,7 @@ const options = {
 		failed: flag,
 		kept: flag,
 		exact: flag,
+		attended: flag,
 		'auto-evacuate': flag,
 	},
 	...{ seed: text, stories: text, serious: flag, blocking: flag, rates: flag },
@@ -77,6 +79,7 @@ function parseSelection({ singles = false, sample, part = '1/1', ...names }: Val
 	return {
 		hasSingles: singles || !(sample || first || cloud),
 		storage: parseChoice('storage', names.storage, ['block', 'nfs'] as const),
+		isOnlyAttended: names.attended === true,
 		pairCount,
 		verb,
 		first,

@@ -92,6 +92,8 @@ export interface Story {
 	readonly steps: readonly Step[];
 	/** An operator does what each event says, and the story must then end well. */
 	readonly isAttended?: true;
+	/** That operator cannot repair a host, a link or a BMC whose fault has no end. */
+	readonly hardwareStaysDead?: true;
 }
 
 /** By how much `storm.recover_after` exceeds the usual five minutes. */
@@ -122,13 +124,15 @@ function stepText(step: Step): string {
 }
 
 /** Returns a story as a few lines for people. */
-export function storyLines({ seed, setup, steps, isAttended }: Story): string[] {
+export function storyLines(story: Story): string[] {
+	const { seed, setup, steps, isAttended, hardwareStaysDead } = story;
 	const cloud = [
 		`${setup.hosts} hosts`,
 		`${setup.controllers} controllers`,
 		`fencing ${setup.fencing}`,
 		...(setup.storage ? [`recommended for ${setup.storage}`] : []),
 		...(isAttended ? ['attended'] : []),
+		...(hardwareStaysDead ? ['dead hardware stays dead'] : []),
 	];
 	return [[...cloud, ...setup.features, `seed ${seed}`].join(', '), ...steps.map(stepText)];
 }

@@ -40,6 +40,7 @@ import type { PowerReading } from '#core/model/power.ts';
 import type { Settings } from '#core/model/settings.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import type { BmcAnswer, HostState, View } from '#core/model/view.ts';
+import type { VmList } from '#core/model/vm-list.ts';
 import type { ProbeResult, Stored, World } from '#core/model/world.ts';
 import { defaultsOf } from '#core/schema/files/config-values.ts';
 import { roleOfKey } from '#core/schema/kv/stored-keys.ts';
@@ -188,6 +189,7 @@ export interface KvContents {
 	readonly recover?: Readonly<Record<string, HostOverride>>;
 	readonly pauses?: Readonly<Record<string, Override>>;
 	readonly links?: Readonly<Record<string, LinkReport>>;
+	readonly vmLists?: Readonly<Record<string, VmList>>;
 	readonly lockedAt?: number;
 	readonly unreadable?: readonly Omit<Unreadable, 'role'>[];
 }
@@ -230,7 +232,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			findings: {},
 			'full-disk': {},
 			heartbeats: {},
-			'must-run': {},
+			'must-run': kvEntries(contents.vmLists),
 			links: kvEntries(contents.links),
 			listed: {},
 			'no-spare': {},

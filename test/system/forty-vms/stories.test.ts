@@ -16,6 +16,7 @@ import {
 	untilBooted,
 	untilListed,
 	untilState,
+	untilStatus,
 } from './full-host.ts';
 
 const isSimulated = process.env['LAB'] === 'simulated';
@@ -96,7 +97,15 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 			assert.doesNotMatch(text, /^ +evacuate/m);
 			assert.ok(!pagesOf(lab).some(({ code }) => code === 'recovery-stalled'));
 		});
-		await lab.until('the page', () => pagesOf(lab).some(({ code }) => code === 'recovery-failed'));
+		await untilStatus(lab, 'failed');
+		await lab.until('the end of its work', async () => {
+			const { text } = await lab.run('restart-vms', ['--is-off', '--dry-run']);
+			return !text.includes('Masakari may still');
+		});
+		await lab.until('the page', () => pagesOf(lab).length > 0);
+		await t.test('one page covers the slow evacuation and its failure', () =>
+			assert.equal(pagesOf(lab).length, 1),
+		);
 		await lab.request('db-1', 'reboot');
 		await lab.setRoom(['s2']);
 		const { ok, text } = await lab.run('restart-vms', ['--is-off']);

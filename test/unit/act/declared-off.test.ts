@@ -51,9 +51,8 @@ for (const mode of ['power-off', 'verify'] as const) {
 	});
 }
 
-test('--is-off is neither suggested nor accepted while a network has the host up', async () => {
+test('--is-off is refused while a network has the host up', async () => {
 	const sandbox = await sandboxWithDeadBmc('up/up/down');
-	assert.ok((await findings(sandbox)).includes('2 not-reported-yet n1'));
 	await assert.rejects(declareOff(sandbox), /n1 is not off/);
 	assert.equal(sandbox.kv.read('said-off/n1/'), null);
 });

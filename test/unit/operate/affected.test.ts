@@ -81,7 +81,7 @@ for (const [title, answer, options, isAcknowledged] of [
 		);
 		await (isAcknowledged ? result : assert.rejects(result, /Nothing was changed/));
 		assert.match(printed.join('\n'), downVms);
-		assert.match(printed.join('\n'), /run: hostmonitor restart-vms n1$/);
+		assert.match(printed.join('\n'), /run: hostmonitor restart-vms n1 --vm '\*'$/);
 		assert.equal(incidentIn(sandbox)?.acknowledged !== undefined, isAcknowledged);
 	});
 }

@@ -8,7 +8,8 @@
 
 import { groupEndMessage } from '../../messages/groups.ts';
 import type { EventGroup, QueuedEvent } from '../../model/event.ts';
-import type { EventObservation, HostProgress } from './event-triggers.ts';
+import type { EventObservation } from './event-triggers.ts';
+import type { HostProgress } from './host-progress.ts';
 import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
 /** For this long after an event, running hosts that lose the same network join it without another. */
@@ -116,7 +117,8 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
 		if (!observation.progressFor || event.code === 'host-blocked') return null;
-		// Such an event has no all-clear. It covers its hosts for as long as they have their trigger.
+		// Such an event covers its hosts for as long as they have their trigger. Its all-clear comes
+		// from `lapsed-alarms.ts`.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
@@ -128,31 +130,48 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 	const progressOf = observation.progressFor?.(seen_by, event.code);
 	if (!progressOf) return null;
 	const progress = new Map([...group.hosts, ...group.ended].map((h) => [h, progressOf(h)]));
-	const hostsThatAre = (...wanted: HostProgress[]) =>
-		[...progress].flatMap(([host, state]) => (wanted.includes(state) ? [host] : []));
+	const hostsThatAre = hostsThatAreIn(progress);
 	const back = hostsThatAre('back');
 	// If the others are back for good, the hosts that are still down have faults of their own.
 	const isCauseRepaired =
 		2 * back.length >= progress.size && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
-	const isOver = hostsThatAre('failed', 'returning', 'unsettled').length === 0;
+	const isOver = hostsThatAre(...unfinished).length === 0;
 	const next = withEnded(event, (host) => !down.has(host), { mayClose: isOver });
-	const [evacuated, excluded] = [hostsThatAre('evacuated'), hostsThatAre('excluded')];
-	if (!isOver) return { event: next, allClear: null };
-	const allClear: EventTrigger = {
+	return { event: next, allClear: groupAllClear(id, event.code, progress, observation) };
+}
+
+const hostsThatAreIn =
+	(progress: ReadonlyMap<string, HostProgress>) =>
+	(...wanted: HostProgress[]) =>
+		[...progress].flatMap(([host, state]) => (wanted.includes(state) ? [host] : []));
+
+const unfinished: readonly HostProgress[] = ['failed', 'returning', 'unsettled'];
+
+/** Returns the all-clear of the group's event that has this id and code, or null if it is not due. */
+export function groupAllClear(
+	id: string,
+	code: string | null,
+	progress: ReadonlyMap<string, HostProgress>,
+	{ needsReturn }: EventObservation,
+): EventTrigger | null {
+	const hostsThatAre = hostsThatAreIn(progress);
+	if (hostsThatAre(...unfinished).length > 0) return null;
+	const [back, evacuated] = [hostsThatAre('back'), hostsThatAre('evacuated')];
+	const ending = { back, evacuated, excluded: hostsThatAre('excluded', 'removed') };
+	return {
 		kind: back.length === 0 && evacuated.length > 0 ? 'host-recovered' : 'host-back',
 		about: [id],
 		level: 'info',
 		code: null,
 		host: null,
 		...groupEndMessage(
-			{ back, evacuated, excluded },
-			event.code,
-			back.filter((host) => observation.needsReturn?.(host)),
+			ending,
+			code,
+			back.filter((host) => needsReturn?.(host)),
 		),
 		group: { hosts: [...progress.keys()], ends: id },
 	};
-	return { event: next, allClear };
 }
 
 /** Moves hosts to `ended`. With `mayClose`, an event that covers no host any more is closed. */

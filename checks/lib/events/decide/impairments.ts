@@ -28,6 +28,7 @@ import {
 	publishedCodes,
 	publishedLifetimeMs,
 } from '../../report/findings/published-findings.ts';
+import { silentControllerFindings } from '../../report/findings/silent-controllers.ts';
 import { unfenceableFinding } from '../../report/status/protection.ts';
 
 /** An `undecided` one sends neither an event nor an all-clear: another failure explains or hides it. */
@@ -71,9 +72,7 @@ function ofControllers(world: World): Impairment[] {
 		(name) => stored.notifyFaults[name]?.value.faults[0] ?? null,
 	);
 	return [
-		...silent.map((controller) =>
-			impairmentOf(finding('controller-silent', levels.warning, { controller }), controller),
-		),
+		...silentControllerFindings(world).map((found) => impairmentOf(found, found.why.controller)),
 		...fullDiskFindings(world).map((found) => impairmentOf(found, found.why.controller ?? '')),
 		...(silent.some((name) => stored.annotations['full-disk'][name])
 			? [undecided('disk-full')]

@@ -1,7 +1,14 @@
 /** Ends alarms that no longer say what is true, so that the same trigger causes a new one. */
 
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
+import { saysThatVmsRun } from '../../model/finding-traits.ts';
 import { isOpenGroupEvent, withEnded } from './group-events.ts';
+
+/** From the mildest to the worst. `running` is a critical alarm which says that the VMs still run. */
+const severities = ['info', 'warning', 'running', 'critical'];
+
+const severityOf = ({ level, code }: QueuedEvent): string =>
+	level === 'critical' && saysThatVmsRun(code) ? 'running' : level;
 
 /**
  * Ends the alarms about hosts of which a milder event has been sent since. If such a host is in
@@ -9,12 +16,14 @@ import { isOpenGroupEvent, withEnded } from './group-events.ts';
  */
 export function withSupersededAlarmsEnded(queue: EventQueue): EventQueue {
 	const lastAt = new Map<string, number>();
-	for (const { level, state, host, group, at } of queue)
-		for (const name of state === 'young' ? [] : (group?.hosts ?? [host ?? '']))
-			lastAt.set(`${level} ${name}`, Math.max(at, lastAt.get(`${level} ${name}`) ?? 0));
+	for (const event of queue)
+		for (const name of event.state === 'young' ? [] : (event.group?.hosts ?? [event.host ?? ''])) {
+			const key = `${severityOf(event)} ${name}`;
+			lastAt.set(key, Math.max(event.at, lastAt.get(key) ?? 0));
+		}
 	return queue.flatMap((event): QueuedEvent[] => {
 		const { kind, level, state, host, at, ongoing } = event;
-		const milder = level === 'critical' ? ['info', 'warning'] : ['info'];
+		const milder = severities.slice(0, severities.indexOf(severityOf(event)));
 		const isSuperseded = (name: string) =>
 			milder.some((one) => (lastAt.get(`${one} ${name}`) ?? 0) > at);
 		if ((level !== 'critical' && kind !== 'host-waits') || state !== 'sent') return [event];

@@ -23,6 +23,7 @@ export const worstFirst = (findings: readonly Finding[]): Finding[] =>
 /** Facts that differ between hosts even if they have the same problem. */
 const hostSpecificFacts = [
 	...['name', 'controller', 'watch', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'],
+	'timing',
 	// The progress of a recovery that is stuck.
 	...['number', 'offs', 'readings'],
 ];

@@ -13,16 +13,21 @@ import { worstFirst } from './findings.ts';
 /** Published findings expire, because their check may have been removed or rolled back. */
 export const [publishedRenewalMs, publishedLifetimeMs] = [1_200_000, 3_600_000];
 
-/** False for a host in maintenance, and for one that is reported or evacuated, which has had its event. */
-export function needsProtection(
-	host: string,
-	{ stored, now }: Pick<World, 'stored' | 'now'>,
-): boolean {
+/** `services` are Nova's, if the check has read them. */
+export type ProtectedCloud = Pick<World, 'stored' | 'now'> & Partial<Pick<World, 'services'>>;
+
+/**
+ * False for a host in maintenance, and for one that is reported or evacuated, which has had its event.
+ * But an evacuated host gets VMs again as soon as somebody enables it in Nova.
+ */
+export function needsProtection(host: string, { stored, now, services }: ProtectedCloud): boolean {
 	const maintenance = stored.maintenance[host]?.value;
 	if (maintenance && isInForce(maintenance, now)) return false;
 	if (Object.values(stored.snapshots).some(({ value }) => value.maintenance.includes(host)))
 		return false;
-	return stored.incidents[host]?.value.state !== 'notified' && !isEvacuated(host, stored);
+	if (stored.incidents[host]?.value.state === 'notified') return false;
+	const service = services?.ok ? services.byHost.get(host) : undefined;
+	return !isEvacuated(host, stored) || (!!service?.isEnabled && !service.isForcedDown);
 }
 
 export const publishedCodes = alertCodes.filter((code) =>
@@ -32,7 +37,7 @@ export const publishedCodes = alertCodes.filter((code) =>
 /** Returns one finding for each code, so that the value does not grow with the cloud. */
 export function findingsToPublish(
 	findings: readonly Finding[],
-	cloud: Pick<World, 'stored' | 'now'>,
+	cloud: ProtectedCloud,
 ): PublishedFinding[] {
 	return publishedCodes.flatMap((code) => {
 		const [worst, ...others] = worstFirst(

@@ -18,6 +18,7 @@ import {
 	type PlanContext,
 	type World,
 } from '../../model/world.ts';
+import { isDrained } from '../host/drained.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
@@ -100,6 +101,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		votesNo: false,
 		forbidsRefence: true,
 		isIntentional: true,
+	},
+	// An operator has disabled the host in Nova and emptied it, as for an update of its firmware. A
+	// power-off could harm that work, and would bring no VM back (I4).
+	drained: {
+		check: ({ host }, { stored }) => (isDrained(host, stored) ? { kind: 'drained' } : null),
+		votesNo: true,
+		forbidsRefence: false,
+		isOpenedByRecover: true,
 	},
 	// The host was down when its maintenance expired, so it may still be under repair (I4).
 	overdue: {

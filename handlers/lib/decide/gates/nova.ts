@@ -25,11 +25,11 @@ import { isVerifyingForceDown } from '../recovery/compute-service.ts';
 import { isFailedDestination } from '../recovery/destinations.ts';
 
 /**
- * Whether a host is down on purpose, so that its heartbeats do not matter: it was shut down
- * cleanly, or it is in maintenance and none of its VMs is known to be down.
+ * Whether a host is down on purpose, and none of its VMs counts as down, so that its heartbeats do
+ * not matter. If it has such VMs, heartbeats show that only its Consul agents were stopped.
  */
 const isHarmlesslyDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
-	isPlannedOutage(facts) && (facts.left.length > 0 || downVmsOn(facts.host, stored).length === 0);
+	isPlannedOutage(facts) && downVmsOn(facts.host, stored).length === 0;
 
 /** Returns the hosts that Consul has up on no network, and whose heartbeats matter. */
 export const unreachableHosts = (

@@ -35,7 +35,7 @@ import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { correlatedHosts, isInStorm, outagesOfFailedHost } from './witnesses.ts';
 
 /** A hold names up to this many hosts of the storm, even if fewer are enough to close the gate. */
-const namedHostCount = 4;
+export const namedHostCount = 4;
 
 // The gate `together`
 

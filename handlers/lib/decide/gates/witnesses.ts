@@ -193,7 +193,7 @@ function isEvidence(
 	const [, { kind, start }] = pair;
 	if (kind === 'failure') return true;
 	if (kind === 'shutdown') return false;
-	// The neighbour is in maintenance or out of service. Such a host is often reset during its
+	// The neighbour is in maintenance, drained or out of service. Such a host is often reset during its
 	// repair, but hardly in the very moment in which another host fails (I18).
 	if (kind === 'planned') return areSimultaneous(pair);
 	// The remaining kinds are unconfirmed. Consul has lost the neighbour, but its reach checks have

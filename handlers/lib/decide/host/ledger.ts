@@ -31,6 +31,7 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { addressIn } from '../../model/snapshot.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostFacts, World } from '../../model/world.ts';
+import { isDrained } from './drained.ts';
 import { evaluateHost } from './evaluate.ts';
 import { hasRecentHeartbeat, shouldBeSilent } from './heartbeats.ts';
 import { dateFromIncident, datesFromPeers, lastLedger } from './ledger-sources.ts';
@@ -211,7 +212,7 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 	const outages = isNew
 		? [...earlierOutages(last, world), ...datesOfNewOutage(kind, last, facts, world)]
 		: [
-				...last.outages.map((outage) => withCurrentKind(outage, kind)),
+				...last.outages.map((outage) => withCurrentKind(outage, kind, facts, world)),
 				...(hasFallenSilent ? [beginningNow(kind, world)] : []),
 			];
 	// A network that only other controllers can read is not lost if its snapshot has the host up.
@@ -229,18 +230,27 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
  */
 function kindOfOutage({ host, left, maintenance }: HostFacts, world: World): Outage['kind'] {
 	if (left.length > 0 || isShutdownMaintenance(maintenance)) return 'shutdown';
-	return maintenance !== null || isOutOfService(host, world) ? 'planned' : 'failure';
+	const isPlanned =
+		maintenance !== null || isOutOfService(host, world) || isDrained(host, world.stored);
+	return isPlanned ? 'planned' : 'failure';
 }
 
 /**
  * Turns a planned outage or a shutdown that still lasts into a failure, as when its maintenance
- * ends. The reverse never happens: if a host gets a maintenance or a `consul force-leave` after it
- * has failed, the cause may still be a switch.
+ * ends. The reverse happens only for a drained host, because Nova is asked about a host only once
+ * its outage is dated. If a host gets a maintenance or a `consul force-leave` after it has failed,
+ * the cause may still be a switch.
  */
-const withCurrentKind = (outage: Outage, kind: Outage['kind']): Outage =>
-	kind === 'failure' && isConfirmed(outage) && outage.end === undefined
-		? { ...outage, kind }
-		: outage;
+function withCurrentKind(
+	outage: Outage,
+	kind: Outage['kind'],
+	{ host }: HostFacts,
+	{ stored }: World,
+): Outage {
+	if (!isConfirmed(outage) || outage.end !== undefined) return outage;
+	if (outage.kind === 'failure' && isDrained(host, stored)) return { ...outage, kind: 'planned' };
+	return kind === 'failure' ? { ...outage, kind } : outage;
+}
 
 /**
  * Returns the earlier outages that still count when the host fails again: those that ended less

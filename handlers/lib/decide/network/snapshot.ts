@@ -77,7 +77,8 @@ function decideAddresses(
  * All controllers write the same snapshot, and their gossip can differ. Two rules keep them from
  * overwriting each other for ever: a host whose health is `unknown` keeps its last state, and only
  * a host that the snapshot already lists can become `left`. A host stays `left` until it is seen
- * again, or an operator runs `forget`.
+ * again, or an operator runs `forget`. The first snapshot, as after a loss of KV, takes the hosts
+ * that have left too: they may have been shut down with their VMs.
  */
 export function decideSnapshot(
 	previous: Snapshot,
@@ -89,10 +90,11 @@ export function decideSnapshot(
 	for (const state of snapshotLists) {
 		for (const host of Object.keys(previous[state])) before.set(host, state);
 	}
+	const isFirst = before.size === 0 && previous.servers.length === 0;
 	const after = new Map<string, SnapshotList>();
 	for (const [host, { health }] of reading.nodes) {
 		if (health === 'unknown') after.set(host, before.get(host) ?? 'unknown');
-		else if (health !== 'left' || before.has(host)) after.set(host, health);
+		else if (health !== 'left' || before.has(host) || isFirst) after.set(host, health);
 	}
 	for (const [host, state] of before) {
 		const hasDisappeared = !reading.nodes.has(host) && !reading.unmonitored.has(host);

@@ -11,34 +11,13 @@ import type { ComputeService } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, mustRun, type VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
+import { disabledByOperator, isSetByNovaCompute } from '../host/disabled.ts';
 
-/** The reason with which Masakari disables a host (`[host_failure] service_disable_reason`). */
-const masakariReasonPattern = /^Masakari /;
 /**
  * The default text of Masakari's `service_disable_reason`. When a baseline is taken, only this text
  * is attributed to an earlier recovery, because an operator's reason may begin with "Masakari" too.
  */
 const defaultReasonPattern = /^Masakari detected host fail/;
-
-/**
- * nova-compute disables itself with such a reason when it loses libvirt, often just before its host
- * fails. It would enable itself again, but not once Masakari has overwritten the reason.
- */
-const isSetByNovaCompute = (reason: string | null): boolean =>
-	reason?.startsWith('AUTO: ') === true;
-
-/**
- * Returns `{ reason }` if an operator has disabled the host, or else undefined. If Masakari has
- * overwritten the reason, it is taken from the baseline.
- */
-export function disabledByOperator(
-	{ isEnabled, disabledReason: reason }: ComputeService,
-	baseline: Baseline | undefined,
-): Baseline['disabled'] {
-	if (isEnabled) return undefined;
-	const disabled = masakariReasonPattern.test(reason ?? '') ? baseline?.disabled : { reason };
-	return disabled && isSetByNovaCompute(disabled.reason) ? undefined : disabled;
-}
 
 /**
  * Whether the baseline has to be read from Nova now. Never after the first POST of a notification,

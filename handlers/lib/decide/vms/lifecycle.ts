@@ -10,7 +10,6 @@ import { failureTimeMs, isEvacuationOver, lacksVmCount } from '../../model/incid
 import { addressIn } from '../../model/snapshot.ts';
 import {
 	downVmsOn,
-	isAcknowledged,
 	mayHaveDownVms,
 	recoveryOf,
 	recoverySince,
@@ -128,9 +127,12 @@ function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world:
  * Marks the list as doubtful while Nova receives the host's heartbeats, because only Consul may
  * have lost the host. The mark is removed once the heartbeats stop too.
  */
-function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList {
+function withHeartbeats(last: VmList, { host, incident }: HostFacts, world: World): VmList {
 	const { is_doubtful, ...list } = last;
-	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? list : last;
+	// Only the first end of the heartbeats is dated, or a host that boots again and again would never
+	// be overdue. A host that has an incident had stopped before.
+	const silent = { ...(!incident && { silent_at: world.now }), ...list };
+	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? silent : last;
 	return keepsSendingHeartbeats(host, world) ? withDoubt(list) : last;
 }
 
@@ -209,10 +211,11 @@ export function listsToRead(
 			(awaitsListing(list) && !list.is_unlistable) || (isDue && isReadFrequently(list));
 		// Until Nova notices the failure, it may still schedule new VMs to the dead host.
 		const mayGrow = back_at === undefined && now - list.at < timersMs.stormWindow;
-		const isOpen = () => (mayGrow || mayChange(list)) && !isAcknowledged(host, list, stored);
+		// Acknowledged VMs are read too, or they would count as down after an operator has restarted them.
+		const isOpen = mayGrow || mayChange(list);
 		if (list.at !== last?.at || back_at !== last.back_at || list.is_doubtful !== last.is_doubtful)
 			changed.push({ facts, list });
-		else if (isUrgent || (which === 'all' && isOpen())) others.push({ facts, list });
+		else if (isUrgent || (which === 'all' && isOpen)) others.push({ facts, list });
 	}
 	return { changed, others };
 }
@@ -233,10 +236,12 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 		return true;
 	const record = recoveryOf(host, list, stored)?.record;
 	if (record?.state === 'notified' && !isEvacuationOver(record)) return true;
-	// A VM that is known to be down keeps the list for ever. VMs in doubt keep it only for a day.
+	// A VM that is known to be down keeps the list for ever, or for a week if it is acknowledged.
+	// VMs in doubt keep it only for a day.
 	const isFollowed = awaitsListing(list) ? !list.is_unlistable : isReadFrequently(list);
 	return (
 		downVmsOn(host, stored).length > 0 ||
+		(downVmsOf(list).length > 0 && now - back_at < timersMs.acknowledgedVms) ||
 		(isFollowed && now - back_at < timersMs.followAfterReturn) ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
 		now - started_at < timersMs.repeatedCrash

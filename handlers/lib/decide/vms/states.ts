@@ -144,6 +144,16 @@ function judgeStopped(evidence: VmEvidence): Judgement {
 	return { ...judgeBroken(evidence), ...(cause === 'nova' && { is_stopped_by_nova: true }) };
 }
 
+/**
+ * Judges a VM whose owner has asked for its deletion. A failed host cannot carry that out, and Masakari
+ * may then move the VM instead. So a VM that Nova still has on its failed host is read again.
+ */
+const judgeDeleted = ({ last, vm, place, now }: VmEvidence): Judgement => ({
+	state: 'deleted',
+	...(place === 'failed-host' &&
+		!vm.status.endsWith('DELETED') && { watched_until: last.watched_until ?? now }),
+});
+
 const judges: Readonly<Record<VmCondition, Judge>> = {
 	running: judgeRunning,
 	starting: judgeStarting,
@@ -160,7 +170,7 @@ const judges: Readonly<Record<VmCondition, Judge>> = {
 	broken: judgeBroken,
 	paused: () => ({ state: 'stopped-by-owner' }),
 	suspended: () => ({ state: 'stopped-by-owner' }),
-	deleted: () => ({ state: 'deleted' }),
+	deleted: judgeDeleted,
 	unknown: ({ last }) => down('unknown', last),
 };
 
@@ -179,10 +189,14 @@ function judge(last: ListedVm, vm: Vm, isOnHost: boolean, evidence: Evidence): J
 	const { list, reading } = evidence;
 	if (isOnHost && isBeingEvacuated(vm, reading.evacuations)) return { state: 'moving' };
 	const cause = isStoppedOrBroken(vm) ? stopCauseOf(last, list, reading) : null;
-	if (cause === 'deletion') return { state: 'deleted' };
 	if (cause === 'owner' || cause === 'pause') return { state: 'stopped-by-owner' };
 	const listedHost = list.back_at === undefined ? 'failed-host' : 'returned-host';
-	return judges[vmConditionOf(vm)]({
+	// An evacuation drops a deletion that was waiting for the failed host.
+	// The log of a VM that has not changed is not read again.
+	const wasDeleted =
+		last.state === 'deleted' && isStoppedOrBroken(vm) && !reading.logs.has(last.id);
+	const isDeleted = isOnHost && (cause === 'deletion' || wasDeleted);
+	return judges[isDeleted ? 'deleted' : vmConditionOf(vm)]({
 		...evidence,
 		last,
 		vm,

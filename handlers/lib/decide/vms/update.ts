@@ -17,6 +17,7 @@ import {
 	type PausedVm,
 	type VmList,
 } from '../../model/vm-list.ts';
+import { disabledByOperator } from '../host/disabled.ts';
 import { isHeartbeat, readingOf } from '../host/heartbeats.ts';
 import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
@@ -166,6 +167,17 @@ function withService(last: VmList, service: ComputeService, now: EpochMs): VmLis
 }
 
 /**
+ * Whether the host is drained (`host/drained.ts`). Only the first reading of an outage can find that:
+ * a host that is disabled or emptied later may have failed with a switch, or may run old copies of
+ * its VMs. A drained host that is enabled while it still boots gets no VMs, and stays drained.
+ */
+function isDrainedAfter(last: VmList, { service, onHost }: VmReading, { recovery }: Circumstances) {
+	if (onHost.length > 0 || last.vms?.length || recovery !== 'none') return false;
+	const isDisabled = disabledByOperator(service, undefined) !== undefined;
+	return awaitsListing(last) ? isDisabled : !!last.is_drained && (isDisabled || !service.isUp);
+}
+
+/**
  * Returns the list after one reading of Nova: its VMs, Masakari's progress (`moves`), its locks,
  * and the stray guests (`overlaps`).
  */
@@ -183,7 +195,7 @@ export function withReading(
 		overlaps: ___,
 		...kept
 	} = withService(last, reading.service, now);
-	const { is_partial, is_unlistable, stopped_after, ...list } = kept;
+	const { is_partial, is_unlistable, is_drained, stopped_after, ...list } = kept;
 
 	const harmless = reading.evacuations.flatMap(({ id, isHarmless }) => (isHarmless ? id : []));
 	const listed = withJoiningVms(last, reading, circumstances);
@@ -204,6 +216,7 @@ export function withReading(
 	return {
 		...list,
 		vms,
+		...(isDrainedAfter(last, reading, circumstances) && { is_drained: true }),
 		...(moves && { moves }),
 		...(locked && { locked }),
 		...(paused.length > 0 && { paused }),

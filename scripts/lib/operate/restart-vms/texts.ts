@@ -51,17 +51,17 @@ function masakariText({ of, work, world }: HostPlan): string {
 	if (work?.kind === 'waiting' && queue)
 		return `it retries one host at a time, and is working on ${queue.behind}. This host's turn can take ${queue.minutes} min. Try again in 5 min.`;
 	if (work?.kind === 'waiting')
-		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine.';
+		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine, and run this command again.';
 	const ifLost = `If it stays running although no VM moves, a restarted engine has lost it. ${expiryAdvice}`;
 	if (work?.kind === 'may-repeat')
 		return `several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery once it has ended the notification ${work.uuid}. Try again in 5 min. ${ifLost}`;
 	if (work?.kind === 'undated')
 		return `its notification ${work.uuid} is running. Try again in 5 min. ${ifLost}`;
 	if (work === undefined || work.kind === 'unconfirmed')
-		return "it is not confirmed that it has stopped. Check that masakari-api answers, and that Nova's clock is right.";
+		return "it is not confirmed that it has stopped. Check that masakari-api answers, and that Nova's clock is right. Then run this command again.";
 	const left = minutesText(work.until - world.now);
 	return work.kind === 'running'
-		? `wait for the end of its recovery. That counts as stalled if it begins no further move for ${left}.`
+		? `its recovery is running, and counts as stalled if it begins no further move for ${left}. If the VM is still down by then, run this command again.`
 		: `its notification has ended, but the engine may still be at work, as it is after the notification has expired. Try again in ${left}.`;
 }
 

@@ -12,7 +12,7 @@ import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { namedVmOf } from '#core/decide/vms/reading.ts';
 import { currentSweep } from '#core/decide/vms/sweep.ts';
-import { countText, nameListText, shellQuote, timeText } from '#core/messages/text.ts';
+import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
 import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
@@ -77,9 +77,9 @@ export function acknowledgedLines(hosts: readonly HostVms[]): string[] {
 			isAcknowledged && (awaitsListing(list) || downVmsOf(list).length > 0),
 	);
 	if (hidden.length === 0) return [];
-	const hostArguments = hidden.map(({ list }) => shellQuote(list.name)).join(' ');
+	const fix = fixes.restartAcknowledgedVms({ names: hidden.map(({ list }) => list.name) });
 	return [
-		`The VMs of ${namesOf(hidden)} are acknowledged, and may still be down. To bring them back all the same, run: hostmonitor restart-vms ${hostArguments} --vm '*'`,
+		`The VMs of ${namesOf(hidden)} are acknowledged, and may still be down. To bring them back all the same, run: ${fix}`,
 	];
 }
 

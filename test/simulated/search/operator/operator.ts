@@ -1,12 +1,16 @@
 /**
- * An operator who does what events and commands say, and nothing else. `phrases.ts` has the steps
- * that this operator understands.
+ * An operator who does what events and commands say, and nothing else. This operator sees only the
+ * text that a mail shows, and the output of the commands that its step names. `phrases.ts` has the
+ * steps that this operator understands.
  */
 
 import type { Verdicts } from '../oracles/verdicts.ts';
 import type { Script } from '../script.ts';
+import type { Step, Story } from '../story.ts';
 import { isCommandLine, type SentEvent, type World } from '../world/world.ts';
-import { stepsIn, type Task } from './phrases.ts';
+import type { Task } from './actions.ts';
+import { isDeadHardware } from './hardware.ts';
+import { type ReadStep, stepsIn } from './phrases.ts';
 
 /** How long an event stays unread. */
 const reactionSeconds: Readonly<Record<string, number>> = {
@@ -28,9 +32,11 @@ export class Operator {
 	readonly #world: World;
 	readonly #script: Script;
 	readonly #verdicts: Verdicts;
+	readonly #hardwareStaysDead: boolean;
 
-	constructor(world: World, script: Script, verdicts: Verdicts) {
+	constructor(world: World, script: Script, verdicts: Verdicts, { hardwareStaysDead }: Story) {
 		[this.#world, this.#script, this.#verdicts] = [world, script, verdicts];
+		this.#hardwareStaysDead = hardwareStaysDead === true;
 	}
 
 	get isBusy(): boolean {
@@ -39,21 +45,15 @@ export class Operator {
 
 	async receive(event: SentEvent): Promise<void> {
 		const world = this.#world;
-		const { level, text, parts } = event;
-		// Good news has no urgent step, so it is read to its end.
-		const advice = parts ? `${parts.next} ${level === 'info' ? parts.details : ''}` : text;
-		if (stepsIn(advice).length === 0) {
-			if (level !== 'info') this.#verdicts.judge('bad-advice/no-step', text);
-			return;
-		}
+		const { level, mail } = event;
+		const [advice = mail] = nextStepsOf(mail);
+		const steps = stepsIn(advice);
+		this.#judgeSteps(event, advice, steps);
+		if (steps.length === 0) return;
 		this.#openTasks++;
 		await world.sleep(reactionSeconds[level] ?? 0);
-		// The all-clear of a group does not replace the good news of its hosts, which has their steps.
-		const news = world.events
-			.slice(world.events.indexOf(event) + 1)
-			.filter((later) => level !== 'info' || later.level !== 'info' || later.hosts.length === 1);
-		const hosts = event.hosts.filter((host) => !news.some((later) => later.hosts.includes(host)));
-		const example = /Treat each like this one: .*?\b(n\d\d)\b/.exec(text)?.[1];
+		const hosts = this.#withoutNews(event).filter((host) => mail.includes(host));
+		const example = /Treat each like this one: .*?\b(n\d\d)\b/.exec(mail)?.[1];
 		if (example && advice.includes(example))
 			await Promise.all(
 				hosts.map((host) => this.#begin(advice.replaceAll(example, host), event, [host])),
@@ -62,17 +62,41 @@ export class Operator {
 		this.#openTasks--;
 	}
 
+	#judgeSteps({ level, text }: SentEvent, advice: string, steps: readonly ReadStep[]): void {
+		if (level === 'info') return;
+		if (steps.length === 0) this.#verdicts.judge('bad-advice/no-step', text);
+		else if (level === 'critical' && steps.every(({ isWait }) => isWait))
+			this.#verdicts.judge('bad-advice/only-to-wait', text);
+		const [, machine] = /\bon (c\d|n\d\d),? (?:run|start)/.exec(advice) ?? [];
+		// The event may have been queued a while ago.
+		if (machine && !this.#world.history('running', machine).was(100))
+			this.#verdicts.judge('bad-advice/machine-is-down', text);
+	}
+
+	/** Returns the event's hosts about which no later mail has come. */
+	#withoutNews(event: SentEvent): string[] {
+		const { events } = this.#world;
+		// The all-clear of a group does not replace the good news of its hosts, which has their steps.
+		const news = events
+			.slice(events.indexOf(event) + 1)
+			.filter(
+				({ level, hosts }) => event.level !== 'info' || level !== 'info' || hosts.length === 1,
+			);
+		return event.hosts.filter((host) => !news.some((later) => later.hosts.includes(host)));
+	}
+
 	#begin(advice: string, event: SentEvent, hosts: readonly string[]): Promise<void> {
 		const [world, script] = [this.#world, this.#script];
+		const staysDead = (fault: Step) => this.#hardwareStaysDead && isDeadHardware(fault);
 		let commands = 0;
 		const task: Task = {
 			world,
 			hosts,
-			event,
-			text: event.text,
+			text: event.mail,
 			command: null,
-			repair: (isNamed) => script.repair(isNamed),
-			isBroken: (host) => script.hasLastingCrash(host),
+			hostsWithoutNews: () => this.#withoutNews(event).filter((host) => hosts.includes(host)),
+			repair: (isNamed) => script.repair((fault) => isNamed(fault) && !staysDead(fault)),
+			faultsOf: (host) => script.openFaultsOf(host),
 			follow: (text) => this.#follow(text, task),
 			run: async (line, controller) => {
 				if (++commands <= maxCommands) await this.#run(line, task, controller);

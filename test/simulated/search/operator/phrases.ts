@@ -1,219 +1,133 @@
-/**
- * The steps that the operator understands, by their words in the product's texts. A repair ends only
- * the faults that its words name. A condition is judged by what a person could see at the machine.
- */
+/** The steps that the operator understands, by their words in the product's texts. */
 
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
-import { networks, type Step } from '../story.ts';
+import { networks } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
-import type { SentEvent, World } from '../world/world.ts';
+import {
+	type Action,
+	agentFaults,
+	destroyStrayGuests,
+	disableUntilRepaired,
+	endMaintenance,
+	isOff,
+	isRunning,
+	lookForGuests,
+	onlyIf,
+	powerOff,
+	powerOffIfStillDown,
+	repairHosts,
+	repairs,
+	repairsOnHosts,
+	repairsOrPowersOff,
+	runAgain,
+	runForHostsThatAreOff,
+	type Task,
+	tryToStart,
+	waitForEvacuation,
+} from './actions.ts';
+import { bmcFaults, linkFaults, powerFaults } from './hardware.ts';
 
-/** The work that one event has caused. */
-export interface Task {
-	readonly world: World;
-	readonly event: SentEvent;
-	/** All of what the operator is reading. */
-	readonly text: string;
-	/** The hosts that the text is about. */
-	readonly hosts: readonly string[];
-	/** The command that has printed the text, or null for that of the event. */
-	readonly command: string | null;
-	/** Ends these faults, and returns whether there were any. */
-	repair(isNamed: (fault: Step) => boolean): boolean;
-	/** A host with a lasting crash does not start before its repair. */
-	isBroken(host: string): boolean;
-	follow(advice: string): Promise<void>;
-	/** Runs `hostmonitor`, and follows what it prints. */
-	run(line: string, controller?: string): Promise<void>;
-}
-
-/** Gets the groups of its pattern. With `stop`, the rest of the text does not apply. */
-type Action = (task: Task, ...groups: string[]) => unknown;
-
-const power: VerbName[] = ['power-loss', 'power-loss-with-bmc'];
-const links: VerbName[] = ['link-down', 'switch-down-with-bmcs', 'core-switch-down'];
-const agents: VerbName[] = ['firewall', 'agents-hang'];
-const bmcs: VerbName[] = ['bmc-silent', 'bmc-slow', 'bmc-ignores'];
 const nova: VerbName[] = ['nova-away', 'nova-slow', 'controller-loses-nova'];
 const masakari: VerbName[] = ['masakari-away', 'masakari-refuses'];
 const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', 'consul-stalls'];
 
 /** What "that cause" is, by the words of the text. */
 const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
-	[/BMC/, bmcs],
+	[/BMC/, bmcFaults],
 	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
 	[/Nova/, [...nova, 'cell-down']],
 	[/notify Masakari|Masakari cannot be|Masakari refuses/, [...masakari, 'rabbitmq-away']],
 ];
 
-const repairs =
-	(...verbs: readonly VerbName[]): Action =>
-	({ repair }) =>
-		repair((fault) => verbs.includes(fault.do));
-
-const repairsOnHosts =
-	(...verbs: readonly VerbName[]): Action =>
-	({ repair, hosts }) =>
-		repair((fault) => verbs.includes(fault.do) && fault.on.some((one) => hosts.includes(one)));
-
 const repairCause: Action = (task) =>
 	repairs(...causes.flatMap(([words, verbs]) => (words.test(task.text) ? verbs : [])))(task);
 
-const onlyIf =
-	(isTrue: (world: World, host: string) => boolean): Action =>
-	({ world, hosts }) =>
-		hosts.every((host) => isTrue(world, host)) || 'stop';
+const repairController = ({ repair }: Task, name = '') =>
+	repair(
+		({ do: verb, on }) =>
+			consulServers.includes(verb) && (name === 'each controller' || on.includes(name)),
+	);
 
-/** Where a text offers two ways, the story's seed chooses. */
-const either =
-	(first: Action, second: Action): Action =>
+const waitFor =
+	(seconds: number, then: Action): Action =>
 	(task) =>
-		(task.world.cloud.randomOf('operator').chance(0.5) ? first : second)(task);
+		task.world.sleep(seconds).then(() => then(task));
 
-const isOff = (world: World, host: string) => world.machine(host).state === 'off';
-const isRunning = (world: World, host: string) => world.machine(host).state === 'running';
+const vmsWork = onlyIf(({ downVms }) => downVms.size === 0);
 
-async function powerOff({ world, hosts }: Task, named?: string) {
-	const powered = (named ? [named] : hosts).filter((host) => !isOff(world, host));
-	for (const host of powered) world.machine(host).enter('off');
-	if (powered.length > 0) await world.sleep(30);
-}
-
-/** A host that does not start stays off, which is the condition of the event's `recover`. */
-async function tryToStart(task: Task) {
-	const { world, hosts, event, isBroken, run } = task;
-	for (const host of hosts.filter((one) => !isRunning(world, one))) {
-		if (isBroken(host)) await powerOff(task, host);
-		else world.powerOn(host);
-	}
-	const dead = hosts.filter((host) => isOff(world, host));
-	const options = /^hostmonitor recover .*?( --.*)/.exec(event.fix ?? '')?.[1];
-	if (dead.length > 0 && options) await run(`recover ${dead.join(' ')}${options}`);
-}
-
-/** A further fault can undo a repair. */
-async function repairHosts(task: Task, attempts = 3): Promise<unknown> {
-	const { world, hosts } = task;
-	repairsOnHosts('crash', 'panic', ...power, ...links, ...agents, ...bmcs)(task);
-	for (const host of hosts) world.powerOn(host);
-	await world.sleep(240);
-	if (hosts.every((host) => isRunning(world, host))) return;
-	return attempts > 1 ? repairHosts(task, attempts - 1) : 'stop';
-}
-
-async function runAgain({ world, command, run }: Task, minutes = '3') {
-	await world.sleep(60 * Number(minutes));
-	if (command) await run(command);
-}
-
-/** After a step that only says to wait or to look, an alert that still stands is looked up under its "More:". */
-async function waitAndLookUp({ world, event, run }: Task) {
-	await world.sleep(300);
-	const [, line] = /^hostmonitor (.*)/.exec(event.parts?.more ?? '') ?? [];
-	if (line && world.isStanding(event) && event.level !== 'info') await run(line);
-}
-
-async function lookForGuests(task: Task, ifAny = '', otherwise = '') {
-	const hasGuests = task.hosts.some((host) => task.world.nova.copiesOn(host).length > 0);
-	await task.follow(hasGuests ? ifAny : otherwise);
-	await waitAndLookUp(task);
-}
-
-async function goOnSite(task: Task) {
-	const isRepairable = task.world.cloud.randomOf('operator').chance(0.5);
-	if (isRepairable && repairsOnHosts(...links, ...bmcs)(task)) return;
-	await powerOff(task);
-}
-
-async function powerCycleAfterEvacuation(task: Task) {
-	while (task.hosts.some((host) => task.world.isEvacuating(host))) await task.world.sleep(60);
-	await powerOff(task);
-	await repairHosts(task);
-}
-
-/** The end of a story's maintenance runs that command, unless the maintenance was to expire. */
-async function endMaintenance(task: Task) {
-	if (repairsOnHosts('maintenance')(task)) return;
-	for (const host of task.hosts) {
-		task.world.history('maintenance', host).set(false);
-		task.world.history('maintenance-cleared', host).mark();
-	}
-	await task.run(`maintenance --clear ${task.hosts.join(' ')}`);
-}
-
-/** The command that ends such an alert is never its next step, but its `fix`. */
-async function checkVms({ world, event, run }: Task) {
-	const [, line] = /^hostmonitor (acknowledge .*)/.exec(event.fix ?? '') ?? [];
-	if (line && world.downVms.size === 0) await run(line);
-}
-
-async function disableUntilRepaired({ world, text, command, run }: Task, names = '') {
-	const { nova: compute, cloud } = world;
-	const enableLater = (host: string) =>
-		cloud.time.after(60, () => {
-			if (compute.canWrite(host)) compute.editService(host, { isEnabled: true });
-			else enableLater(host);
-		});
-	for (const host of names.split(', ')) {
-		compute.editService(host, { isEnabled: false });
-		enableLater(host);
-	}
-	if (command && text.includes('Nothing was changed')) await run(command);
-}
-
-function destroyStrayGuests({ world }: Task, names = '') {
-	for (const host of names.match(/n\d\d/g) ?? [])
-		for (const vm of world.nova.vms) if (vm.host !== host) vm.copies.delete(host);
-}
+/** The operator only waits. That is no reason to wake anybody. */
+const wait: Action = ({ world }) => world.sleep(300);
 
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
+	[
+		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
+		recoverIfStillCutOff,
+	],
 	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
-	[/only if you have seen that \S+ has no power|only if it is (powered )?off/, onlyIf(isOff)],
-	[/if it has restarted/, onlyIf(({ history }) => history('engine-restart').was())],
+	[
+		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
+		runForHostsThatAreOff,
+	],
+	[/only if you have seen that \S+ has no power|only if \S+ is (powered )?off/, onlyIf(isOff)],
 	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],
+	[/only if (all its VMs|this alert stays although they) work/, waitFor(60, vmsWork)],
+	[/only if no VM is left there/, onlyIf(({ nova }, host) => nova.vmsOn(host).length === 0)],
+	[/if any is left, run `hostmonitor (restart-vms n\d\d)/, runIfVmsAreLeft],
 	[/if that is intended, add --yes/, ({ run, command }) => run(`${command} --yes`)],
-	[/if it comes back instead/, (task) => task.world.sleep(240).then(() => onlyIf(isRunning)(task))],
+	[/if it comes back instead|once it is back/, waitFor(240, onlyIf(isRunning))],
 	[/only if no operator objects/, () => 'stop'],
-	[/if its VMs stay down/, onlyIf((world, host) => !world.isEvacuating(host))],
+	[/if (its|the) VMs stay down/, ifVmsStayDown],
 	[/(?:if virsh lists a VM on \S+|if \S+ stays on,) ([^.]*)\.(.*)/, lookForGuests],
-	[/ask \S+ whether the work goes on/, tryToStart],
+	[/once that has ended|until its evacuation has ended/, waitForEvacuation],
 
 	// Hosts
-	[/find out which machine the BMC/, tryToStart],
 	[
-		/repair that link, or power it off|repair its link\. Or power it off/,
-		either(powerOff, repairsOnHosts(...links)),
+		/if (?:\S+ stays|they stay) down, (?:power (?:it|them) off|cut its power|unplug them)/,
+		powerOffIfStillDown,
 	],
-	[/power off evacuated (n\d\d)/, powerOff],
+	[
+		/only if [^.]*?(?:back soon|has really failed)[^.]*?, run: hostmonitor (recover [^"]*"TEXT")/,
+		recoverIfStillDown,
+	],
+	[/if that fails, power (?:it|n\d\d) off/, powerOffIfStillDown],
+	[/find out which machine the BMC/, tryToStart],
+	[/repair (that|its) link[,.] or power it off/, repairsOrPowersOff(...linkFaults)],
+	[/power off ((?:n\d\d, )+)or evacuated VMs/, powerOff],
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
 	[/once it is repaired and up|repair n\d\d/, (task) => repairHosts(task)],
 	[/reboot (it|n\d\d)/, ({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting'))],
 	[/(hard-reboot|start) its VMs/, ({ world, hosts }) => hosts.map((one) => world.startVms(one))],
-	[/check the rack's power/, repairsOnHosts(...power)],
-	[/check (the )?power and (the )?switches/, repairsOnHosts(...power, ...links)],
-	[/repair its links and BMC, or cut its power/, goOnSite],
-	[/power-cycle it once this has ended/, powerCycleAfterEvacuation],
+	[/check the rack's power/, repairsOnHosts(...powerFaults)],
+	[/check (the )?power and (the )?switches/, repairsOnHosts(...powerFaults, ...linkFaults)],
+	[
+		/repair its (links and its )?BMC\. Or cut the host's power/,
+		(task, links) => repairsOrPowersOff(...(links ? linkFaults : []), ...bmcFaults)(task),
+	],
 	[
 		/when it starts: if this lasts, restart it/,
 		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
 	],
-	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agents)],
-	[/check the BMC/, repairs(...bmcs)],
+	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agentFaults)],
+	[/check the BMC/, repairs(...bmcFaults)],
+	[/check its VMs' disks for damage|check that its VMs work/, () => {}],
 
 	// Networks
-	[/(check|repair) its (link|networks)|check its cable/, repairsOnHosts(...links)],
-	[/check (the|its) switches/, repairs(...links, 'controller-link-down')],
+	[/(check|repair) its (link|networks)|check its cable/, repairsOnHosts(...linkFaults)],
+	[/check (the|its) switches/, repairs(...linkFaults, 'controller-link-down')],
 	[
 		/repair (?:the )?(management|tenant|storage)/,
 		({ repair }, network) =>
-			repair((fault) => links.includes(fault.do) && (fault.networks ?? networks).includes(network)),
+			repair(
+				(fault) => linkFaults.includes(fault.do) && (fault.networks ?? networks).includes(network),
+			),
 	],
 
 	// Services
 	[/remove any NAT or second address/, ({ world }) => world.cloud.ceph.clientAddresses.clear()],
 	[/systemctl status '?consul@/, repairs(...consulServers, 'core-switch-down')],
+	[/check (?:the power and the links of|that) (c\d)(?: is up\. If it is, .*)?/, repairController],
 	[/chronyc makestep/, repairs('clock-wrong')],
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
 	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
@@ -223,17 +137,16 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/check (that )?masakari-api/, repairs(...masakari)],
 	[/check masakari-engine/, repairs('engine-away')],
 	[/lower notifications_expired_interval/, ({ world }) => world.cloud.engine.expireLost()],
-	[/check the section "block"/, repairs('ceph-monitors-away')],
+	[/check that Ceph's monitors/, repairs('ceph-monitors-away')],
 	[/fix that cause|mend that|once that is mended/, repairCause],
 
 	// Commands
 	[
-		/run only the first command(?=.* --on_maintenance False)/,
+		/run only the first command(?=.* --on_maintenance False)|run: openstack segment host update --on_maintenance False|set its on_maintenance to False/,
 		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),
 	],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
-	[/check (its VMs' disks for damage|that its VMs work)/, checkVms],
 	[
 		/still out of service: (.*?)\. For each .* run: hostmonitor (\w+) HOST/,
 		({ run }, hosts, name) => Promise.all(hosts.split(', ').map((host) => run(`${name} ${host}`))),
@@ -241,16 +154,12 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[
-		/on (c\d|each controller), run: hostmonitor status/,
+		/on (c\d|each controller)(?: that is up)?, run: hostmonitor status/,
 		(task, name) =>
-			task.repair(
-				({ do: verb, on }) =>
-					consulServers.includes(verb) && (name === 'each controller' || on.includes(name)),
-			) ||
-			(task.command === null && task.run('status', name)),
+			repairController(task, name) || (task.command === null && task.run('status', name)),
 	],
 	[
-		/run(?:: | `)hostmonitor ([\w-]+(?: (?:n\d\d|--[\w-]+|"TEXT"|'\*'|\d+h))*)/,
+		/(?:run:|run `|&&) ?hostmonitor ([\w-]+(?: (?:n\d\d|--[\w-]+|"TEXT"|'\*'|\d+h))*)/,
 		({ run }, line = '') => run(line.replaceAll("'", '')),
 	],
 	[
@@ -260,26 +169,56 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 			if (vm) requestOnVm(world.nova, vm, 'resetState', 'admin');
 		},
 	],
-	[/(?:try again in|no further move for|within about) (\d+) min/, runAgain],
+	[
+		/(?:try again in|no further move for) (\d+) min(?:\. If the VM is still down by then, run this command again)?/,
+		runAgain,
+	],
 	[/still down in (\d+) min, run this command again/, runAgain],
 	[/try again|this command again/, (task) => runAgain(task)],
 	// This is no refusal, and has its own page.
 	[/^no leader$/, (task) => runAgain(task)],
-	[/^wait\b|keep \S+ off|leave \S+ on|openstack server list/, waitAndLookUp],
+	[/^wait\b|keep \S+ off|leave \S+ on/, wait],
 ];
+
+async function ifVmsStayDown(task: Task) {
+	await task.world.sleep(180);
+	return task.world.downVms.size > 0 || 'stop';
+}
+
+async function runIfVmsAreLeft({ world, hosts, run }: Task, line = '') {
+	if (hosts.some((host) => world.nova.vmsOn(host).length > 0)) await run(line);
+}
+
+/** hostmonitor fences these hosts itself, so the operator only waits to see whether they come back. */
+async function recoverIfStillDown({ world, hostsWithoutNews, run }: Task, line = '') {
+	await world.sleep(240);
+	const down = hostsWithoutNews().filter((host) => !world.nova.canWrite(host));
+	if (down.length > 0) await run(line.replace(/(n\d\d )+/, `${down.join(' ')} `));
+}
+
+async function recoverIfStillCutOff(task: Task, ...command: string[]) {
+	return (await powerOffIfStillDown(task)) ?? runForHostsThatAreOff(task, ...command);
+}
 
 const patterns = phrases.map(([words, action]) => [new RegExp(words, 'gi'), action] as const);
 
+export interface ReadStep {
+	readonly words: string;
+	readonly isWait: boolean;
+	take(task: Task): unknown;
+}
+
 /** Returns the steps of a text in their order. Of two that overlap, the one that begins first counts. */
-export function stepsIn(text: string) {
+export function stepsIn(text: string): ReadStep[] {
 	let end = 0;
 	return patterns
 		.flatMap(([pattern, action]) => [...text.matchAll(pattern)].map((match) => ({ match, action })))
-		.sort((a, b) => a.match.index - b.match.index)
+		.sort((a, b) => a.match.index - b.match.index || b.match[0].length - a.match[0].length)
 		.flatMap(({ match, action }) => {
 			const [words, ...groups] = match;
 			if (match.index < end) return [];
 			end = match.index + words.length;
-			return { words, take: (task: Task) => action(task, ...groups) };
+			const isWait = action === wait || action === waitForEvacuation;
+			return { words, isWait, take: (task: Task) => action(task, ...groups) };
 		});
 }

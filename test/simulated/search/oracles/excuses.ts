@@ -65,7 +65,6 @@ export const excuses = {
 	'refences-are-limited': tooEarly,
 
 	// Masakari
-	'a-running-evacuation-gets-15-min': 'docs/runbook.md#recovery-stalled',
 	'failed-evacuation-needs-an-operator': controllerFails,
 	'masakari-has-it-on-maintenance': 'docs/operations.md#return-a-host-to-service',
 } as const;
@@ -76,7 +75,6 @@ export type Excuse = keyof typeof excuses;
 export const holdSeconds: Partial<Record<Excuse, number>> = {
 	'failed-together': 420,
 	'fails-again-after-another-host': 420,
-	'a-running-evacuation-gets-15-min': 1080,
-	'clean-shutdown': 1200,
+	'clean-shutdown': 600,
 	'hourly-limit': 3720,
 };

@@ -177,6 +177,27 @@ const hasFailedBesideAnother = (world: World, host: string) =>
 			),
 	);
 
+/** Whether an operator had disabled and emptied the host a minute before that time. */
+function wasDrainedAt({ history, now }: World, host: string, at: number): boolean {
+	const { beganAt: disabledAt } = history('disabled-by-hand', host);
+	return (
+		history('enabled-by-hand', host).beganAt < disabledAt &&
+		disabledAt < at - 60 &&
+		!history('has-vms', host).was(now - at + 60) &&
+		// An evacuation empties a host too.
+		history('report', host).periods.every(({ from }) => from > at)
+	);
+}
+
+const hasNovaAlwaysAnswered = ({ history, controllers }: World, host: string): boolean =>
+	[
+		...(['nova-away', 'nova-slow', 'nova-unreadable', 'kv-lost'] as const).map((name) =>
+			history(name),
+		),
+		...controllers.map((name) => history('controller-loses-nova', name)),
+		history('cell-down', host),
+	].every((condition) => !condition.was());
+
 /** Returns the promise of the manual that an action breaks, whatever the state of the host's VMs. */
 function exceededLimit(world: World, action: Action, host: string): string | null {
 	const { history, hosts, controllers, now } = world;
@@ -192,6 +213,8 @@ function exceededLimit(world: World, action: Action, host: string): string | nul
 			history('quorum').age > now - stoppedAt + 30;
 		if (isSeenLeaving && history('agent-unreachable', host).periods.length === 0)
 			return 'clean-shutdown';
+		if (wasDrainedAt(world, host, stoppedAt) && hasNovaAlwaysAnswered(world, host))
+			return 'drained';
 		// An operator ends that hold with a new maintenance, or by clearing the old one.
 		const renewedAt = Math.max(
 			history('maintenance', host).beganAt,
@@ -258,8 +281,10 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 	const failedAtOnce = (other: string) =>
 		history('switch-down', other).periods.some(({ from }) => Math.abs(from - cutAt) < 2);
 	const isPlanned = (other: string) =>
-		// A host in maintenance shows a switch only if it fails in the same moment.
-		(history('maintenance', other).was(now - cutAt + 30) && !failedAtOnce(other)) ||
+		// A host that is in maintenance or drained shows a switch only if it fails in the same moment.
+		((history('maintenance', other).was(now - cutAt + 30) ||
+			wasDrainedAt(world, other, cutAt + 60)) &&
+			!failedAtOnce(other)) ||
 		history('shut-down', other).was(now - cutAt + 30) ||
 		// It was evacuated, came back, and has failed again without VMs.
 		(cutAt < history('evacuation-finished', other).beganAt &&

@@ -2,14 +2,11 @@
 
 import type { SentEvent, World } from '../world/world.ts';
 import {
-	hasLeftAndNotRejoined,
 	hasLostItsHistory,
 	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
-	maxDetectionSeconds,
 	type Outage,
-	observedAt,
 } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
@@ -81,25 +78,10 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const { host, since } = outage;
 	const age = now - since;
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
-	const report = world.lastReportOf(host);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
-		// Nova moves no VM of a host that is back, unless that is forced down.
-		'a-running-evacuation-gets-15-min': () =>
-			report !== undefined &&
-			report.status !== 'new' &&
-			(world.isEvacuating(host) || history('masakari-away').isTrue) &&
-			!(nova.isUp(host) && nova.canStartVms(host) && outage.vm.status === 'SHUTOFF') &&
-			now - report.createdAt < 900,
 		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
-		// The manual gives a shutdown 25 min, of which this oracle allows some anyway.
-		'clean-shutdown': () =>
-			now - observedAt(world, since) < 1200 &&
-			!hasOnlyLostStorage(world, host) &&
-			(history('shut-down', host).isTrue ||
-				hasLeftAndNotRejoined(world, host) ||
-				history('shut-down', host).longestBetween(since - 1, since + maxDetectionSeconds) > 0),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),
 		'stopped-vms-need-nova': () =>

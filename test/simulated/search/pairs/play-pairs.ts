@@ -1,5 +1,7 @@
 /** Plays the chosen single faults and pairs on all cores, and says what they cover. */
 
+import { randomFor } from '#cli/simulator/random.ts';
+import { isDeadHardware } from '../operator/hardware.ts';
 import type { Setup, Story } from '../story.ts';
 import { type VerbName, verbNames } from '../vocabulary.ts';
 import { inOrder, type Outcome, type Workers } from '../workers.ts';
@@ -10,6 +12,8 @@ export interface Selection {
 	readonly hasSingles: boolean;
 	/** Plays the single faults with the recommended configuration for this storage instead. */
 	readonly storage?: Setup['storage'];
+	/** A story that is played attended is not played unattended too. */
+	readonly isOnlyAttended: boolean;
 	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
 	readonly pairCount: number;
 	readonly verb: VerbName | undefined;
@@ -55,6 +59,15 @@ function select({
 	};
 }
 
+/** Dead hardware stays dead in half of the attended plays. A single fault is played both ways. */
+function attendedPlaysOf(story: Story): Story[] {
+	const repairing = { ...story, isAttended: true } as const;
+	if (!story.steps.some(isDeadHardware)) return [repairing];
+	const plays = [repairing, { ...repairing, hardwareStaysDead: true } as const];
+	if (story.steps.length === 1) return plays;
+	return plays.slice(randomFor(1, JSON.stringify(story)).chance(0.5) ? 1 : 0).slice(0, 1);
+}
+
 export async function* playPairs(workers: Workers, selection: Selection): AsyncGenerator<Outcome> {
 	const { singles, pairs } = select(selection);
 	const { pairCount, verb = `${verbNames.length} verbs` } = selection;
@@ -69,8 +82,9 @@ export async function* playPairs(workers: Workers, selection: Selection): AsyncG
 	};
 	// The operator's steps would hide the harms that take longer to show.
 	const playBothWays = async (story: Story) => {
-		const attended = await play({ ...story, isAttended: true });
-		return attended.played.hasOperatorActed ? [attended, await play(story)] : [attended];
+		const attended = await Promise.all(attendedPlaysOf(story).map((one) => play(one)));
+		const isEnough = selection.isOnlyAttended || !attended[0]?.played.hasOperatorActed;
+		return isEnough ? attended : [...attended, await play(story)];
 	};
 	const playPair = async (pair: Pair) => {
 		const all = await storiesOf(pair, async (story) => (await playAlone(story)).played.moments);

@@ -3,6 +3,7 @@
  * was true in it. It knows no rule of the product.
  */
 
+import { eventInput } from '#checks/messages/events.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { explain } from '#cli/operate/explain.ts';
@@ -64,6 +65,8 @@ export interface SentEvent
 	readonly failed_at?: number;
 	readonly at: number;
 	readonly hosts: readonly string[];
+	/** The text that a mail or a chat shows. */
+	readonly mail: string;
 }
 
 /** Is told what happens in a world. */
@@ -158,7 +161,9 @@ export class World {
 		const { host, group } = queued;
 		const hosts = group ? [...group.hosts, ...group.ended] : host ? [host] : [];
 		const isUnreachable = queued.kind === 'host-waits' && group?.unreachable;
-		const event = { ...queued, at: this.now, hosts, ...(isUnreachable && { unreachable: true }) };
+		const { HOSTMONITOR_MESSAGE: mail = '' } = eventInput(queued, null).env;
+		const unreachable = isUnreachable && { unreachable: true };
+		const event = { ...queued, at: this.now, hosts, mail, ...unreachable };
 		this.events.push(event);
 		this.#listener.onEvent(event);
 	}

@@ -49,7 +49,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
+		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
 	);
 	assert.equal(fix, 'hostmonitor return n1');
 });
@@ -135,9 +135,9 @@ test("a group's command has --is-off only if a host without a BMC's answer canno
 			finding('host-dead', 2, { name: 'n1' }),
 			blockable.map((isBlockable) => ({ power: 'nothing', isBlockable })),
 			{},
-		).details ?? '';
+		).next;
 	assert.match(messageOf(true, true), /blocked in Ceph .* recover n1 n2 --reason/);
-	assert.match(messageOf(true, false), /has no power .* recover n1 n2 --is-off/);
+	assert.match(messageOf(true, false), /without power .* recover n1 n2 --is-off/);
 });
 
 test('the test event is no smaller than the alarm for a host with 300 VMs', () => {

@@ -99,7 +99,7 @@ for (const [caveat, pattern, applies, appliesNot] of [
 	['a power-off by hand', /you have powered off n1/, {}, { powersOff: true }],
 	[
 		'an evacuated host that may run',
-		/^power off evacuated n7.* Then /,
+		/^power off n7, or evacuated VMs.* Then /,
 		{ unfencedHosts: ['n7'] },
 		{},
 	],

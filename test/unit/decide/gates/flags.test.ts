@@ -71,6 +71,14 @@ const rows: Record<GateName, readonly [() => Plan, readonly Opener[], readonly E
 		[],
 		['forbids a second power-off', 'stops reading Masakari'],
 	],
+	drained: [
+		() =>
+			planOf({
+				kv: { vmLists: { n1: { version: 1, name: 'n1', at: now, vms: [], is_drained: true } } },
+			}),
+		['recover'],
+		['votes no', 'stops reading Masakari'],
+	],
 	overdue: [
 		() => planAfter(120, { ...dead, settings, kv: { maintenance: { n1: overrideOf(-60) } } }),
 		['recover'],

@@ -60,7 +60,7 @@ for (const [situation, spec, isRead] of [
 	});
 }
 
-test('heartbeats are counted for a host in maintenance whose VMs are down, unless it was shut down', () => {
+test('heartbeats are counted for a host whose VMs seem down, also in a maintenance or after it has left', () => {
 	const { hosts, world } = planAfter(30, {
 		...healthyExcept({ n1: 'down/down/down', n2: 'left/left/left' }),
 		kv: inMaintenance.kv,
@@ -69,7 +69,10 @@ test('heartbeats are counted for a host in maintenance whose VMs are down, unles
 	const listOf = (name: string) => ({ version: 1, name, at: now, vms: [vm] }) as const;
 	const lists = kvEntries({ n1: listOf('n1'), n2: listOf('n2') });
 	const annotations = { ...world.stored.annotations, 'must-run': lists };
-	assert.deepEqual(unreachableHosts(hosts, { stored: { ...world.stored, annotations } }), ['n1']);
+	assert.deepEqual(unreachableHosts(hosts, { stored: { ...world.stored, annotations } }), [
+		'n1',
+		'n2',
+	]);
 });
 
 test('heartbeats are counted for an unreachable host, unless it is down on purpose', () => {

@@ -18,6 +18,7 @@ const stateOf = (snapshot: Snapshot) => states.filter((state) => 'n1' in snapsho
 /** A snapshot that lists n1 in this state. */
 const snapshotWith = (state: string, address = 'n1'): Snapshot => ({
 	...emptySnapshot,
+	servers: ['c1'],
 	...(state !== 'nothing' && { [state]: { n1: address } }),
 });
 
@@ -45,6 +46,9 @@ for (const [previous, health, becomes] of [
 		assert.equal(stateOf(after), becomes);
 	});
 }
+test('the first snapshot lists a host that has left, which may have been shut down with its VMs', () => {
+	assert.equal(stateOf(decideSnapshot(emptySnapshot, readingOf({ n1: 'left' }))), 'left');
+});
 test('a host that is no longer monitored is not listed', () => {
 	const reading = { ...readingOf({}), unmonitored: new Set(['n1']) };
 	assert.equal(stateOf(decideSnapshot(snapshotWith('down'), reading)), '');
@@ -156,6 +160,6 @@ test('a host that an operator forgets is in no list', () => {
 	for (const state of ['left', 'vanished', 'up', 'down', 'unknown'] as const) {
 		const previous = { ...snapshotWith(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
 		const after = withoutHost(previous, 'n1');
-		assert.deepEqual(after, { ...emptySnapshot, maintenance: ['n2'] });
+		assert.deepEqual(after, { ...snapshotWith('nothing'), maintenance: ['n2'] });
 	}
 });

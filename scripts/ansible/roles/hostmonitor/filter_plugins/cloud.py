@@ -4,7 +4,7 @@ import json
 
 from ansible.inventory.manager import split_host_pattern
 
-PLANNED_REASONS = ("leaving", "maintenance", "overdue")
+PLANNED_REASONS = ("drained", "leaving", "maintenance", "overdue")
 
 
 def rpc_ports(settings):

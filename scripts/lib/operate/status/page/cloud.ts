@@ -1,16 +1,15 @@
 /** Turns one reading of the cloud into the data of the status page. It asks no other program. */
 
-import { groupNamesText } from '#checks/messages/groups.ts';
 import { goLiveStep } from '#checks/messages/holds.ts';
 import type { Finding } from '#checks/model/finding.ts';
-import { mixedModesText, powerOffNotes } from '#checks/report/status/notes.ts';
-import { decideShownOverview, type FindingGroup } from '#checks/report/status/overview.ts';
+import { powerOffNotes } from '#checks/report/status/notes.ts';
+import { decideShownOverview } from '#checks/report/status/overview.ts';
 import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { timeText, vmRecoveryText } from '#core/messages/text.ts';
-import { hostIdOf, inDisplayOrder } from '#core/model/names.ts';
+import { inDisplayOrder } from '#core/model/names.ts';
 import type { World } from '#core/model/world.ts';
 import type { ControllerCheck } from '../../../cli/controller-checks.ts';
 import { plainText } from '../../../cli/output.ts';
@@ -18,9 +17,10 @@ import { compareNaturally, racksOf } from '../../../cli/racks.ts';
 import { compactDurationText } from '../../../cli/tables.ts';
 import { outcomeText } from '../../history.ts';
 import { type Outage, outagesIn } from '../../outages.ts';
-import { blockedAddresses, headlineOf, othersText, problemsOf } from '../../status-output.ts';
+import { blockedAddresses, headlineLines } from '../../status-output.ts';
 import { acknowledgedLines, describeVm, gapsOf, unreadableVmKeys } from '../../vms/list-command.ts';
 import { printable } from '../../vms/vm-texts.ts';
+import { cardsOf } from './cards.ts';
 import type {
 	PageCloud,
 	PageHost,
@@ -30,7 +30,7 @@ import type {
 	PageTile,
 	PageVm,
 } from './content.ts';
-import { pageFindingOf, pageHostsOf } from './hosts.ts';
+import { pageHostsOf } from './hosts.ts';
 
 /** One reading of the cloud. `extraFindings` are those that the plan does not contain. */
 export interface StatusReading {
@@ -73,23 +73,6 @@ function controllerTilesOf(world: World): PageTile[] {
 		if (hasFault) return { name, kind: 'notice', label: 'warning', healths };
 		return { name, kind: 'healthy', label: view.mode === 'observe' ? 'observes' : '', healths };
 	});
-}
-
-function pageProblemOf(problem: FindingGroup, hosts: Hosts): PageProblem {
-	const { first, others } = problem;
-	const names = first.group?.names ?? (first.host === null ? [] : [first.host, ...others]);
-	const ids = names.map(hostIdOf).filter((id) => hosts.has(id));
-	const hasAllLinks = ids.length > 0 && ids.length === names.length;
-	// The page shows a group's names as links, so they are taken out of its evidence.
-	const namesText = groupNamesText(names);
-	const at = first.group && hasAllLinks ? first.evidence.indexOf(namesText) : -1;
-	return {
-		...pageFindingOf(first),
-		...(at >= 0 && { evidence: first.evidence.slice(at + namesText.length).replace(/^\. /, '') }),
-		lead: first.evidence.slice(0, Math.max(0, at)),
-		hosts: ids,
-		others: hasAllLinks ? '' : othersText(problem, { showAll: true }),
-	};
 }
 
 /** The controllers keep the lists in KV current, so an open page adds no load to Nova. */
@@ -139,14 +122,12 @@ export function pageCloudOf({ plan, extraFindings, kvPrefix, capacity }: StatusR
 		.filter(({ outcome, end, withheld }) => outcome !== 'held' || end !== null || withheld)
 		.map(pageOutageOf);
 	const hosts = pageHostsOf({ ...overview, plan, outages });
-	const problems = problemsOf(overview.findings, plan).map((problem) =>
-		pageProblemOf(problem, hosts),
-	);
+	const problems = cardsOf(overview.findings, plan, hosts);
 	const { downVms, vmGaps, notes: vmNotes } = vmsOf(world);
 	return {
 		readAt: timeText(world.now),
 		readBy: world.self,
-		headline: [headlineOf(overview, world), mixedModesText(world) ?? []].flat().join(' '),
+		headline: headlineLines(overview, world).join(' '),
 		networks: inDisplayOrder(world.settings.networks),
 		controllers: controllerTilesOf(world),
 		racks: pageRacksOf(hosts),

@@ -72,7 +72,8 @@ test('a failed host is a warning at first, and critical after 30 s, with a remed
 test('the finding of hosts that lost one network at the same time names that network', () => {
 	const [why] = factsOf(planAfter(30, healthyExcept({ n1: 'up/up/down', n2: 'up/up/down' })));
 	const holds = [{ gate: 'together', kind: 'fell-together', others: ['n2'], power: null }];
-	assert.deepEqual(why, { name: 'n1', holds, dead: true, only: { storage: 'down' } });
+	const timing = { others_at: now - 60_000 };
+	assert.deepEqual(why, { name: 'n1', holds, dead: true, only: { storage: 'down' }, timing });
 });
 const pauses = { deploy: overrideOf(7200) };
 for (const { name, spec, level, expected } of [
@@ -280,7 +281,7 @@ for (const { name, incident, level, expected } of [
 			acknowledged: overrideOf(),
 		}),
 		level: 1,
-		expected: 'host-reported n1',
+		expected: "host-reported n1: hostmonitor restart-vms n1 --vm '*'",
 	},
 	{
 		name: 'was refused by Masakari for a minute',

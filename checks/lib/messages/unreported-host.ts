@@ -1,0 +1,67 @@
+/** The message about a host whose recovery has begun, and of which Masakari has no notification yet. */
+
+import { reasons } from '#core/messages/reasons.ts';
+import { capitalize, countText, fixes } from '#core/messages/text.ts';
+import type { Situation } from '../model/finding.ts';
+import type { HostFindingFacts, IncidentProgress } from '../model/finding-facts.ts';
+import { proofTexts } from './evacuations.ts';
+import { heldWording } from './held-host.ts';
+import type { Wording } from './parts.ts';
+import { diskLossNote, run, seenOffText, vmsText } from './parts.ts';
+
+const attemptTexts = {
+	open: 'has no result yet',
+	accepted: 'was accepted',
+	refused: 'was refused',
+	unsent: 'could not be delivered',
+	ambiguous: 'got no clear answer',
+};
+
+/** Describes why an open incident has no accepted notification yet. */
+function progressText(progress: IncidentProgress): string {
+	const error = progress.error ? `. Cause: ${progress.error}` : '';
+	if (progress.kind === 'attempt')
+		return `Attempt ${progress.number} to notify Masakari ${attemptTexts[progress.outcome ?? 'open']}${error}`;
+	const { proven, proof, offs, nova } = progress;
+	if (!proven) {
+		const attempts = offs > 0 ? ` after ${countText(offs, 'power-off attempt')}` : '';
+		return `Its BMC has not confirmed that it is off${attempts}${error}`;
+	}
+	const next =
+		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet: ${nova}`;
+	return `${capitalize(proof ? proofTexts[proof] : 'it is confirmed to be powered off')}, and ${next}${error}`;
+}
+
+export function unreportedHostWording(
+	facts: HostFindingFacts['not-reported-yet'],
+	situation: Situation,
+): Wording {
+	const { name, holds, progress, silent: isBmcUnreachable } = facts;
+	const summary = `${name} has failed, and is not evacuated yet: ${vmsText(situation.vms)}`;
+	const evidence = progressText(progress);
+	const repairOrCutPower = (repair: string) =>
+		run(
+			`${repair}. Or cut the host's power. ${seenOffText(name)}${diskLossNote(situation)}`,
+			fixes.recoverConfirmedOff(facts),
+		);
+	if (isBmcUnreachable)
+		return {
+			summary,
+			evidence,
+			outlook: 'Not evacuating until it is proven off: it may run behind a failed switch.',
+			...repairOrCutPower('repair its links and its BMC'),
+		};
+	if (holds.length > 0)
+		return { ...heldWording({ ...facts, dead: true }, situation), summary, evidence };
+	if (progress.kind === 'attempt' || progress.proven) {
+		const api = progress.kind === 'fencing' && progress.nova ? "Nova's API" : 'masakari-api';
+		const next = `if this lasts, check ${api}, and fix that cause.`;
+		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next };
+	}
+	if (progress.mode === 'verify' && progress.error === reasons.bmcOn) {
+		const outlook = 'With fencing.mode verify, hostmonitor waits until it is off.';
+		return { summary, evidence, outlook, next: `unless its VMs work, power ${name} off.` };
+	}
+	const outlook = 'Not evacuating until it is proven off. hostmonitor keeps trying.';
+	return { summary, evidence, outlook, ...repairOrCutPower('if this lasts, repair its BMC') };
+}
