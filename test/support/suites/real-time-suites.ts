@@ -295,6 +295,16 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 0.75,
 		exclusive: 'hosts',
 	},
+	tutorial: {
+		proves: "The tutorial's commands, in order, lead from bare Debian hosts to a failover",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'newConsul', 'ansible', 'fencing', 'hosts'],
+		command: nodeTest('test/system/tutorial/*.test.ts'),
+		covers: [...hosts, 'scripts/ansible/', 'scripts/setup-consul', 'docs/tutorial.md'],
+		// Ansible on six hosts takes all cores, and would starve any cluster beside it.
+		cores: 2,
+		exclusive: 'hosts',
+	},
 	machine: {
 		proves: 'A host with its own kernel is installed, reboots, is shut down, panics and hangs',
 		tier: 'nightly',

@@ -1,0 +1,77 @@
+/** The operator's workstation in docs/tutorial.md: a shell, with a folder in place of `/root`. */
+
+import assert from 'node:assert/strict';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { execa } from 'execa';
+import { root } from '#cli/repository.ts';
+import { ansibleBinDir } from '../hosts/ansible-releases.ts';
+import { type Hosts, sshKey } from '../hosts/hosts.ts';
+import {
+	admin,
+	bridgeAddress,
+	computes,
+	controllers,
+	httpPort,
+	keystonePort,
+	sshAddressOf,
+} from './cloud.ts';
+
+/** Writes what the tutorial expects to find: `clouds.yaml`, ssh access to the hosts, and `openstack`. */
+export function prepareWorkstation(home: string): void {
+	const user = { username: admin.name, password: admin.password, user_domain_name: 'Default' };
+	const project = { project_name: 'admin', project_domain_name: 'Default' };
+	const auth = { auth_url: `http://${bridgeAddress}:${keystonePort}/v3`, ...user, ...project };
+	writeFileSync(join(home, 'clouds.yaml'), JSON.stringify({ clouds: { admin: { auth } } }));
+
+	const sshConfig = [
+		...['User root', `IdentityFile ${sshKey}`, 'LogLevel ERROR'],
+		...['StrictHostKeyChecking no', 'UserKnownHostsFile /dev/null'],
+		...[...controllers, ...computes].map((m) => `Host ${m.name}\nHostName ${sshAddressOf(m)}`),
+	];
+	writeFileSync(join(home, 'ssh_config'), `${sshConfig.join('\n')}\n`);
+
+	mkdirSync(join(home, 'bin'));
+	const writeProgram = (name: string, command: string) =>
+		writeFileSync(join(home, 'bin', name), `#!/bin/sh\nexec ${command}\n`, { mode: 0o755 });
+	// ssh looks for its configuration in root's real home directory, whatever HOME says.
+	for (const name of ['ssh', 'scp', 'sftp'])
+		writeProgram(name, `/usr/bin/${name} -F ${join(home, 'ssh_config')} "$@"`);
+	const url = `http://${bridgeAddress}:${httpPort}/openstack`;
+	writeProgram('openstack', `curl -q -sS --fail-with-body --noproxy '*' --data-raw "$*" ${url}`);
+	writeFileSync(join(home, 'exports'), '');
+}
+
+interface ShellOptions {
+	/** The shell runs on the bridge of these hosts. Without them it reaches the package registries instead. */
+	readonly hosts?: Hosts;
+	/** What the operator types at a prompt. */
+	readonly input?: string;
+}
+
+/**
+ * Runs commands in the checkout, asserts that all succeed, and returns their output. What they export is
+ * kept for the next call, as in one long shell session.
+ */
+export async function runInShell(
+	home: string,
+	commands: string,
+	{ hosts, input = '' }: ShellOptions,
+): Promise<string> {
+	const exports = join(home, 'exports');
+	const script = `. ${exports}\n${commands}\nexport -p | grep -E '^declare -x (ANSIBLE|OS)_' >${exports}`;
+	const shell = ['bash', '-e', '-c', script];
+	const [file = '', ...args] = hosts?.commandOnBridge(...shell) ?? shell;
+	const env = {
+		ANSIBLE_HOME: join(home, 'ansible'),
+		ANSIBLE_SSH_CONTROL_PATH_DIR: join(home, 'cp'),
+		// Ansible refuses to run without a UTF-8 locale.
+		LC_ALL: 'C.UTF-8',
+		PATH: [join(home, 'bin'), ansibleBinDir(), process.env['PATH']].join(delimiter),
+		PYTHONWARNINGS: 'ignore',
+	};
+	const options = { cwd: root, env, input, all: true, reject: false, timeout: 1_200_000 } as const;
+	const { exitCode, all } = await execa(file, args, options);
+	assert.equal(exitCode, 0, `${commands}\n${all.slice(-8000)}`);
+	return all;
+}
