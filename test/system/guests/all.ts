@@ -6,5 +6,6 @@ import './no-fencing.test.ts';
 import './block.test.ts';
 import './dark-rack.test.ts';
 import './rack-switch.test.ts';
+import './stray-guest.test.ts';
 // Last, because the services that it starts would slow the others down.
 import './customers.test.ts';

@@ -1,6 +1,7 @@
 /** With `storm.recover_after: 5m`. */
 
 import assert from 'node:assert/strict';
+import { isEvacuationOver } from '#core/model/incident.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { isStored } from '#test/support/guests/guest.ts';
 import { type Story, story } from './story.ts';
@@ -38,9 +39,13 @@ async function openRack({ t, lab, guest }: Story) {
 		}
 	};
 	const repair = async (network?: 'storage') => {
-		// A host that boots during its evacuation would be powered off again.
+		// A host that boots during its evacuation would be powered off again. That evacuation ends as
+		// `failed` if the trial VM of `isChosenByNova` is stuck in its build, for lack of storage.
 		for (const { name } of hosts)
-			await lab.untilStored('the end', notifiedIncident(name, 'finished'));
+			await lab.untilStored('the end', (stored) => {
+				const incident = notifiedIncident(name)(stored);
+				return incident && isEvacuationOver(incident);
+			});
 		await Promise.all(hosts.map((host) => host.reconnect(network).then(() => host.boot())));
 		for (const host of hosts) await lab.returnToService(host);
 	};
