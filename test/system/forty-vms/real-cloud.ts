@@ -33,7 +33,7 @@ async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Ma
 
 /** Returns the clouds.yaml that `protect` writes for these settings. Its access rules are the real ones. */
 async function createCredential({ site, cloudsFile }: OpenStack, setup: LabSetup): Promise<string> {
-	const networks = { storage: { http_addr: '127.0.0.1:8500' } };
+	const networks = { storage: { http_addr: 'http://127.0.0.1:8500' } };
 	const settings = { networks, ...settingsOf(setup), fencing: { mode: setup.fencing } };
 	const files = ['--config', site.write('protect.yaml', JSON.stringify(settings))];
 	const args = ['protect', ...files, '--keys', site.path('keys'), ...setup.sources];
