@@ -13,6 +13,7 @@ import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 const [keysSecret, nameIn050] = ['0'.repeat(64), 'hostmonitor-cc052092'];
 const [readLog, act] = ['GET /v2.1/servers/*/os-instance-actions', 'POST /v2.1/servers/*/action'];
 const auto = 'start_vms: auto\n';
+const evacuating = 'evacuate_vms: auto\nvm_disks: shared\nfencing: { mode: verify }\n';
 
 async function open(t: TestContext, { hasCredentialOf050 = false } = {}) {
 	const { keystone, env, close } = await startStandIn({ hosts: ['n1'] });
@@ -62,6 +63,7 @@ test('the credential of 0.5.0 is kept, and the output says how to replace it', a
 for (const [what, settings, options, expected] of [
 	['--renew', '', ['--renew'], [readLog]],
 	['start_vms: auto', auto, [], [readLog, act]],
+	['evacuate_vms: auto', evacuating, [], [readLog, act]],
 ] as const) {
 	test(`${what} replaces the credential of 0.5.0 for good, which stays valid`, async (t) => {
 		const { protect, credentialIds } = await open(t, { hasCredentialOf050: true });

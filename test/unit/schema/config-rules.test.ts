@@ -35,6 +35,15 @@ testInvalidConfigs([
 		],
 	},
 	{
+		name: 'evacuate_vms: auto without fencing, shared disks and Keystone',
+		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}evacuate_vms: auto\n`,
+		expected: [
+			'6:15: evacuate_vms: auto needs fencing, which proves that a host is off. See docs/fencing.md',
+			'6:15: evacuate_vms: auto needs vm_disks: shared, because an evacuation erases local disks',
+			'6:15: evacuate_vms: auto needs Nova, which hostmonitor can only find through Keystone. Set masakari: { cloud: NAME }',
+		],
+	},
+	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [
