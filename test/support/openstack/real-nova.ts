@@ -207,6 +207,8 @@ function novaConfig(site: Site, options: Ini[string]): Ini {
 		conductor: { workers: 1 },
 		scheduler: { workers: 1, discover_hosts_in_cells_interval: 3 },
 		quota: { instances: -1, cores: -1, ram: -1 },
+		// Without it, Neutron refuses the token of a credential with access rules during a rebuild.
+		service_user: { send_service_user_token: 'true', ...authOptions(site, 'nova') },
 		placement: authOptions(site, 'placement'),
 		neutron: authOptions(site, 'neutron'),
 		// No fixed endpoint: Nova 31 fails a hard reboot if it has one for a Cinder that does not run.

@@ -94,7 +94,7 @@ test('each harmful setting is one warning, with its file and its hosts', slow, a
 		'kolla/nova-api/nova.conf': '[DEFAULT]\nservice_down_time = 120\n',
 		'kolla/nova-compute/nova.conf': `${interval(30)}resume_guests_state_on_host_boot = yes\nsync_power_state_interval = -1\n`,
 	};
-	assert.deepEqual(await judge(files, { mode: 'act' }), [
+	assert.deepEqual(await judge(files, { mode: 'act', evacuate_vms: 'auto' }), [
 		'service_type is ha in kolla/masakari-api/masakari.conf on h1',
 		'wait_period_after_service_update is 90 in kolla/masakari-engine/masakari.conf on h1',
 		'wait_period_after_evacuation is 600 in kolla/masakari-engine/masakari.conf on h1',
@@ -102,6 +102,7 @@ test('each harmful setting is one warning, with its file and its hosts', slow, a
 		'service_type is not set in kolla/nova-api/nova.conf on h1',
 		'resume_guests_state_on_host_boot is true in kolla/nova-compute/nova.conf on h2, h3',
 		'sync_power_state_interval is -1 in kolla/nova-compute/nova.conf on h2, h3',
+		'send_service_user_token is false in kolla/nova-compute/nova.conf on h2, h3',
 		'report_interval is 30 in kolla/nova-compute/nova.conf on h2, h3',
 		'wait: 90s',
 	]);

@@ -43,6 +43,7 @@ SERVICES = {
             ("DEFAULT", "resume_guests_state_on_host_boot", False),
             ("DEFAULT", "sync_power_state_interval", 600),
             ("DEFAULT", "vif_plugging_timeout", 300),
+            ("service_user", "send_service_user_token", False),
             ("DEFAULT", "report_interval", 10),
         ],
     ),
