@@ -11,6 +11,7 @@ import {
 	readGuests,
 	untilAllClear,
 	untilBooted,
+	untilFirstAttemptFailed,
 	untilPage,
 	untilRecord,
 	untilStatus,
@@ -26,6 +27,9 @@ const setup: LabSetup = {
 	fencing: 'power-off',
 	evacuatesVms: true,
 };
+
+/** Returns the alerts that do not say that hostmonitor is trying by itself. */
+const callsForHelp = (lab: Lab) => pagesOf(lab).filter(({ text }) => !text.includes('is trying'));
 
 /** `test` comes from the calling file, so that the runner has that file as the place of each story. */
 export function testAutoEvacuations(
@@ -69,7 +73,7 @@ export function testAutoEvacuations(
 		await lab.request('db-2', 'delete');
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
-		assert.deepEqual([await readGuests(lab), pagesOf(lab).length], [['s1'], 1]);
+		assert.deepEqual([await readGuests(lab), callsForHelp(lab)], [['s1'], []]);
 		assert.match((await lab.run('history')).text, /evacuate_vms brought back 1 VM/);
 	});
 
@@ -77,7 +81,7 @@ export function testAutoEvacuations(
 		const lab = await openHostWithVms('n3', 1);
 		await restarted;
 		await lab.crash();
-		await untilStatus(lab, 'error');
+		await untilFirstAttemptFailed(lab);
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
 		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s1'], []]);
@@ -93,6 +97,6 @@ export function testAutoEvacuations(
 		await lab.crash('s2');
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
-		assert.deepEqual([await readGuests(lab), pagesOf(lab).length], [['s1'], 1]);
+		assert.deepEqual([await readGuests(lab), callsForHelp(lab)], [['s1'], []]);
 	});
 }

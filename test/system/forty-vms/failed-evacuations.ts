@@ -12,6 +12,7 @@ import {
 	readGuests,
 	untilAllClear,
 	untilBooted,
+	untilFirstAttemptFailed,
 	untilPage,
 	untilRecord,
 	untilStatus,
@@ -77,7 +78,7 @@ export function testFailedEvacuations(
 		await lab.crash();
 		await lab.until('the list of VMs', async () => (await lab.readList())?.vms);
 		await lab.request('db-3', 'stop');
-		await untilStatus(lab, 'error');
+		await untilFirstAttemptFailed(lab);
 		await lab.setRoom(['s2']);
 		await untilAllClear(lab);
 		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s2', 's2', ''], []]);

@@ -85,6 +85,13 @@ export const untilRecord = (lab: Lab, index: number, status: string) =>
 		async () => (await lab.readEvacuations())[index]?.status === status,
 	);
 
+/** The status `error` would not do, because a retry can replace it between two looks. */
+export const untilFirstAttemptFailed = (lab: Lab) =>
+	lab.until('a failed attempt for each VM', async () => {
+		const [vms, records] = [await lab.readVms(), await lab.readEvacuations()];
+		return records.filter(({ status }) => status === 'error').length >= vms.length;
+	});
+
 export const untilPage = (lab: Lab, code: string) =>
 	lab.until(code, () => pagesOf(lab).find((page) => page.code === code));
 
