@@ -213,6 +213,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		faults?: readonly string[];
 		/** Masakari was notified, and nothing proves that the host is off. */
 		unproven?: true;
+		/** `evacuate_vms: auto` will try if Masakari fails. */
+		auto_evacuation?: 'trying';
 	}>;
 	/** Nova has rebuilt each of these VMs on several `hosts` at once. */
 	'evacuated-twice': AboutHost<{ overlaps: readonly StrayGuest[] }>;

@@ -11,8 +11,8 @@ import { afterReboot, startCloud } from './operated-cloud.ts';
 const tenMinutes = 600;
 
 /** n01 crashes, and no other host has room. Masakari takes over ten minutes to give up. */
-async function withoutRoom() {
-	const story = await startCloud();
+async function withoutRoom(otherSettings = {}) {
+	const story = await startCloud({ otherSettings });
 	const { nova, engine, time } = story.cloud;
 	nova.fullHosts = new Set(['n02', 'n03', 'n04']);
 	Object.assign(engine, { waitSeconds: 120, moveTimeoutSeconds: 360 });
@@ -38,6 +38,16 @@ test('an evacuation that finds no room alerts once, before Masakari has given up
 	await wait(1200);
 	assert.match((await run(status)).text, /recovery-failed/);
 	assert.equal(pages().length, 1);
+});
+
+test('with evacuate_vms, that alert says that hostmonitor will try, and one more follows if it cannot', async () => {
+	const { cloud, wait, pages } = await withoutRoom({ evacuate_vms: 'auto', vm_disks: 'shared' });
+	await wait(tenMinutes);
+	assert.match(pages()[0]?.text ?? '', /hostmonitor tries itself/);
+	cloud.nova.allowsVmActions = false;
+	await wait(1800);
+	assert.match(pages()[1]?.text ?? '', /cannot bring all its VMs back without you/);
+	assert.equal(pages().length, 2);
 });
 
 for (const [what, command, args] of [

@@ -5,6 +5,7 @@ import type { Code } from '../../model/finding.ts';
 import { saysThatVmsRun } from '../../model/finding-traits.ts';
 import type { EventObservation } from './event-triggers.ts';
 import { hostsOfTrigger } from './group-events.ts';
+import { autoEvacuationSubject } from './recovery-triggers.ts';
 import type { EventTrigger } from './trigger.ts';
 
 /** The step of these alarms is `restart-vms`, which that of `vms-down` has named already. */
@@ -20,6 +21,7 @@ function lastEventOf(name: string, outageStart: number, queue: EventQueue) {
 		(group?.hosts ?? [host]).includes(name) || (at >= outageStart && group?.ended.includes(name));
 	return queue
 		.filter((event) => event.state !== 'young' && isAbout(event))
+		.filter(({ id }) => !id.endsWith(autoEvacuationSubject))
 		.sort((a, b) => b.at - a.at)[0];
 }
 
@@ -36,6 +38,8 @@ export function withoutRepeatedAlarms(
 ): EventTrigger[] {
 	const { code } = trigger;
 	if (code !== 'vms-down' && !codesAfterDeadline.includes(code)) return [trigger];
+	// The earlier alarm has promised this one.
+	if (trigger.about.includes(autoEvacuationSubject)) return [trigger];
 	const isRepeated = (host: string) => {
 		const outageStart = outageStartOf?.(host) ?? Infinity;
 		const last = lastEventOf(
