@@ -6,10 +6,10 @@ import { updateAnnotation } from '#core/kv/store.ts';
 import type { CheckName } from '#core/model/time-limits.ts';
 import { isSameJson } from '#core/model/world.ts';
 import type { Finding } from './model/finding.ts';
-import type { ProtectedCloud } from './report/findings/published-findings.ts';
 import {
 	findingsToPublish,
 	needsProtection,
+	type ProtectedCloud,
 	publishedRenewalMs,
 } from './report/findings/published-findings.ts';
 

@@ -5,16 +5,13 @@
 
 import { causeText } from '#core/messages/hold-causes.ts';
 import { nameListText, networksText, overrideText } from '#core/messages/text.ts';
-import type { Hold } from '#core/model/hold.ts';
-import { isOnlyObserved } from '#core/model/hold.ts';
+import { type Hold, isOnlyObserved } from '#core/model/hold.ts';
 import type { WithheldRecovery } from '#core/model/incident.ts';
 import type { Situation } from '../model/finding.ts';
 import type { HeldHostFacts } from '../model/finding-facts.ts';
-import type { HeldHost } from './hold-remedies.ts';
-import { isHealthy } from './hold-remedies.ts';
+import { type HeldHost, isHealthy } from './hold-remedies.ts';
 import { remedyFor } from './holds.ts';
-import type { Wording } from './parts.ts';
-import { briefNetworksText, lossText, sentences, vmsText } from './parts.ts';
+import { briefNetworksText, lossText, sentences, vmsText, type Wording } from './parts.ts';
 
 export function withheldText({ action, after_seconds }: WithheldRecovery): string {
 	const done = action === 'power-off' ? 'powered off and reported' : 'reported';

@@ -6,8 +6,7 @@ import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts, IncidentProgress } from '../model/finding-facts.ts';
 import { proofTexts } from './evacuations.ts';
 import { heldWording } from './held-host.ts';
-import type { Wording } from './parts.ts';
-import { diskLossNote, run, seenOffText, vmsText } from './parts.ts';
+import { diskLossNote, run, seenOffText, vmsText, type Wording } from './parts.ts';
 
 const attemptTexts = {
 	open: 'has no result yet',

@@ -8,8 +8,7 @@
 
 import { HostmonitorError, MasakariError } from '#core/base/errors.ts';
 import type { EpochMs } from '#core/base/time.ts';
-import type { Context } from '#core/context.ts';
-import { withLongNovaTimeout } from '#core/context.ts';
+import { type Context, withLongNovaTimeout } from '#core/context.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { operatorsObjection } from '#core/decide/vms/auto-start.ts';
 import { tryTakeVmLock } from '#core/kv/device-lock.ts';
@@ -20,13 +19,17 @@ import type { HostFacts } from '#core/model/world.ts';
 import { observe, withCurrentMode } from '#core/observe/observe.ts';
 import { hostsDueForEvacuation, vmsToEvacuate } from '../report/findings/auto-evacuation.ts';
 import { downVmsIn, maxHostsAtOnce, storedHostVms, withFreshReadings } from './down-vms.ts';
-import type { FencingProof } from './fencing-proof.ts';
-import { isProven, readFencingProof } from './fencing-proof.ts';
-import type { HostPlan, RestartContext, Step } from './plan.ts';
-import { isHaEnabled, planHost, readSurroundings } from './plan.ts';
+import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+import {
+	type HostPlan,
+	isHaEnabled,
+	planHost,
+	type RestartContext,
+	readSurroundings,
+	type Step,
+} from './plan.ts';
 import type { Outcome } from './request.ts';
-import type { Mover } from './restart.ts';
-import { readingLimitSeconds, runBatches } from './restart.ts';
+import { type Mover, readingLimitSeconds, runBatches } from './restart.ts';
 import { afterRound, errorOf, mayBeAutomatic, withRequest } from './rounds.ts';
 
 /** Changes the record in this incident. Returns false if the incident has been closed or replaced. */

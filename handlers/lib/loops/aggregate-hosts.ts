@@ -14,8 +14,7 @@ import { latestSnapshotIndex } from '../decide/watches.ts';
 import { readStored } from '../kv/store.ts';
 import { cycleText } from '../messages/journal.ts';
 import { timers } from '../model/timers.ts';
-import type { Cycle } from './cycle.ts';
-import { runCycle, takeDueSteps } from './cycle.ts';
+import { type Cycle, runCycle, takeDueSteps } from './cycle.ts';
 
 /**
  * Returns when the handler runs its next cycle. Returns null if nothing can happen without an

@@ -8,8 +8,7 @@ import type { EpochMs } from '../base/time.ts';
 import { reasons } from '../messages/reasons.ts';
 import { shorten } from '../messages/text.ts';
 import type { NotificationStatus } from '../model/incident.ts';
-import type { HostEvent, Refusal } from '../model/openstack.ts';
-import { generatedTimeAt } from '../model/openstack.ts';
+import { generatedTimeAt, type HostEvent, type Refusal } from '../model/openstack.ts';
 
 /** How Masakari answered one POST. */
 export type PostAnswer =

@@ -5,8 +5,7 @@ import { passwordExpiredMessage } from '#test/support/stand-in/keystone.ts';
 import type { NotificationRow } from '#test/support/stand-in/masakari/state.ts';
 import { hostOf, noValidHost, type Server } from '#test/support/stand-in/nova/state.ts';
 import { monitorUser, type StandIn, segmentName } from '#test/support/stand-in/openstack.ts';
-import type { OpenstackCommand } from './keystone-commands.ts';
-import { keystoneCommands } from './keystone-commands.ts';
+import { keystoneCommands, type OpenstackCommand } from './keystone-commands.ts';
 
 /**
  * Returns the output of an `openstack` command. As with the real one, options may be anywhere in

@@ -6,8 +6,7 @@
 import { UsageError } from '#core/base/errors.ts';
 import type { CommandResult, Run } from '#core/process/run.ts';
 import { layOut } from './layout.ts';
-import type { OpenOptions } from './operator.ts';
-import { forDryRun, type OperatorContext } from './operator.ts';
+import { forDryRun, type OpenOptions, type OperatorContext } from './operator.ts';
 import {
 	type Arguments,
 	commonOptions,

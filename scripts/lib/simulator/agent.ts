@@ -6,8 +6,13 @@
 import type { Reading } from '#core/model/health.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import type { Settings } from '#core/model/settings.ts';
-import type { CatalogCheck, Member, Peer } from '#core/protocol/consul.ts';
-import { alive, decideReading } from '#core/protocol/consul.ts';
+import {
+	alive,
+	type CatalogCheck,
+	decideReading,
+	type Member,
+	type Peer,
+} from '#core/protocol/consul.ts';
 
 /** Returns an address that includes its network. A node's initial address is its name. */
 export const addressOn = (network: string, address: string): string => `${address}.${network}`;

@@ -1,7 +1,6 @@
 /** Simulates the Consul cluster of one network: its gossip, its leader, and the leader's catalog. */
 
-import type { Member } from '#core/protocol/consul.ts';
-import { alive, failed, left } from '#core/protocol/consul.ts';
+import { alive, failed, left, type Member } from '#core/protocol/consul.ts';
 import { Agent } from './agent.ts';
 import { Links } from './links.ts';
 import type { Random } from './random.ts';

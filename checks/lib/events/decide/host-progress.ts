@@ -11,8 +11,7 @@ import { timers } from '#core/model/timers.ts';
 import type { ObservationGap } from '#core/model/view.ts';
 import { downVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import type { Finding } from '../../model/finding.ts';
-import { levels } from '../../model/finding.ts';
+import { type Finding, levels } from '../../model/finding.ts';
 import { lacksNetwork } from './network-triggers.ts';
 import { recoveryFailureCodes } from './recovery-triggers.ts';
 

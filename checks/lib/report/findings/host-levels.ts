@@ -15,17 +15,21 @@ import {
 import { otherViews } from '#core/decide/host/vote.ts';
 import { mayBeInRepair } from '#core/decide/recovery/annotations.ts';
 import { mayBeFenced } from '#core/decide/recovery/block.ts';
-import type { Vector } from '#core/model/health.ts';
-import { isUpNowhere } from '#core/model/health.ts';
+import { isUpNowhere, type Vector } from '#core/model/health.ts';
 import { isFencedInStorm } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import type { HostState } from '#core/model/view.ts';
-import type { HostFacts, SharedWorld, World } from '#core/model/world.ts';
-import { isUnprobed, pausesInForce, withoutFailures } from '#core/model/world.ts';
-import type { Level } from '../../model/finding.ts';
-import { levels } from '../../model/finding.ts';
+import {
+	type HostFacts,
+	isUnprobed,
+	pausesInForce,
+	type SharedWorld,
+	type World,
+	withoutFailures,
+} from '#core/model/world.ts';
+import { type Level, levels } from '../../model/finding.ts';
 
 /**
  * A host without VMs that left Consul and has not returned is a warning, and then critical, after

@@ -5,8 +5,7 @@
  */
 
 import type { Cause } from '../../model/hold.ts';
-import type { Settings } from '../../model/settings.ts';
-import { longestStormHoldMs } from '../../model/settings.ts';
+import { longestStormHoldMs, type Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { graceStartOf, isHeldByStormGates } from '../host/state.ts';

@@ -7,8 +7,12 @@ import type { EpochMs } from '../../base/time.ts';
 import type { NetworkReadings, Reading, SuccessfulReading, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
-import type { SnapshotList } from '../../model/snapshot.ts';
-import { addressIn, emptySnapshot, snapshotLists } from '../../model/snapshot.ts';
+import {
+	addressIn,
+	emptySnapshot,
+	type SnapshotList,
+	snapshotLists,
+} from '../../model/snapshot.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isUnanswered, type ProbeResult, type Stored, type World } from '../../model/world.ts';
 

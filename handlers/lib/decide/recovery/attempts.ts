@@ -9,8 +9,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
-import type { NotificationRow } from '../../model/openstack.ts';
-import { isOwnNotification } from '../../model/openstack.ts';
+import { isOwnNotification, type NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type AttemptStart, type HostFacts, zeroIfFarAhead } from '../../model/world.ts';
 import type { PostAnswer } from '../../protocol/masakari.ts';

@@ -12,8 +12,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import { parseAddress } from '../../model/address.ts';
 import type { CephClients } from '../../model/annotations.ts';
-import type { CephSession } from '../../model/ceph-caps.ts';
-import { sessionsWithRight } from '../../model/ceph-caps.ts';
+import { type CephSession, sessionsWithRight } from '../../model/ceph-caps.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import { addressIn, snapshotLists } from '../../model/snapshot.ts';

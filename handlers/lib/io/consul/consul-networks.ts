@@ -16,8 +16,14 @@ import { reachService } from '../../model/reach-checks.ts';
 import type { Settings } from '../../model/settings.ts';
 import { emptySnapshot } from '../../model/snapshot.ts';
 import type { Stored } from '../../model/world.ts';
-import type { CatalogCheck, Member, Peer } from '../../protocol/consul.ts';
-import { decideReading, passingReachChecks, rejectMisplacedAgents } from '../../protocol/consul.ts';
+import {
+	type CatalogCheck,
+	decideReading,
+	type Member,
+	type Peer,
+	passingReachChecks,
+	rejectMisplacedAgents,
+} from '../../protocol/consul.ts';
 import {
 	parseChecks,
 	parseMembers,

@@ -7,15 +7,13 @@ import { ConfigError, messageOf } from '../../base/errors.ts';
 import type { EpochMs } from '../../base/time.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
 import { defaultLimits } from '../../model/time-limits.ts';
-import type {
-	Notification,
-	PermissionResult,
-	PostAnswer,
-	PostResult,
-} from '../../protocol/masakari.ts';
 import {
 	classifyPostResult,
 	decidePermission,
+	type Notification,
+	type PermissionResult,
+	type PostAnswer,
+	type PostResult,
 	permissionProbeNotification,
 } from '../../protocol/masakari.ts';
 import {

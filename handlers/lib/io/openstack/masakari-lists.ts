@@ -1,8 +1,7 @@
 /** Reads what decisions need from Masakari, and estimates its clock from the responses. */
 
 import { CredentialsError, messageOf } from '../../base/errors.ts';
-import type { MasakariFacts } from '../../model/openstack.ts';
-import { generatedTimeAt } from '../../model/openstack.ts';
+import { generatedTimeAt, type MasakariFacts } from '../../model/openstack.ts';
 import {
 	parseReadableNotifications,
 	parseSegments,

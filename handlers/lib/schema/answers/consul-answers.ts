@@ -1,8 +1,7 @@
 /** Shapes and parsers for the responses of Consul's HTTP API. */
 
 import * as shape from '../../base/shape.ts';
-import type { Peer } from '../../protocol/consul.ts';
-import { catalogCheckShape, memberShape } from '../../protocol/consul.ts';
+import { catalogCheckShape, memberShape, type Peer } from '../../protocol/consul.ts';
 import { kvEntryShape } from '../kv/entry.ts';
 import { rowTestOf } from '../lenient.ts';
 import { type Parse, parserOf } from '../parse.ts';
