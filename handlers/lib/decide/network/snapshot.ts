@@ -126,11 +126,27 @@ export function decideSnapshot(
 	};
 }
 
+/** Gossip goes on listing a host that has left after `forget`, and a first snapshot would take it again. */
+function withoutForgottenHosts(
+	reading: SuccessfulReading,
+	previous: Snapshot,
+	{ annotations }: Partial<Stored>,
+): SuccessfulReading {
+	const gone = Object.keys(annotations?.forgotten ?? {}).filter(
+		(host) => reading.nodes.get(host)?.health === 'left' && addressIn(previous, host) === undefined,
+	);
+	if (gone.length === 0) return reading;
+	return {
+		...reading,
+		nodes: new Map([...reading.nodes].filter(([host]) => !gone.includes(host))),
+	};
+}
+
 /** Returns each network's snapshot after these reads. An unreadable network keeps its stored one. */
 export function currentSnapshots(
 	{ networks }: Pick<Settings, 'networks'>,
 	reads: NetworkReadings,
-	stored: Pick<Stored, 'snapshots'>,
+	stored: Pick<Stored, 'snapshots'> & Partial<Pick<Stored, 'annotations'>>,
 	oldAddressProbes?: OldAddressProbes,
 ): Readonly<Record<string, Snapshot>> {
 	return Object.fromEntries(
@@ -138,9 +154,10 @@ export function currentSnapshots(
 			const previous = stored.snapshots[network]?.value ?? emptySnapshot;
 			const reading = reads[network];
 			if (!reading?.ok) return [network, previous];
+			const known = withoutForgottenHosts(reading, previous, stored);
 			return [
 				network,
-				decideSnapshot(previous, reading, oldAddressProbes?.probes[network], oldAddressProbes?.now),
+				decideSnapshot(previous, known, oldAddressProbes?.probes[network], oldAddressProbes?.now),
 			];
 		}),
 	);
