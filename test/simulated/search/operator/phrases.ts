@@ -66,7 +66,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	],
 	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
 	[
-		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
+		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
 		runForHostsThatAreOff,
 	],
 	[/only if you have seen that \S+ has no power|only if \S+ is (powered )?off/, onlyIf(isOff)],
