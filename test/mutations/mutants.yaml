@@ -255,8 +255,8 @@
 
 - name: storm-proof-never-expires
   breaks: "A host in a storm is reported on readings that are minutes old."
-  find: "firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1), lastAt"
-  replace: "firstAt, lastAt"
+  find: "firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1)"
+  replace: "firstAt"
   test: "five minutes of off are a proof only while the last reading is at most a minute old"
 
 - name: storm-gap-on-fast-device
@@ -1384,7 +1384,7 @@
 
 - name: peer-ignores-reading-of-on
   breaks: "Another controller reports a host that one has just found on again."
-  find: "!declaredOff && step.proof === 'power-loss' && isReadAsOn(host, world)"
+  find: "restsOnViews && isReadAsOn(host, world)"
   replace: "false"
   test: "a reading of on withdraws a proof of power loss"
 
@@ -1689,6 +1689,12 @@
   find: "needsAllClear(event) && !queued.has(event.id)"
   replace: "needsAllClear(event) && queued.size < 0"
   test: "the warning about a host that is repaired in a maintenance gets one all-clear"
+
+- name: returning-power-is-overlooked
+  breaks: "An outlet that is on again does not end the proof that rests on its off."
+  find: "off.every(({ source }) => source === 'primary')"
+  replace: "off.every(({ source }) => source !== undefined)"
+  test: "after off from the fallback device and on from the fallback, the host counts as on"
 
 - name: most-hosts-are-dark
   breaks: "Hosts are blocked as dark although the controllers may be the ones that are cut off."

@@ -22,6 +22,7 @@ const powerShape = shape.object({
 	says: shape.oneOf('on', 'off', 'nothing'),
 	since: shape.uptimeSeconds,
 	read: shape.uptimeSeconds,
+	source: shape.optional(shape.oneOf('primary', 'fallback')),
 });
 
 type StoredState = shape.TypeOf<typeof stateShape>;
@@ -102,6 +103,7 @@ function decodeState(stored: StoredState): HostState {
 				answer: power.says,
 				firstAt: power.since,
 				lastAt: power.read,
+				...(power.source && { source: power.source }),
 			}),
 		outages: mapValues(stored.outage, decodeOutage),
 		holds: decodeHolds(stored.held, stored.gates),
@@ -127,7 +129,12 @@ function encodeState(state: HostState): StoredState {
 		lives_on: state.runsWithout,
 		power:
 			power &&
-			restoringUnknown(power, { says: power.answer, since: power.firstAt, read: power.lastAt }),
+			restoringUnknown(power, {
+				says: power.answer,
+				since: power.firstAt,
+				read: power.lastAt,
+				...(power.source && { source: power.source }),
+			}),
 		outage: mapValues(state.outages, encodeOutage),
 		held: encodeHolds(state.holds),
 		...(gates && { gates }),

@@ -1,9 +1,12 @@
 /** What a host's BMC or PDU answers when it is asked for the power state, or told to power off. */
 
+/** Which of a host's devices has answered. It is recorded only for hosts that have a fallback. */
+export type PowerSource = 'primary' | 'fallback';
+
 /** The power state that a BMC reported for its host. */
 export type PowerReading =
-	| { readonly kind: 'on' }
-	| { readonly kind: 'off' }
+	| { readonly kind: 'on'; readonly source?: PowerSource }
+	| { readonly kind: 'off'; readonly source?: PowerSource }
 	/** `isDeviceBusy`: the BMC or PDU was in use until the timeout, so it was not queried. */
 	| {
 			readonly kind: 'error';

@@ -9,6 +9,7 @@
 import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import type { Hold } from './hold.ts';
 import type { WithheldRecovery } from './incident.ts';
+import type { PowerSource } from './power.ts';
 
 export interface View {
 	/** The kernel's boot id. Times since boot are meaningless if it has changed. */
@@ -106,6 +107,8 @@ export interface PowerSeries {
 	readonly answer: BmcAnswer;
 	readonly firstAt: UptimeSeconds;
 	readonly lastAt: UptimeSeconds;
+	/** Which device gave the last reading, if it was taken in a storm. */
+	readonly source?: PowerSource;
 }
 
 /** After a failure, a controller yields: for a while it leaves recoveries to the others. */

@@ -119,6 +119,21 @@ describe('storage arrays', () => {
 		assert.equal(cloud.masakari.stoppedNotifications.length, 1);
 	});
 
+	for (const seconds of [4, 5, 8]) {
+		test(`hosts that are off together are evacuated although their BMCs take ${seconds} s, and their outlets stay on`, async () => {
+			const { settings } = await loadConfigFor({ fencing: 'none', features: [], storage: 'block' });
+			const cloud = new Cloud(1, hostNames(9), settings);
+			const rack = hostNames(3);
+			[cloud.skipsIdleCycles, cloud.power.bmcSeconds] = [true, seconds];
+			for (const host of rack) {
+				cloud.power.pdus.set(host, 'pdu');
+				cloud.machine(host).fail('off', 30);
+			}
+			await cloud.time.runUntil(30 + 8 * 60);
+			assert.deepEqual(cloud.masakari.stoppedNotifications.map(({ host }) => host).sort(), rack);
+		});
+	}
+
 	test('ten hosts with silent BMCs are recovered through one PDU, and none begins its wait anew', async () => {
 		const { settings } = await loadConfigFor({ fencing: 'none', features: [], storage: 'block' });
 		const cloud = new Cloud(1, hostNames(30), settings);

@@ -77,7 +77,7 @@ test('a power-off fails if any outlet fails, and the others are switched all the
 test('a dead BMC costs one timeout before its fallback, and less in each reading afterwards', async () => {
 	const { fence, calls } = fenceOf(['dead'], ['on']);
 	await fence.powerOff('n1');
-	assert.deepEqual(await fence.readPower('n1'), { kind: 'off' });
+	assert.deepEqual(await fence.readPower('n1'), { kind: 'off', source: 'fallback' });
 	assert.deepEqual(calls, ['read p0 10', 'read f0 10', 'off f0 120', 'read p0 3', 'read f0 10']);
 });
 

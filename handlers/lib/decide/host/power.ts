@@ -123,5 +123,5 @@ export function keptPowerSeries(
 	const isInStorm = isHeldByStormGates(last) || hasLongBeenOff(last.power) || awaitsPowerOff;
 	if (!isInStorm || answer === 'nothing' || uptime - lastAt > timers.maxPowerReadingGap)
 		return null;
-	return { answer, firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1), lastAt };
+	return { ...last.power, firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1) };
 }

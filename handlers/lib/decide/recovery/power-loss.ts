@@ -36,6 +36,18 @@ export const isFailedOrUnknown = (state: HostState): boolean =>
 const passesPerGap = 4;
 
 /**
+ * Whether a reading says nothing about the host's power, after these series. That is so if it has
+ * failed. It is also so if only the fallback has answered, with `on`, and it was the BMC that had
+ * reported `off`: a PDU's outlet stays on while its host is off, so the BMC has merely been slow. If
+ * any `off` may have come from the fallback, its `on` means that the power is back.
+ */
+export function isMissedAnswer(reading: PowerReading, series: readonly PowerSeries[]): boolean {
+	if (reading.kind !== 'on' || reading.source !== 'fallback') return reading.kind === 'error';
+	const off = series.filter(({ answer }) => answer === 'off');
+	return off.length > 0 && off.every(({ source }) => source === 'primary');
+}
+
+/**
  * Returns the state with this reading, which was taken between `from` and `to`. A series restarts
  * after a gap of more than `timers.powerReadingLifetime`. If reading all `hostsOnDevice` in turn is
  * slow, a longer gap is allowed, up to `timers.maxPowerReadingGap`.
@@ -55,9 +67,9 @@ export function withStormPowerReading(
 		Math.max(timers.powerReadingLifetime, passesPerGap * passSeconds),
 	);
 	const last = state.power && from - state.power.lastAt <= maxGapSeconds ? state.power : null;
+	if (!reading) return state;
 	// One missed answer does not replace a recent reading.
-	const isMissedAnswer = reading?.kind === 'error' && last !== null && last.answer !== 'nothing';
-	if (!reading || isMissedAnswer) return state;
+	if (last !== null && last.answer !== 'nothing' && isMissedAnswer(reading, [last])) return state;
 	const answer = reading.kind === 'error' ? 'nothing' : reading.kind;
 	// A series starts at the end of its first reading and lasts to the start of its latest, so that
 	// its length is never overestimated. A series of `on` continues even after a long gap. That is
@@ -65,7 +77,8 @@ export function withStormPowerReading(
 	// switched on.
 	const series = answer === 'on' ? state.power : last;
 	const firstAt = series?.answer === answer ? series.firstAt : to;
-	return { ...state, power: { answer, firstAt, lastAt: from } };
+	const source = reading.kind !== 'error' && reading.source;
+	return { ...state, power: { answer, firstAt, lastAt: from, ...(source && { source }) } };
 }
 
 /**
@@ -123,9 +136,13 @@ export function hasFreshPowerLossProof(
 	);
 }
 
+/** Returns the series of all live controllers for a host. */
+export const powerSeriesOf = (host: string, world: World): PowerSeries[] =>
+	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power ?? []);
+
 /** Whether the last reading of any live controller is `on`. */
 export const isReadAsOn = (host: string, world: World): boolean =>
-	liveViews(world).some(([, { hosts }]) => hosts.get(host)?.power?.answer === 'on');
+	powerSeriesOf(host, world).some(({ answer }) => answer === 'on');
 
 /** Returns the view with a new power reading of one host. */
 export function withHostPower(view: View, host: string, power: PowerSeries): View {

@@ -255,7 +255,8 @@ export function powerControl(
 			hostsWithFailedPrimary[first.kind === 'error' && reading.kind === 'off' ? 'add' : 'delete'](
 				host,
 			);
-			return reading;
+			if (reading.kind === 'error') return reading;
+			return { ...reading, source: first.kind === 'error' ? 'fallback' : 'primary' };
 		},
 		powerOff: async (host, isStillAllowed = async () => true) => {
 			const outlets = outletsOf(host);
