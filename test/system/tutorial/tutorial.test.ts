@@ -166,6 +166,13 @@ step('step 11 moves the VM off the host that has lost its power, and sends an ev
 });
 
 step('step 12 returns the host to service, and is the last with a block', async () => {
-	assert.match(await runBlockWithPassword(12), /is in service.*3 of 3 hosts are protected/s);
+	const output = await runBlockWithPassword(12);
+	assert.match(output, /is in service.*(3 of 3 hosts are protected|as a duplicate)/s);
+	const isProtected = async () =>
+		(await run('ssh control-1 hostmonitor status')).includes('3 of 3 hosts are protected');
+	await eventually(isProtected, {
+		everyMs: 5000,
+		what: "the end of Masakari's window for duplicates",
+	});
 	assert.deepEqual(remainingBlocks, []);
 });

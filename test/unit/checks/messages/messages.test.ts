@@ -207,3 +207,10 @@ test('VMs that have moved and are stopped need a start, and no evacuation', () =
 	});
 	assert.match(next, /n1 is off.*start the VMs that have moved/);
 });
+
+test('a host that is back within minutes of its notification is not promised an evacuation', () => {
+	const holds = [{ gate: 'masakari', kind: 'too-soon', until: Date.UTC(2026, 0, 1) }] as const;
+	const { outlook, next } = finding('held-by-masakari', 1, { name: 'n1', holds, dead: false });
+	assert.match(outlook, /until 2026-01-01/);
+	assert.match(next, /^nothing/);
+});
