@@ -203,6 +203,6 @@ export const decisionSettings = section({
 	return_to_service: setting(choice('auto', 'manual'), {
 		default: 'manual',
 		description:
-			'Masakari disables a host when it evacuates it, so the host gets no VMs after its repair. With `manual`, you enable it again with `hostmonitor return`. With `auto`, hostmonitor does that once the host has been back for ten minutes.',
+			'Masakari disables a host when it evacuates it, so the host gets no VMs after its repair. With `manual`, you enable it again with `hostmonitor return`. With `auto`, hostmonitor does that once the host has been back for ten minutes. A maintenance of the host prevents that, but a pause does not.',
 	}),
 });

@@ -92,13 +92,6 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			'Two converged hosts lose the storage network, and only one of them comes back. The Consul cluster of that network can then stay unreadable. Hosts that fail meanwhile raise an alert, but are not evacuated.',
 		remedy: 'repair the storage link of the second converged host.',
 	},
-	'core-switch-fails-just-after-a-boot': {
-		harm: 'false-vms/all-clear',
-		effect: 'late-alert',
-		description:
-			"The core switch fails within a minute of a crashed host's boot. The host's alert can then be resolved before Nova shows that its VMs have stopped. A new alert follows once Nova does.",
-		remedy: 'follow the new alert.',
-	},
 	'guest-shuts-down-behind-a-dead-port': {
 		harm: 'needless/revived',
 		effect: 'needless-start',
@@ -141,13 +134,6 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		description:
 			'`fencing.yaml` gives a failed host the BMC of another host, and the failed host boots while a firewall hides it from Consul. The messages go on calling it powered off.',
 		remedy: 'find wrong entries beforehand, with `hostmonitor validate --bmcs`.',
-	},
-	'tenant-cluster-stalls-again-and-again': {
-		harm: 'silent-outage/no-tenant-network',
-		effect: 'late-alert',
-		description:
-			'The Consul cluster of the tenant network stalls every few minutes. A host that has lost that network meanwhile is named in no event.',
-		remedy: 'repair that Consul cluster, and then run `hostmonitor status`.',
 	},
 	'storage-cluster-stalls-before-a-block': {
 		harm: 'not-recovered/never-reported',

@@ -154,6 +154,19 @@ function listOfDownHost(facts: HostFacts, last: VmList | undefined, world: World
 	return newList(facts, Math.max(Math.min(failedAt, now), (endedAt ?? 0) + 1), last, world);
 }
 
+/**
+ * After its first heartbeat, nova-compute needs a minute to check its VMs. If the controllers were cut
+ * off in that minute, it may have been, too. Its minute then begins anew with its next heartbeat.
+ */
+function withoutInterruptedCheck(last: VmList, world: World): VmList {
+	const { heard_at, ...list } = last;
+	if (heard_at === undefined || last.running_at !== undefined) return last;
+	const gap = lastHubGap(world);
+	const isInterrupted =
+		gap && gap.began < heard_at + timersMs.powerStateSync && gap.ended > heard_at;
+	return isInterrupted ? list : last;
+}
+
 function listOfReturnedHost(facts: HostFacts, last: VmList | undefined, world: World) {
 	const { uptime, now } = world;
 	// A host in its cooldown has just come back from a failure. If that failure was so short that no
@@ -162,7 +175,8 @@ function listOfReturnedHost(facts: HostFacts, last: VmList | undefined, world: W
 	const failedAt = start === null ? null : Math.round(now - (uptime - start) * 1000);
 	const isUnlisted = failedAt !== null && failedAt > (last?.back_at ?? (last ? Infinity : 0));
 	const list = isUnlisted ? newList(facts, failedAt, last, world) : last;
-	if (!list || list.back_at !== undefined) return list;
+	if (!list) return list;
+	if (list.back_at !== undefined) return withoutInterruptedCheck(list, world);
 	const stopped_after = list.stopped_after ?? list.at;
 	return {
 		...list,
