@@ -178,6 +178,7 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 		finding('segment-host-unknown', 1, { name: 'n9', segment: 'rack-1' }),
 	],
 	['a host that is missing on one network is a warning', { hosts: { n1: 'up/up/absent' } }, unseen],
+	['a dead host is not told to start its missing agents', { hosts: { n1: 'absent/down/absent' } }],
 	['a network that was never read causes no finding about any host', { unreadable: ['storage'] }],
 	[
 		'the last snapshot of a network is used while the network cannot be read',
