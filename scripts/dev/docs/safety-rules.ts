@@ -53,7 +53,8 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 		end: 'the host is back. There is no timeout',
 	},
 	power: {
-		condition: "its BMC says that it is off while it runs, or reports another host's identity",
+		condition:
+			"its BMC reports power off although the host is running, or reports another host's identity",
 		reason: 'The BMC may belong to another host, which a power-off would stop',
 		end: 'you correct `fencing.yaml`. If the BMC said "off" during this outage, you must also run `recover`',
 	},
