@@ -113,7 +113,7 @@ export async function readVms(
 ): Promise<VmReadResult> {
 	const { nova } = context;
 	const { name, vms = [] } = list;
-	const [service, onHost, recordsOfRecovery] = await Promise.all([
+	const [service, firstAnswer, recordsOfRecovery] = await Promise.all([
 		nova.readService(name),
 		nova.readVms(name),
 		circumstances.recovery !== 'none' && nova.readEvacuations(name),
@@ -126,6 +126,10 @@ export async function readVms(
 	const failed = (failure: NovaFailure): VmReadResult => {
 		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
 	};
+	const isFirstReading = awaitsListing(list);
+	// Nova lists no VM in a cell that is down, and the cell may have come back between those requests.
+	const mayBeTooEarly = isFirstReading && firstAnswer.ok && firstAnswer.value.length === 0;
+	const onHost = mayBeTooEarly ? await nova.readVms(name) : firstAnswer;
 	if (!onHost.ok) return failed(onHost);
 	const records =
 		recordsOfRecovery || (mayBeEvacuated(list, onHost.value) && (await nova.readEvacuations(name)));
@@ -135,7 +139,6 @@ export async function readVms(
 		current,
 		harmlessRecords(current, circumstances.isHostOff),
 	);
-	const isFirstReading = awaitsListing(list);
 	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([
 		...[...vms.filter(isUnsettled), ...(list.locked ?? [])].map(({ id }) => id),

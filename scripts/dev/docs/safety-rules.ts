@@ -61,7 +61,7 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	together: {
 		condition: `more than \`storm.at_once\` hosts (1 by default), including this one, [failed within ${minutes(timers.stormWindow)}](failure-handling.md#which-failures-count-as-simultaneous)`,
 		reason: 'A switch has probably failed, and the VMs behind it still run',
-		end: `the other hosts have been back for ${minutes(timers.stormCooldown)}, or its BMC has shown "off" for ${minutes(timers.stormPowerOffProof)}, or [\`storm.recover_after\`](rack-failure.md) is over`,
+		end: `the other hosts have been back for ${minutes(timers.stormCooldown)}, or this host's BMC has shown "off" for ${minutes(timers.stormPowerOffProof)}, or this host has been down for \`storm.recover_after\`, if you have set that and [its conditions](rack-failure.md#conditions) are met`,
 	},
 	gap: {
 		condition:

@@ -63,8 +63,11 @@ export function judgeNewStops(
 	now: EpochMs,
 ): StopVerdict {
 	const { stopped, running } = newStopsOn(listed, onHost);
-	// A VM that has run through the outage shows that the host has not rebooted.
-	const kept = running.filter(({ id }) => !isStartedSince(logs.get(id) ?? [], at));
+	// A VM that has run through the outage shows that the host has not rebooted. One that was
+	// started or moved there afterwards shows nothing.
+	const kept = running.filter(
+		({ id, arrivedAt = 0 }) => arrivedAt < at && !isStartedSince(logs.get(id) ?? [], at),
+	);
 	// `stopped_at` is not Nova's date of the stop. It is when a reading first saw the VM stopped with
 	// the verdict `pending`, so a VM that is first seen stopped in this reading has none.
 	const lastStopAt = Math.max(0, ...stopped.map(({ stopped_at = now }) => stopped_at));

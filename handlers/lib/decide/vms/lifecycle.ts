@@ -33,7 +33,7 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { withDoubt } from './boot-evidence.ts';
-import { lastHubGap } from './unobserved.ts';
+import { lastHubGap, unsweptSince } from './unobserved.ts';
 
 /** The VMs of a host that has just come back are read this often. */
 const checkIntervalMs = 30_000;
@@ -112,7 +112,7 @@ function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world:
 	const isAfterGap = gap !== undefined && at - gap.ended < timersMs.stormWindow;
 	const stopped_after =
 		(isOpen && last.stopped_after) ||
-		(isAfterGap && Math.max(gap.stoppedAfter, last?.running_at ?? 0));
+		(isAfterGap && Math.max(unsweptSince(gap, world), last?.running_at ?? 0));
 	return {
 		version: 1,
 		name: last?.name ?? incident?.name ?? name,

@@ -1,5 +1,6 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
+import { currentSweep } from '#checks/masakari/unseen-outages.ts';
 import {
 	type DownVm,
 	downVmsIn,
@@ -11,7 +12,6 @@ import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { namedVmOf } from '#core/decide/vms/reading.ts';
-import { currentSweep } from '#core/decide/vms/sweep.ts';
 import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
 import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';

@@ -78,9 +78,12 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const { host, since } = outage;
 	const age = now - since;
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
+	// A crash in a pause still needs its warning.
+	const isShutDownInPause = history('pause').isTrue && history('shut-down', host).was(age + 1);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
-		'pause-or-maintenance': () => history('maintenance', host).isTrue && !isOurs,
+		'pause-or-maintenance': () =>
+			(history('maintenance', host).isTrue || isShutDownInPause) && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),

@@ -5,11 +5,20 @@
  * that host has rebooted, and gets a list of VMs like any host that is back.
  */
 
-import type { EpochMs } from '../../base/time.ts';
-import type { Vm } from '../../model/openstack.ts';
-import { vmListOf } from '../../model/stored-vm-lists.ts';
-import { timersMs } from '../../model/timers.ts';
-import { isStoppedOrBroken, wasRunning } from '../../model/vm-condition.ts';
+import type { EpochMs } from '#core/base/time.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { liveViews } from '#core/decide/host/state.ts';
+import { isReadFrequently, leftOverFrom } from '#core/decide/vms/lifecycle.ts';
+import {
+	isSweepOver,
+	lastHubGap,
+	recentLossOfKv,
+	storedSweep,
+} from '#core/decide/vms/unobserved.ts';
+import type { Vm } from '#core/model/openstack.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { timersMs } from '#core/model/timers.ts';
+import { isStoppedOrBroken, wasRunning } from '#core/model/vm-condition.ts';
 import {
 	awaitsListing,
 	isDown,
@@ -17,21 +26,8 @@ import {
 	mustRun,
 	type VmList,
 	type VmSweep,
-} from '../../model/vm-list.ts';
-import type { World } from '../../model/world.ts';
-import { evaluateHost } from '../host/evaluate.ts';
-import { liveViews } from '../host/state.ts';
-import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
-import { lastHubGap, recentLossOfKv } from './unobserved.ts';
-
-/** The sweep is stored like a fact about a host, with this name in the place of the host's. */
-export const sweepKey = 'nova';
-
-export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefined =>
-	stored.annotations['vm-sweep'][sweepKey]?.value;
-
-export const isSweepOver = ({ at, until }: VmSweep, now: EpochMs): boolean =>
-	now >= (until ?? at + timersMs.followAfterReturn);
+} from '#core/model/vm-list.ts';
+import type { World } from '#core/model/world.ts';
 
 /**
  * Returns this controller's last observation gap, if at least half the controllers have had one. A
