@@ -75,6 +75,10 @@ async function readElsewhere(
 	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
 }
 
+/** A soft-deleted VM keeps its host, although Nova no longer lists it there. */
+const isStillOn = (host: string, vm: Vm | null): boolean =>
+	vm?.host === host && vmConditionOf(vm) !== 'deleted';
+
 /** Fewer VMs than this are started in one run, so the action logs of the others can wait. */
 const maxRereadLogs = 16;
 
@@ -149,6 +153,10 @@ export async function readVms(
 	]);
 	for (const { id } of onHost.value) wanted.delete(id);
 	const elsewhere = await readElsewhere([...wanted], evacuations, context);
+	// If a VM was missing from the host's list and is still there, the host's cell was down for that
+	// request. The VM would otherwise count as evacuated, and Nova's outdated `ACTIVE` as true.
+	if ([...elsewhere.values()].some((vm) => isStillOn(found.service.host, vm)))
+		return failed({ ok: false, error: `Nova has listed only some of the VMs on ${name}` });
 	const reading = { ...found, onHost: onHost.value, evacuations, elsewhere };
 	const logged = new Set([
 		...nextToStart(list, context),
