@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import {
 	countMonitored,
 	decidePipelineFindings,
@@ -422,6 +423,12 @@ test('the first controller to see a failure is not reported as outvoted before c
 	const codesAfter = (seconds: number) =>
 		decidePipelineFindings(planAfter(seconds, spec)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
+});
+
+test('an outvoted controller gives the other votes time before it alerts, however old the outage is', () => {
+	const spec = { ...healthyExcept({ n1: 'down/down/down' }), kv: { views: { c2: viewOf({}) } } };
+	const { triggers } = decideTriggers(planAfter(300, spec));
+	assert.equal(triggers.find(({ code }) => code === 'held-by-outvoted')?.minDurationMs, 30_000);
 });
 
 test('a fenced host is critical during a pause, and during its maintenance', () => {
