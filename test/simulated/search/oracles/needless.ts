@@ -153,7 +153,8 @@ function hasHoldTimedOut(world: World, action: Action, host: string): boolean {
 
 /** The conditions of the manual, each with the time that its loss may take to be noticed. */
 function mayBeFencedByTime(world: World, action: Action, host: string): boolean {
-	const { history, hosts } = world;
+	const { history, cloud } = world;
+	const hosts = world.hosts.filter((one) => !cloud.absentHosts.has(one));
 	const down = hosts.filter((one) => history('without-disks', one).age > 30);
 	const isRightWay =
 		action === 'block'
