@@ -9,12 +9,8 @@ import type { EpochMs } from '#core/base/time.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { isReadFrequently, leftOverFrom } from '#core/decide/vms/lifecycle.ts';
-import {
-	isSweepOver,
-	lastHubGap,
-	recentLossOfKv,
-	storedSweep,
-} from '#core/decide/vms/unobserved.ts';
+import { runningSweep } from '#core/decide/vms/sweep.ts';
+import { lastHubGap, recentLossOfKv } from '#core/decide/vms/unobserved.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
@@ -42,8 +38,7 @@ function sharedGap(world: World) {
 
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
 export function currentSweep(world: World): VmSweep | undefined {
-	const last = storedSweep(world);
-	const running = last && !isSweepOver(last, world.now) ? last : undefined;
+	const running = runningSweep(world);
 	const gap = sharedGap(world) ?? recentLossOfKv(world);
 	if (!gap) return running;
 	if (!running) return { version: 1, at: gap.began, stopped_after: gap.stoppedAfter };

@@ -8,6 +8,7 @@ import * as shape from '../base/shape.ts';
 import type { EpochMs } from '../base/time.ts';
 import { commandRecordShape } from './incident.ts';
 import { serviceReadingShape } from './openstack.ts';
+import { timersMs } from './timers.ts';
 
 /**
  * - `left`: it is on its failed host.
@@ -98,6 +99,11 @@ export const vmListShape = shape.kvValue({
 	is_drained: shape.optional(shape.boolean),
 	/** When the first of several shutdowns began, if VMs have been down ever since. */
 	planned_since: shape.optional(shape.epochMs),
+	/**
+	 * If the outage was first seen after an observation gap: when that gap began. The VMs may have been
+	 * down ever since.
+	 */
+	unobserved_since: shape.optional(shape.epochMs),
 	/** Absent until Nova has listed them. */
 	vms: shape.optional(shape.listOf(listedVmShape)),
 	paused: shape.optional(shape.listOf(pausedVmShape)),
@@ -203,6 +209,18 @@ export const mayStopMovedVm = (list: VmList | undefined, now: EpochMs): boolean 
 /** Returns since when these VMs of a list are down. */
 export const downSinceMs = (vms: readonly ListedVm[], { at }: VmList): number =>
 	Math.min(at, ...vms.map(({ since = at }) => since));
+
+/**
+ * Returns the time from which `timers.vmsDown` counts for these VMs. An observation gap counts too.
+ * But hosts come back late after a power cut or the restart of a switch, so the deadline never comes
+ * before the end of the hold that follows such a gap.
+ */
+export function deadlineStartMs(down: readonly ListedVm[], list: VmList): number {
+	const { planned_since = Infinity, unobserved_since = Infinity } = list;
+	const seenAt = Math.min(downSinceMs(down, list), planned_since);
+	const maxCountedGapMs = timersMs.vmsDown - timersMs.stormCooldown;
+	return Math.min(seenAt, Math.max(unobserved_since, seenAt - maxCountedGapMs));
+}
 
 /** Whether a failure has stopped a VM, and not a shutdown of its host. */
 export const isHitByFailure = ({ since }: ListedVm, { is_planned }: VmList): boolean =>

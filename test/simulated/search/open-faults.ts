@@ -40,13 +40,6 @@ export interface OpenFault extends Signature {
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
 export const openFaults: Readonly<Record<string, OpenFault>> = {
-	'host-crashes-as-the-core-switch-fails': {
-		harm: 'silent-outage/host-is-down',
-		effect: 'late-alert',
-		description:
-			"A host crashes while a failed core switch keeps all controllers from Consul's KV. The deadline for its VMs counts only from the end of that outage, so they can be down for 13 minutes without an alert of their own.",
-		remedy: 'after the alert `hub-unreadable` is resolved, run `hostmonitor status`.',
-	},
 	'guest-shuts-down-just-after-its-move': {
 		harm: 'needless/revived',
 		effect: 'needless-start',

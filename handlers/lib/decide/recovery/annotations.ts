@@ -15,7 +15,7 @@ import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification, failedAtMs } from '../host/state.ts';
 import { isVmListNeeded } from '../vms/lifecycle.ts';
-import { isSweepOver } from '../vms/unobserved.ts';
+import { isSweepOver } from '../vms/sweep.ts';
 import { currentEarlyReturns } from './early-return.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 

@@ -33,7 +33,8 @@ import { isPlannedOutage } from '../host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { withDoubt } from './boot-evidence.ts';
-import { lastHubGap, unsweptSince } from './unobserved.ts';
+import { unsweptSince } from './sweep.ts';
+import { lastHubGap } from './unobserved.ts';
 
 /** The VMs of a host that has just come back are read this often. */
 const checkIntervalMs = 30_000;
@@ -86,12 +87,13 @@ export function leftOverFrom(
 ): Partial<VmList> {
 	if (!last) return {};
 	const { at, is_planned, planned_since = at, started_at, paused, overlaps } = last;
-	const { harmless_records } = last;
+	const { harmless_records, unobserved_since } = last;
 	const vms = mayHaveDownVms(host, stored)
 		? downVmsOf(last).map((vm) => carriedOver(vm, last))
 		: [];
 	return {
 		...(vms.length > 0 && { vms, is_partial: true, ...(is_planned && { planned_since }) }),
+		...(vms.length > 0 && unobserved_since && { unobserved_since }),
 		...(started_at && { started_at }),
 		...(vms.length > 0 && paused && { paused }),
 		...(overlaps && { overlaps }),
@@ -118,6 +120,7 @@ function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world:
 		name: last?.name ?? incident?.name ?? name,
 		at,
 		...(isPlanned && { is_planned: true }),
+		...(isAfterGap && { unobserved_since: Math.max(gap.began, last?.running_at ?? 0) }),
 		...leftOverFrom(last, host, world),
 		...(stopped_after && { stopped_after }),
 	};

@@ -6,7 +6,6 @@
 import type { EpochMs } from '../../base/time.ts';
 import { timersMs } from '../../model/timers.ts';
 import { includesBoot } from '../../model/view.ts';
-import type { VmSweep } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { heartbeatsKey } from '../host/heartbeats.ts';
 import { wallTimeMs } from '../host/ledger-sources.ts';
@@ -45,26 +44,4 @@ export function recentLossOfKv({ stored, now }: World): UnobservedPeriod | undef
 	const at = stored.annotations.heartbeats[heartbeatsKey]?.value.kv_lost_at;
 	const isRecent = at !== undefined && Math.abs(now - at) < timersMs.stormCooldown;
 	return isRecent ? { began: at, ended: at, stoppedAfter: at } : undefined;
-}
-
-/**
- * The check `masakari` sweeps Nova for VMs that were lost in such periods. The sweep is stored like a fact
- * about a host, with this name in the place of the host's.
- */
-export const sweepKey = 'nova';
-
-export const storedSweep = ({ stored }: Pick<World, 'stored'>): VmSweep | undefined =>
-	stored.annotations['vm-sweep'][sweepKey]?.value;
-
-export const isSweepOver = ({ at, until }: VmSweep, now: EpochMs): boolean =>
-	now >= (until ?? at + timersMs.followAfterReturn);
-
-/**
- * Returns the time after which a VM may have been lost unobserved. If gaps follow each other closely,
- * the sweep has not yet found the VMs that were lost in the earlier ones.
- */
-export function unsweptSince({ stoppedAfter }: UnobservedPeriod, world: World): EpochMs {
-	const sweep = storedSweep(world);
-	const isRunning = sweep !== undefined && !isSweepOver(sweep, world.now);
-	return isRunning ? Math.min(stoppedAfter, sweep.stopped_after) : stoppedAfter;
 }
