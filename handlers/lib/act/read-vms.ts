@@ -75,7 +75,7 @@ async function readElsewhere(
 	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
 }
 
-/** A soft-deleted VM keeps its host, although Nova no longer lists it there. */
+/** A VM that is being deleted need not run again, so a list that lacks it does no harm. */
 const isStillOn = (host: string, vm: Vm | null): boolean =>
 	vm?.host === host && vmConditionOf(vm) !== 'deleted';
 

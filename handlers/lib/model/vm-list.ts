@@ -210,16 +210,20 @@ export const mayStopMovedVm = (list: VmList | undefined, now: EpochMs): boolean 
 export const downSinceMs = (vms: readonly ListedVm[], { at }: VmList): number =>
 	Math.min(at, ...vms.map(({ since = at }) => since));
 
+/** Like `downSinceMs`, but earlier shutdowns count too, if VMs have been down ever since. */
+export const seenDownSinceMs = (vms: readonly ListedVm[], list: VmList): number =>
+	Math.min(downSinceMs(vms, list), list.planned_since ?? Infinity);
+
 /**
- * Returns the time from which `timers.vmsDown` counts for these VMs. An observation gap counts too.
- * But hosts come back late after a power cut or the restart of a switch, so the deadline never comes
- * before the end of the hold that follows such a gap.
+ * Returns the time from which `timers.vmsDown` counts for these VMs. An observation gap counts too,
+ * unless the host was shut down. But hosts come back late after a power cut or the restart of a switch,
+ * so the deadline never comes before the end of the hold that follows such a gap.
  */
-export function deadlineStartMs(down: readonly ListedVm[], list: VmList): number {
-	const { planned_since = Infinity, unobserved_since = Infinity } = list;
-	const seenAt = Math.min(downSinceMs(down, list), planned_since);
+export function deadlineStartMs(vms: readonly ListedVm[], list: VmList): number {
+	const seenAt = seenDownSinceMs(vms, list);
+	if (list.is_planned || list.unobserved_since === undefined) return seenAt;
 	const maxCountedGapMs = timersMs.vmsDown - timersMs.stormCooldown;
-	return Math.min(seenAt, Math.max(unobserved_since, seenAt - maxCountedGapMs));
+	return Math.min(seenAt, Math.max(list.unobserved_since, seenAt - maxCountedGapMs));
 }
 
 /** Whether a failure has stopped a VM, and not a shutdown of its host. */
