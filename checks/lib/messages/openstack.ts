@@ -92,9 +92,8 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		summary: `${name} is recorded as reported, but its VMs may never have been evacuated`,
 		evidence: `Notification ${uuid} is ${foreign ? 'for another host' : 'unknown to Masakari'}`,
 		outlook: 'It is not reported again.',
-		next: `to see its VMs, run: openstack server list --all-projects --host ${shellQuote(name)}`,
-		...onlyIf(
-			`Only if ${name} is powered off, and you accept an evacuation${situation.hasSharedDisks ? '' : ' that erases local disks'}, ${clearOnMaintenanceText} and, after that`,
+		...run(
+			`check openstack server list --all-projects --host ${shellQuote(name)}. Only if VMs are left, ${name} is powered off, and you accept an evacuation${situation.hasSharedDisks ? '' : ' that erases local disks'}, ${clearOnMaintenanceText} and, after that`,
 			fixes.deleteKey({ key }),
 		),
 	}),
