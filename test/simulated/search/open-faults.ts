@@ -40,6 +40,30 @@ export interface OpenFault extends Signature {
 
 /** By the name of the shrunk story in `open-faults/` that shows it. */
 export const openFaults: Readonly<Record<string, OpenFault>> = {
+	'acknowledged-host-fails-again': {
+		harm: 'silent-outage/host-runs',
+		furtherHarms: ['false-vms/all-clear'],
+		effect: 'late-alert',
+		description:
+			"You acknowledge a host's VMs while Masakari is still evacuating them, and the host then fails again. hostmonitor no longer follows the acknowledged VMs, so the host's alert can be resolved while one of them is down.",
+		remedy: 'check each VM that `acknowledge` has listed, with `openstack server show ID`.',
+	},
+	'hidden-host-dies-without-the-message-bus': {
+		harm: 'silent-outage/host-is-down',
+		effect: 'late-alert',
+		description:
+			"A host whose Consul agents hang crashes while Nova's message bus is down. Its alert has said that its VMs probably run, and their deadline can begin anew once the bus works again.",
+		remedy:
+			"if Nova's message bus fails, check the console of each host that is `held-by-heartbeat`.",
+	},
+	'host-dies-behind-a-firewall': {
+		harm: 'false-event/time-of-failure',
+		verbs: [['agents-hang'], ['firewall'], ['power-loss', 'crash']],
+		effect: 'false-alert',
+		description:
+			'Consul loses a running host, because of a hanging agent and a firewall, and the host dies afterwards. `host-recovered` then gives the time at which Consul lost the host as the time of its failure.',
+		remedy: "take the time from the host's own journal.",
+	},
 	'guest-shuts-down-just-after-its-move': {
 		harm: 'needless/revived',
 		effect: 'needless-start',

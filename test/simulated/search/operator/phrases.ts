@@ -3,6 +3,7 @@
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { networks } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
+import { removeFromOpenStack } from '../world/planned-work.ts';
 import {
 	type Action,
 	agentFaults,
@@ -144,6 +145,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[
 		/run only the first command(?=.* --on_maintenance False)|run: openstack segment host update --on_maintenance False|set its on_maintenance to False/,
 		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),
+	],
+	[
+		/run: openstack segment host delete \S+ (n\d\d)/,
+		({ world }, host = '') => removeFromOpenStack(world, host),
 	],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],

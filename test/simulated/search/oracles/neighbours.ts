@@ -95,6 +95,8 @@ function isReleased(world: World, host: string, lagSeconds: number): boolean {
 	);
 	return (
 		canFence &&
+		// No timer ends the hold if an evacuation would erase a disk.
+		!world.nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) &&
 		!history('reachable', host).was(seconds + extraHoldSeconds(setup)) &&
 		// Nova would send VMs to those.
 		!unreachable.some((one) => history('heard', one).was(seconds)) &&

@@ -40,35 +40,47 @@ export function disableInNova({ nova, history }: World, host: string, reason: st
 	nova.editService(host, { isEnabled: false, disabledReason: reason });
 }
 
+async function tryUntil(world: World, isDone: () => boolean, attempt: () => unknown = () => {}) {
+	for (let i = 0; i < attempts && !isDone(); i++)
+		await Promise.all([attempt(), world.sleep(patienceSeconds)]);
+	return isDone();
+}
+
+const isDrained = ({ nova }: World, host: string): boolean =>
+	!nova.isAway && !nova.serviceOf(host).flags.isEnabled && nova.vmsOn(host).length === 0;
+
 /** Does as docs/hosts.md says. The operator tries each stage a few times, and then gives up. */
 export async function retireHost(world: World, host: string): Promise<void> {
-	const { nova, cloud, history } = world;
 	if (world.controllers.includes(host)) return;
-	const wait = () => world.sleep(patienceSeconds);
-	const tryUntil = async (isDone: () => boolean, attempt: () => unknown = () => {}) => {
-		for (let i = 0; i < attempts && !isDone(); i++) await Promise.all([attempt(), wait()]);
-		return isDone();
-	};
-	const isDrained = () =>
-		!nova.isAway && !nova.serviceOf(host).flags.isEnabled && nova.vmsOn(host).length === 0;
 	const drain = () => {
 		disableInNova(world, host, 'retired');
 		migrateVms(world, host, retirementMoveSeconds);
 	};
-	if (!(await tryUntil(isDrained, drain)) || world.machine(host).state !== 'running') return;
+	if (
+		!(await tryUntil(world, () => isDrained(world, host), drain)) ||
+		world.machine(host).state !== 'running'
+	)
+		return;
 	world.note(`the operator shuts ${host} down`);
 	world.shutDown(host, 'off');
-	await wait();
-	const isOff = () => world.machine(host).state === 'off';
+	await world.sleep(patienceSeconds);
 	let isForgotten = false;
 	const forget = async () => {
-		isForgotten = isOff() && (await world.command(['forget', host]));
+		isForgotten = world.machine(host).state === 'off' && (await world.command(['forget', host]));
 	};
-	if (!(await tryUntil(() => isForgotten, forget))) return;
+	if (await tryUntil(world, () => isForgotten, forget)) await removeFromOpenStack(world, host);
+}
+
+/** Deletes a host that is off and drained from its segment, and its service from Nova. */
+export async function removeFromOpenStack(world: World, host: string): Promise<void> {
+	const { nova, cloud, history } = world;
 	// Masakari changes no host while a notification of its segment is unfinished.
 	const canRemove = () =>
-		isOff() && isDrained() && !history('masakari-away').isTrue && !world.isEvacuating();
-	if (!(await tryUntil(canRemove))) return;
+		world.machine(host).state === 'off' &&
+		isDrained(world, host) &&
+		!history('masakari-away').isTrue &&
+		!world.isEvacuating();
+	if (!(await tryUntil(world, canRemove))) return;
 	cloud.absentHosts.add(host);
 	// Nova's record of the service is deleted, and its flags with it.
 	nova.serviceOf(host).flags = inService;
