@@ -51,14 +51,18 @@ const reported = { monitoring: 'power-off', notifications: 1, copies: 2 } as con
 story(
 	'after an evacuation that has failed on its destination, the commands of restart-vms make the guest answer again',
 	reported,
-	async ({ t, lab, host, guest, customer, untilEvent, repair }) => {
+	async ({ t, lab, host, guest, customer, untilNotified, untilFinding, repair }) => {
 		const { cloud } = lab;
 		const others = cloud.hosts.filter(({ name }) => name !== host.name);
 		await Promise.all(others.map(({ virtlogd }) => virtlogd.kill()));
 		await host.losePower();
-		await untilEvent('recovery-failed', 'critical').finally(() =>
+		// The first alert comes before Masakari's retry, during which the host has to stay off.
+		await untilNotified('failed').finally(() =>
 			Promise.all(others.map(({ virtlogd }) => virtlogd.start())),
 		);
+		// Nova's records do not show that these attempts have failed before they started a guest.
+		await untilFinding('evacuated-twice');
+		await cloud.controllers.hostmonitor(['acknowledge', host.name]);
 		await repair();
 
 		const { exitCode, all } = await lab.tryToRestartVms();
