@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { updateBmcFaults } from '#core/kv/store.ts';
 import { healthText } from '#core/messages/text.ts';
 import { literalPattern } from '#test/support/findings.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
@@ -175,6 +176,18 @@ test('with fencing, recover promises a time only for the power-off, not for the 
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
 		/^n1: it will be powered off within \d+ s\. Masakari is notified later, once its BMC .* Nova\.$/,
+	);
+});
+
+test("recover promises no power-off through a BMC that is known to be another host's", async () => {
+	const sandbox = createSandbox({ ...healthyHosts, n1: dead }, { fencing: powerOffFencing });
+	await updateBmcFaults(sandbox.open(), () => ({
+		faults: { n1: { kind: 'foreign', owner: 'n2' } },
+	}));
+	await runOneCycle(sandbox);
+	assert.match(
+		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
+		/^n1: its entry in fencing.yaml names the BMC of n2, .* Until then, n1 is not evacuated\.$/,
 	);
 });
 
