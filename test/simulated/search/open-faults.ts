@@ -56,6 +56,27 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 		remedy:
 			"if Nova's message bus fails, check the console of each host that is `held-by-heartbeat`.",
 	},
+	'rebooted-host-is-cut-off-without-the-message-bus': {
+		harm: 'silent-outage/host-runs',
+		effect: 'late-alert',
+		description:
+			"A host reboots while Nova's message bus is down, and then loses a network several times. After each return, hostmonitor gives Nova another five minutes to check the VMs, so `vms-down` can come well after the deadline.",
+		remedy: 'while the message bus is down, run `virsh list --all` on each host that has rebooted.',
+	},
+	'host-fails-again-after-an-outage-of-consul': {
+		harm: 'false-finding/held-by-together',
+		effect: 'false-alert',
+		description:
+			'A host fails while Consul has no quorum, comes back, and fails again within minutes. `held-by-together` then says that Consul was unavailable when the host failed, which is true only of the first failure.',
+		remedy: "follow the finding's step, or wait until the time that it names.",
+	},
+	'evacuated-host-dies-again-without-a-quorum': {
+		harm: 'false-finding/held-by-heartbeat',
+		effect: 'false-alert',
+		description:
+			'An evacuated host boots, and dies again while Consul has no quorum. Once Consul works again, `host-recovered` and `held-by-heartbeat` can say that the host is running.',
+		remedy: 'check that the host is up before you run `hostmonitor return`.',
+	},
 	'host-dies-behind-a-firewall': {
 		harm: 'false-event/time-of-failure',
 		verbs: [['agents-hang'], ['firewall'], ['power-loss', 'crash']],
