@@ -245,7 +245,8 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		proves: 'The runbook repairs five incidents while Prometheus watches, and watches back off',
 		tier: 'ci',
 		setup: ['consul', 'build', 'prometheus'],
-		command: nodeTest('test/system/cloud/*.test.ts', 2),
+		// One cloud at a time: beside the playground's thirty agents, another one loses its Raft leader.
+		command: nodeTest('test/system/cloud/*.test.ts'),
 		commandInCi: nodeTest(filesOf('cloud', 'nights')),
 		covers: [
 			...clusters,

@@ -251,7 +251,8 @@ async function resetCloud(): Promise<void> {
 		const output = await Promise.all(
 			cloud.controllers.map((controller) => testbed.runCheck(controller, 'pipeline')),
 		);
-		return output.every((text) => text === healthyPipelineText(3));
+		for (const text of output) assert.equal(text, healthyPipelineText(3));
+		return true;
 	};
 	await eventually(isHealthy, { ...waitOptions, what: 'a healthy cloud' });
 }
