@@ -77,6 +77,14 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			'An evacuated host boots, and dies again while Consul has no quorum. Once Consul works again, `host-recovered` and `held-by-heartbeat` can say that the host is running.',
 		remedy: 'check that the host is up before you run `hostmonitor return`.',
 	},
+	'host-is-blocked-only-while-it-boots': {
+		harm: 'false-vms/running-vms-called-down',
+		effect: 'false-alert',
+		description:
+			"A crashed host whose BMC does not answer is on Ceph's blocklist only while it boots, and Nova starts its VMs after the block has ended. Nova's action log does not record a start at boot, so `vms-stopped` says that the VMs may have I/O errors, although they work.",
+		remedy:
+			'if the VMs can write, run `hostmonitor return HOST`, and then `hostmonitor acknowledge HOST`.',
+	},
 	'host-dies-behind-a-firewall': {
 		harm: 'false-event/time-of-failure',
 		verbs: [['agents-hang'], ['firewall'], ['power-loss', 'crash']],
