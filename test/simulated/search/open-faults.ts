@@ -63,6 +63,13 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			"A host reboots while Nova's message bus is down, and then loses a network several times. After each return, hostmonitor gives Nova another five minutes to check the VMs, so `vms-down` can come well after the deadline.",
 		remedy: 'while the message bus is down, run `virsh list --all` on each host that has rebooted.',
 	},
+	'deletion-waits-through-two-failures': {
+		harm: 'silent-outage/host-is-down',
+		effect: 'late-alert',
+		description:
+			'An owner deletes a VM just after its host has failed. The host boots, and fails again before it has deleted the VM. The evacuation then cancels the deletion, and leaves the VM stopped on another host. hostmonitor counts it as deleted, so no alert names it.',
+		remedy: 'the owner has to delete the VM again.',
+	},
 	'host-fails-again-after-an-outage-of-consul': {
 		harm: 'false-finding/held-by-together',
 		effect: 'false-alert',
