@@ -582,10 +582,10 @@
   test: "with a slow Nova, a host that it has listed is reported only after two missed heartbeats (I1)"
 
 - name: patient-ignores-new-settings
-  breaks: "The process that waits for a slow OpenStack goes on acting after a change to mode: observe."
+  breaks: "The process that waits for a slow OpenStack goes on with an outdated configuration."
   find: "if (hasOutdatedSettings(current.world, context)) return;"
   replace: ""
-  test: "mode: observe also stops the process that is waiting for slow APIs"
+  test: "a new configuration replaces the process that is waiting for slow APIs"
 
 - name: earlier-heartbeats-contradict
   breaks: "With a slow Nova, heartbeats from before a power-off contradict it."
@@ -950,7 +950,7 @@
   breaks: "The BMC is not read again right before the POST."
   find: "if (proof === 'contradicted') return notSent(`${name}:"
   replace: "if (false) return notSent(`${name}:"
-  test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
+  test: "a reading of on withdraws a proof of power loss"
 
 - name: recorded-after-post
   breaks: "The attempt is committed after its POST instead of before."
@@ -1306,7 +1306,7 @@
   breaks: "The host of `fence --test` is reported to Masakari."
   find: "await holds.startMaintenance(host);"
   replace: ""
-  test: "the fencing test powers a host off and on"
+  test: "a host that is enabled in Nova during its fencing test is not recovered"
 
 - name: fence-test-pause-expires
   breaks: "The pause of `fence --test` expires while a slow device is still switching."

@@ -196,11 +196,13 @@ for (const seconds of [-60, 15]) {
 			lost: [],
 			change: (cloud) => {
 				for (const machine of rack.map((host) => cloud.machine(host))) {
-					machine.bootSeconds = 150;
+					// A shorter boot would be over before the notice that precedes any such power-off.
+					machine.bootSeconds = 230;
 					machine.fail('off', failsAt);
 					cloud.time.at(dueAt + seconds, () => machine.enter('booting'));
 				}
 			},
+			until: dueAt + seconds + 300,
 		});
 		assert.deepEqual(all('power-off'), []);
 	});

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
+import { settingsDigest } from '#core/schema/files/config.ts';
 import { hostNames } from '#test/simulated/scenarios/scenario.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 
@@ -71,6 +72,29 @@ test('mode: observe also stops the process that is waiting for slow APIs', async
 		await actionsAfter(crashThenObserve, { nova: 8, masakari: 19 }, withFencing),
 		[],
 	);
+});
+
+test('a new configuration replaces the process that is waiting for slow APIs', async () => {
+	const changedAt = 210;
+	const restarted = new Set<string>();
+	const reconfigureDuringEvacuation = (cloud: Cloud) => {
+		crash(cloud);
+		// While the evacuation lasts, the process has no other reason to end.
+		cloud.masakari.waitSeconds = 600;
+		cloud.time.at(changedAt, () => {
+			for (const controller of cloud.controllers) {
+				controller.settings = { ...controller.settings, confirmMs: 25_000 };
+				controller.digest = settingsDigest(controller.settings);
+			}
+		});
+		const start = cloud.startPatientCycles.bind(cloud);
+		cloud.startPatientCycles = (controller) => {
+			if (cloud.time.seconds > changedAt) restarted.add(controller);
+			start(controller);
+		};
+	};
+	await actionsAfter(reconfigureDuringEvacuation, { nova: 8, masakari: 19 }, withFencing);
+	assert.deepEqual([...restarted].sort(), ['c1', 'c2', 'c3']);
 });
 
 test('with vm_disks: ask, a slow Nova does not hold a host whose VMs boot from volumes', async () => {
