@@ -72,7 +72,7 @@ async function powerOff(host: string): Promise<void> {
 
 /**
  * After a long outage of the hub, a dead host is held for five minutes. This ends that wait as an
- * operator would, and then removes the views, so that the outage does not hold the next test's host.
+ * operator would, and then removes the records of the outage, which would hold the next test's host.
  */
 async function untilReportedAfterOutage(host: string): Promise<Incident> {
 	// A controller behind a firewall has no leader, and cannot write.
@@ -90,6 +90,7 @@ async function untilReportedAfterOutage(host: string): Promise<Incident> {
 	const incident = await cloud.untilReportedOnce(host);
 	// Two servers are enough to report the host. The third may cause an election when it rejoins.
 	const removeViews = async () => {
+		cloud.forgetHubOutage();
 		await openHubKv(runningHubUrl(await throughLeader())).remove('controllers/?recurse');
 		return true;
 	};
@@ -177,6 +178,7 @@ test(
 			when: isStoppedFor('compute-7'),
 		});
 		await powerOff('compute-7');
+		await cloud.until('an incident of compute-7', ({ incidents }) => incidents['compute-7']);
 		await masakari.waitFor(() => hangingPost.affected.length > 0, waitTimeoutMs);
 		const { incidents } = await cloud.until('KV', (stored) => stored);
 		const holder =

@@ -4,7 +4,8 @@
  */
 
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Incident } from '#core/model/incident.ts';
 import type { Snapshot } from '#core/model/kv.ts';
@@ -54,6 +55,11 @@ export interface PartitionCloud extends InstalledCloud {
 	): Promise<void>;
 	/** Waits until one output of each controller's pipeline check matches all of these patterns. */
 	untilAllChecksMatch(...patterns: readonly RegExp[]): Promise<void>;
+	/**
+	 * Removes each controller's file about the last outage of the hub. Call it before you remove the
+	 * views, because a controller without a view reads that outage from its file again.
+	 */
+	forgetHubOutage(): void;
 	/** Waits until all hosts are up, then removes the records of earlier failures and recoveries. */
 	resetHistory(): Promise<void>;
 	/**
@@ -112,13 +118,19 @@ export async function startPartitionCloud(
 			await eventually(poll, { timeoutMs: waitTimeoutMs, everyMs: 500, what });
 		}
 	};
+	const forgetHubOutage = () => {
+		for (const { dir, name } of cloud.controllers)
+			rmSync(join(dir, `hub-outage-${name}`), { force: true });
+	};
 	return {
 		...cloud,
 		nets,
+		forgetHubOutage,
 		untilListed,
 		untilGossipLossesMatch,
 		resetHistory: async () => {
 			for (const { name } of cloud.computes) await untilListed(name, 'up');
+			forgetHubOutage();
 			await resetHistory(cloud);
 			postsBeforeReset = stoppedPosts(cloud.masakari).length;
 		},
