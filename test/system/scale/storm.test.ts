@@ -43,8 +43,17 @@ after(() => cloud?.close());
 
 test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', async () => {
 	await cloud.runCycle();
-	const { requests, kvWrites } = await expectRun(cloud.runCycle, /^\d+ hosts/);
-	assert.deepEqual({ requests, kvWrites }, { requests: 0, kvWrites: 0 });
+	const kvBefore = await cloud.kv.all();
+	const raftEntries: number[] = [];
+	for (let i = 0; i < 4; i++) {
+		const { requests, kvWrites } = await expectRun(cloud.runCycle, /^\d+ hosts/);
+		assert.equal(requests, 0);
+		raftEntries.push(kvWrites);
+	}
+	assert.deepEqual(await cloud.kv.all(), kvBefore);
+	// A lock or a session leaves no trace in KV, but does in Raft. Consul's own entries may fall into
+	// any one of the cycles.
+	assert.equal(Math.min(...raftEntries), 0);
 });
 
 let secondsInHealthyCloud = 0;
