@@ -63,6 +63,14 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			"A host reboots while Nova's message bus is down, and then loses a network several times. After each return, hostmonitor gives Nova another five minutes to check the VMs, so `vms-down` can come well after the deadline.",
 		remedy: 'while the message bus is down, run `virsh list --all` on each host that has rebooted.',
 	},
+	'host-is-shut-down-without-nova': {
+		harm: 'silent-outage/host-is-down',
+		verbs: [['shut-down'], ['nova-away', 'cell-down']],
+		effect: 'late-alert',
+		description:
+			"A host with running VMs is shut down cleanly while Nova's API or the host's cell is down. hostmonitor cannot list the host's VMs, and treats it like an empty host. So the alert comes only when Nova answers again, or after two hours.",
+		remedy: 'while Nova is down, run `virsh list` on a host before you shut it down.',
+	},
 	'deletion-waits-through-two-failures': {
 		harm: 'silent-outage/host-is-down',
 		effect: 'late-alert',
