@@ -80,7 +80,7 @@ test('a new configuration replaces the process that is waiting for slow APIs', a
 	const reconfigureDuringEvacuation = (cloud: Cloud) => {
 		crash(cloud);
 		// While the evacuation lasts, the process has no other reason to end.
-		cloud.masakari.waitSeconds = 600;
+		cloud.engine.waitSeconds = 600;
 		cloud.time.at(changedAt, () => {
 			for (const controller of cloud.controllers) {
 				controller.settings = { ...controller.settings, confirmMs: 25_000 };
