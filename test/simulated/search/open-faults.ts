@@ -71,6 +71,13 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			"A host with running VMs is shut down cleanly while Nova's API or the host's cell is down. hostmonitor cannot list the host's VMs, and treats it like an empty host. So the alert comes only when Nova answers again, or after two hours.",
 		remedy: 'while Nova is down, run `virsh list` on a host before you shut it down.',
 	},
+	'vms-stop-during-an-outage-of-consul': {
+		harm: 'silent-outage/host-runs',
+		effect: 'late-alert',
+		description:
+			'A host is rebooted cleanly, and Consul loses its quorum before Nova shows its VMs as stopped. Once Consul works again, `vms-stopped` waits 90 s for further hosts, although the deadline for those VMs has passed.',
+		remedy: 'after an outage of Consul, run `hostmonitor status`.',
+	},
 	'deletion-waits-through-two-failures': {
 		harm: 'silent-outage/host-is-down',
 		effect: 'late-alert',
