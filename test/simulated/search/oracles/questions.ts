@@ -107,5 +107,8 @@ export function isQuorumLossExcused(world: World): boolean {
 			level === 'critical' &&
 			at > lostAt - 600,
 	);
-	return isPaged || !controllers.some((name) => history('running', name).isTrue);
+	// A quorum that was back for only a moment has not ended the alert about its earlier loss.
+	const isStillPaged =
+		events.findLast(({ code }) => code === 'hub-unreadable')?.level === 'critical';
+	return isPaged || isStillPaged || !controllers.some((name) => history('running', name).isTrue);
 }
