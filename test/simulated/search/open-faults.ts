@@ -78,6 +78,14 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			'A host is rebooted cleanly, and Consul loses its quorum before Nova shows its VMs as stopped. Once Consul works again, `vms-stopped` waits 90 s for further hosts, although the deadline for those VMs has passed.',
 		remedy: 'after an outage of Consul, run `hostmonitor status`.',
 	},
+	'rebooted-host-cannot-rejoin-consul': {
+		harm: 'silent-outage/host-runs',
+		effect: 'late-alert',
+		description:
+			'A host is rebooted cleanly, and its Consul agents cannot rejoin their clusters, for example because of a firewall. The host sends heartbeats to Nova again, so `held-by-leaving` is only a warning, and says that its VMs probably run. If the reboot has left them stopped, the critical alert comes only once the agents are back.',
+		remedy:
+			"repair the host's agents at once, and check its VMs with `openstack server list --all-projects --host HOST`.",
+	},
 	'deletion-waits-through-two-failures': {
 		harm: 'silent-outage/host-is-down',
 		effect: 'late-alert',
