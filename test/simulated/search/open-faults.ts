@@ -71,6 +71,13 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			"A host with running VMs is shut down cleanly while Nova's API or the host's cell is down. hostmonitor cannot list the host's VMs, and treats it like an empty host. So the alert comes only when Nova answers again, or after two hours.",
 		remedy: 'while Nova is down, run `virsh list` on a host before you shut it down.',
 	},
+	'host-is-shut-down-without-a-quorum': {
+		harm: 'silent-outage/host-is-down',
+		effect: 'late-alert',
+		description:
+			'A host with running VMs is shut down cleanly just as Consul loses its quorum. The deadline for its VMs begins only when Consul works again. So the alert about that outage of Consul is resolved, and the alert about the host follows only eight minutes later.',
+		remedy: 'after an outage of Consul, run `hostmonitor status`.',
+	},
 	'vms-stop-during-an-outage-of-consul': {
 		harm: 'silent-outage/host-runs',
 		effect: 'late-alert',
