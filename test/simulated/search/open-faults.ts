@@ -100,6 +100,14 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			'An owner deletes a VM just after its host has failed. The host boots, and fails again before it has deleted the VM. The evacuation then cancels the deletion, and leaves the VM stopped on another host. hostmonitor counts it as deleted, so no alert names it.',
 		remedy: 'the owner has to delete the VM again.',
 	},
+	'agent-hangs-as-its-rack-loses-tenant': {
+		harm: 'silent-outage/no-tenant-network',
+		effect: 'late-alert',
+		description:
+			'Several hosts lose the tenant network together, and one of them also has a hanging Consul agent on the storage network. That host gets the alert `agent-dead`, and `left-alone` names only the others. Once its agent works, an event says that the host is up again, although it still has no tenant network.',
+		remedy:
+			'while `left-alone` is open, take the list of affected hosts from `hostmonitor status`.',
+	},
 	'host-fails-again-after-an-outage-of-consul': {
 		harm: 'false-finding/held-by-together',
 		effect: 'false-alert',
