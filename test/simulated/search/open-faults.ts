@@ -85,6 +85,13 @@ export const openFaults: Readonly<Record<string, OpenFault>> = {
 			'A host is rebooted cleanly, and Consul loses its quorum before Nova shows its VMs as stopped. Once Consul works again, `vms-stopped` waits 90 s for further hosts, although the deadline for those VMs has passed.',
 		remedy: 'after an outage of Consul, run `hostmonitor status`.',
 	},
+	'host-reboots-as-a-rack-loses-power': {
+		harm: 'silent-outage/host-runs',
+		effect: 'late-alert',
+		description:
+			"A host is rebooted cleanly just as several other hosts lose their power for a moment, and the VMs of all these hosts stay stopped. The first `vms-stopped` names only the hosts that lost their power. The rebooted host's alert then waits a minute beyond its deadline, in case further hosts follow.",
+		remedy: 'after a power cut, run `hostmonitor status`, which lists all hosts with stopped VMs.',
+	},
 	'rebooted-host-cannot-rejoin-consul': {
 		harm: 'silent-outage/host-runs',
 		effect: 'late-alert',
