@@ -6,7 +6,7 @@ export interface UpgradeSource {
 }
 
 /** Only this one has to run beside the current code: in a rolling upgrade, and in a rollback. */
-export const previousRelease: UpgradeSource = { version: '0.7.0', commit: '8be31ec' };
+export const previousRelease: UpgradeSource = { version: '0.8.0', commit: 'd845187' };
 
 /** These are upgraded under a pause. Oldest first. */
 export const olderReleases: readonly UpgradeSource[] = [
@@ -15,4 +15,5 @@ export const olderReleases: readonly UpgradeSource[] = [
 	{ version: '0.4.0', commit: '13f3a11' },
 	{ version: '0.5.0', commit: '784e7ca' },
 	{ version: '0.6.0', commit: '712300b' },
+	{ version: '0.7.0', commit: '8be31ec' },
 ];

@@ -1,17 +1,6 @@
 # Installs the hostmonitor package on the controllers, and the files that its configuration refers to.
 # Whatever recoveries need must also be in compare.yml, or it is replaced without a pause.
 
-# Compat 0.7.0: that release refuses this key. The configuration is written again only later, and the
-# controllers must go on working if the run fails before that.
-- name: Remove the setting that the package of a rollback would refuse
-  ansible.builtin.replace:
-    path: "{{ _hostmonitor_installed_config }}"
-    regexp: '"retrying_engines": [0-9]+(, )?'
-  register: _hostmonitor_removed_setting
-  # 257: the file does not exist, as in a first installation.
-  failed_when: _hostmonitor_removed_setting is failed and _hostmonitor_removed_setting.rc | default(0) != 257
-  when: _hostmonitor_role == 'controller' and _hostmonitor_release.startswith('0.7.')
-
 - name: Install the hostmonitor package (.deb)
   ansible.builtin.apt:
     deb: "{{ _hostmonitor_copy }}"
