@@ -78,10 +78,7 @@ for (const [title, setup, fault, pages, pattern] of rows) {
 	test(title, async () => {
 		const events = await eventsOf(setup, fault);
 		const codes = events.flatMap((line) => /^critical \S+ \[(.*?)\]/.exec(line)?.[1] ?? []);
-		assert.deepEqual(
-			codes.filter((code) => code !== 'not-reported-yet'),
-			pages,
-		);
+		assert.deepEqual(codes, pages);
 		assert.match(events.join('\n'), pattern);
 	});
 }
