@@ -54,10 +54,15 @@ export const isSerious = (harm: Harm): boolean =>
 export const isIntolerable = ({ harm, story }: Case): boolean =>
 	story.steps.length === 1 || isSerious(harm) || harm.startsWith('bad-advice/');
 
+/** A host is powered off, blocked or reported when it must not be. `needless/revived` is about a VM. */
+const isFalseRecovery = (harm: Harm): boolean =>
+	harm.startsWith('needless/') && harm !== 'needless/revived' && isSerious(harm);
+
 /** Whether a shrunk story shows a fault that may not stay open. Other rare faults are listed in the manual. */
 export const blocksRelease = ({ harm, story }: Case): boolean =>
 	(story.steps.length === 1 && !story.steps[0]?.repeats) ||
 	harm.startsWith('throws/') ||
+	isFalseRecovery(harm) ||
 	(harm.startsWith('two-writers/') && story.setup.fencing !== 'none');
 
 /** Whether each verb can be given a place of its own, and no place stays empty. */

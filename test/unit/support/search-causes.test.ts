@@ -8,6 +8,12 @@ import type { Setup, Story } from '#test/simulated/search/story.ts';
 import { featuresFor, type VerbName } from '#test/simulated/search/vocabulary.ts';
 import { listFiles } from '#test/support/repository.ts';
 
+const storyOf = (verbs: readonly VerbName[], fencing: Setup['fencing'] = 'power-off'): Story => ({
+	seed: 1,
+	setup: { hosts: 5, controllers: 3, fencing, features: featuresFor(verbs) },
+	steps: verbs.map((verb) => ({ id: verb, do: verb, on: [], at: ['start', 120] })),
+});
+
 for (const [harm, expected] of [
 	['two-writers/false-proof', true],
 	['two-writers/no-page', true],
@@ -33,11 +39,6 @@ test('an open fault covers other hosts and times, but no other harm or verb', ()
 });
 
 test('an open fault covers sibling verbs only as far as it names them', () => {
-	const storyOf = (verbs: readonly VerbName[], fencing: Setup['fencing'] = 'power-off'): Story => ({
-		seed: 1,
-		setup: { hosts: 5, controllers: 3, fencing, features: featuresFor(verbs) },
-		steps: verbs.map((verb) => ({ id: verb, do: verb, on: [], at: ['start', 120] })),
-	});
 	const [harm, story] = ['needless/switch', storyOf(['crash', 'pause'])] as const;
 	const verbs = [['crash', 'panic'], ['pause']] as const;
 	const known = { harm, story, verbs, fencing: 'power-off' } as const;
@@ -55,7 +56,20 @@ test('an open fault with a text covers any story whose violation has that text',
 	assert.equal(findSameCause({ harm, story, text: 'Cause: no leader.' }, [known]), undefined);
 });
 
-test('no open fault is a single fault, throws, or gives a VM two writers despite a proof', () => {
+for (const [harm, verbs, fencing, expected] of [
+	['false-event/host-back', ['crash'], 'none', true],
+	['throws/cycle', ['crash', 'pause'], 'none', true],
+	['needless/healthy-host', ['crash', 'pause'], 'none', true],
+	['two-writers/false-proof', ['crash', 'pause'], 'power-off', true],
+	['two-writers/no-page', ['crash', 'pause'], 'none', false],
+	['needless/revived', ['crash', 'pause'], 'power-off', false],
+	['silent-outage/host-runs', ['crash', 'pause'], 'power-off', false],
+] as const) {
+	test(`${harm} after [${verbs}] with fencing ${fencing} ${expected ? 'blocks a release' : 'may stay open'}`, () =>
+		assert.equal(blocksRelease({ harm, story: storyOf(verbs, fencing) }), expected));
+}
+
+test('no open fault blocks a release', () => {
 	for (const { name, story, harm, furtherHarms = [] } of readOpenCases())
 		assert.ok(![harm, ...furtherHarms].some((one) => blocksRelease({ harm: one, story })), name);
 });
