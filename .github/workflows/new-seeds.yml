@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: ["search -- --blocking", model/long, nemesis]
+        suite: [search, model/long, nemesis]
     container:
       image: node:24-bookworm
       options: --init

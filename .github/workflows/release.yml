@@ -1,5 +1,5 @@
-# For a tag such as v0.4.0: runs CI, and attaches the packages, the Ansible collection and the bill of
-# materials to the release.
+# For a tag such as v0.4.0: runs the release's gate. If that passes, it attaches the packages, the Ansible
+# collection and the bill of materials to the release.
 name: release
 
 on:
@@ -10,11 +10,45 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    uses: ./.github/workflows/test.yml
+  gate:
+    runs-on: ubuntu-24.04
+    # The gate has 150 minutes, and a bare machine first installs its programs.
+    timeout-minutes: 210
+    # The suites install Debian 12's OpenStack, create network namespaces, and boot hosts with systemd.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The rolling upgrade builds earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      - name: Trust the checkout, which belongs to the runner's user
+        run: git config --global --add safe.directory '*'
+      - name: Check that the tag is the version in package.json
+        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - run: npm test -- --release 2>&1 | tee "$RUNNER_TEMP/gate.log"
+      - name: Report the gate's table
+        if: always()
+        run: sed -n '/^| Suite /,$p' "$RUNNER_TEMP/gate.log" >>"$GITHUB_STEP_SUMMARY"
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: .cache/logs
+          include-hidden-files: true
+          if-no-files-found: ignore
 
   release:
-    needs: test
+    needs: gate
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -32,8 +66,6 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - name: Check that the tag is the version in package.json
-        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
       - run: npm run package -- --arch amd64 --arch arm64 --out "$RUNNER_TEMP/release"
       - name: Attach the files to the release
         working-directory: ${{ runner.temp }}/release

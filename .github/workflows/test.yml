@@ -1,5 +1,5 @@
-# Runs the suites of .ci/run on each push and pull request, and every suite each night, one job for each.
-# Each night it also tests HashiCorp's newest Consul.
+# Runs the suites of .ci/run on each push and pull request, one job for each. Each night it runs the slow
+# suites whose turn it is, and tests HashiCorp's newest Consul. Started by hand, it runs every suite.
 name: test
 
 on:
@@ -9,8 +9,6 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
-  # release.yml calls it for a tag.
-  workflow_call:
 
 permissions:
   contents: read
@@ -32,21 +30,22 @@ jobs:
           node-version: 24
       - id: plan
         name: Choose the commands
-        env:
-          ALL_SUITES: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
         run: |
-          commands=$(npm test -s -- --ci --list --json | jq -c 'map(".ci/run " + .)')
-          if [ "$ALL_SUITES" = true ]; then
-            commands=$(npm test -s -- --list --json | jq -c 'map("npm test -- " + .)')
-          fi
+          case $GITHUB_EVENT_NAME in
+            schedule) command='npm test -- ' choice=(--night "$(LC_ALL=C date -u +%A)") ;;
+            workflow_dispatch) command='npm test -- ' choice=(--all) ;;
+            *) command='.ci/run ' choice=(--ci) ;;
+          esac
+          commands=$(npm test -s -- "${choice[@]}" --list --json | jq -c --arg command "$command" 'map($command + .)')
+          test -n "$commands"
           echo "commands=$commands" >>"$GITHUB_OUTPUT"
 
   test:
     name: ${{ matrix.command }}
     needs: plan
     runs-on: ubuntu-24.04
-    # On two slow cores, the real guests take more than 90 minutes.
-    timeout-minutes: 180
+    # On two slow cores, all pairs of faults take more than two hours.
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:

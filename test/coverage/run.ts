@@ -12,14 +12,15 @@ import { createInstrumenter } from 'istanbul-lib-instrument';
 import { fromRoot } from '#cli/repository.ts';
 import { withCopy } from '#test/mutations/working-copy.ts';
 import { readSources } from '#test/support/repository.ts';
-import { type ChosenSuite, runSuites } from '#test/support/suites/execute.ts';
-import { suites } from '#test/support/suites/table.ts';
+import { runSuites } from '#test/support/suites/execute.ts';
+import { asRunIn, suitesUpTo } from '#test/support/suites/select.ts';
+import type { ChosenSuite } from '#test/support/suites/suite.ts';
 import { branchId } from './record.ts';
 
 const folders = ['handlers/lib/decide/', 'handlers/lib/act/'];
 
 /** These suites do not run the product's code. */
-const linters = ['lint', 'unit/alerts'];
+const linters = ['lint', 'lint/typescript', 'unit/alerts'];
 
 /** These tests read the sources as text, and would fail on the instrumented ones. */
 const testsOfText = ['test/unit/repository', 'test/unit/docs'];
@@ -57,14 +58,13 @@ async function prepare(copy: string): Promise<void> {
 }
 
 const suitesIn = (copy: string, COVERAGE_DIR: string): ChosenSuite[] =>
-	Object.entries(suites)
-		.filter(([, { kind, tier }]) => kind === 'computing' && tier !== 'nightly')
-		.filter(([name]) => !linters.includes(name))
-		.map(([name, suite]) => ({
+	asRunIn('ci', suitesUpTo('ci'))
+		.filter(({ kind, name }) => kind === 'computing' && !linters.includes(name))
+		.map((suite) => ({
 			...suite,
-			name: `coverage of ${name}`,
-			command: `cd "$COPY" && ${suite.commandInCi ?? suite.command}`,
-			env: { COPY: copy, COVERAGE_DIR, ...(suite.tier === 'ci' && { QUICK: '1' }) },
+			name: `coverage of ${suite.name}`,
+			command: `cd "$COPY" && ${suite.command}`,
+			env: { COPY: copy, COVERAGE_DIR },
 		}));
 
 async function readTakenBranches(folder: string): Promise<Set<string>> {
@@ -94,7 +94,7 @@ await withCopy(async (copy) => {
 	}
 	const records = join(copy, '.cache/coverage');
 	await mkdir(records);
-	const failed = await runSuites(suitesIn(copy, records), performance.now(), () => {});
+	const failed = await runSuites(suitesIn(copy, records), performance.now());
 	printReport(branches, await readTakenBranches(records));
 	if (failed.length > 0) process.exitCode = 1;
 });

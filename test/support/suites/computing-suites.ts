@@ -1,45 +1,39 @@
 /** The suites that only compute: linters, unit tests, and simulations in virtual time. */
 
-import { checks, cli, core, nodeTest, support, tsx } from './commands.ts';
+import { checks, core, nodeTest, tsx } from './commands.ts';
 import type { Row } from './suite.ts';
 
 /** Simulations take about half as long on the Node of our package as on Node 20. */
 const simulated = (command: string) => `sh test/support/setup/node 24 ${command}`;
 const search = simulated(`${tsx} test/simulated/search/run.ts`);
+const mutations = simulated(`${tsx} test/mutations/run.ts`);
+/**
+ * Any change of a decision moves the random stories, and some of the new ones find a rare harm. So they
+ * fail only on a fault that may not stay open.
+ */
+const randomStories = (count: number) =>
+	`${search} --blocking --seed \${SEED:-1} --stories \${STORIES:-${count}}`;
 
-const simulator = [
-	...core(
-		'decide/',
-		'act/',
-		'observe/',
-		'loops/',
-		'kv/',
-		'model/',
-		'codecs/',
-		'schema/kv/',
-		'settings/',
-		'io/fence/',
-	),
-	...cli('simulator/'),
-	...support('memory/', 'simulator/'),
-];
-/** A story also runs the checks and the operator's commands. */
-const stories = [
-	...simulator,
-	...checks('events/', 'fencing/', 'masakari/', 'report/'),
-	...cli('operate/'),
-];
+const mutants = 'test/mutations/mutants.yaml';
 
 const unitsOnNode = (major: number): Row => ({
 	proves: `The unit tests pass on Node ${major}`,
-	tier: 'nightly',
+	tier: 'weekly',
 	setup: ['consul', 'build', ...(major === 24 ? (['node24'] as const) : [])],
 	command: `sh test/support/setup/node ${major} ${nodeTest('test/unit/all.ts')}`,
-	covers: [...core('io/', 'process/'), 'test/support/setup/node'],
+	covers: [],
 	cores: 1,
 });
 
 export const computingSuites: Readonly<Record<string, Row>> = {
+	'lint/typescript': {
+		proves: 'All TypeScript, tests included, passes Biome and the type checker',
+		tier: 'ci',
+		setup: [],
+		command: 'npm run -s lint -- --colors=off && npm run -s typecheck',
+		covers: ['handlers/', 'checks/', 'scripts/', 'consul.d/', 'test/', 'biome.json'],
+		cores: 2,
+	},
 	lint: {
 		proves: 'Ansible, Python, shell scripts and the GitHub workflows pass their linters',
 		tier: 'ci',
@@ -54,6 +48,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		setup: ['consul', 'build'],
 		// The larger young heap is for the garbage of many cycles.
 		command: `${tsx} --max-semi-space-size=32 --test-reporter=spec test/unit/all.ts`,
+		part: { wholeIn: 'ci' },
 		// Unit tests read the guides, the playbook and the list of scripts, too.
 		covers: [''],
 		cores: 1,
@@ -64,7 +59,8 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['node24'],
 		command: simulated(nodeTest('test/simulated/scenarios/trace.test.ts')),
-		covers: [...simulator],
+		part: { wholeIn: 'weekly' },
+		covers: [],
 		cores: 1,
 	},
 	features: {
@@ -73,7 +69,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['node24', 'build'],
 		command: simulated(nodeTest('test/simulated/features/all.ts')),
-		covers: [...stories, 'checks/lib/', ...cli('rehearse/')],
+		covers: [],
 		cores: 1,
 	},
 	'search/kept': {
@@ -81,7 +77,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['node24'],
 		command: `${search} --kept`,
-		covers: [...stories],
+		covers: [],
 		cores: 2,
 	},
 	'search/singles': {
@@ -90,18 +86,17 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['node24'],
 		command: `${search} --singles --sample 40`,
-		commandInCi: `${search} --singles --sample 40 --part 1/3`,
-		covers: [...stories],
+		part: { wholeIn: 'release', command: `${search} --singles --sample 40 --part 1/3` },
+		covers: [],
 		cores: 2,
 	},
 	model: {
-		proves: 'The invariants hold in 100 random schedules of faults, or 300 in CI',
+		proves: 'The invariants hold in 300 random schedules of faults',
 		tier: 'ci',
 		setup: ['node24'],
 		// A second process would take longer to warm up than to run its share.
-		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
-		commandInCi: `SCHEDULES=300 WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
-		covers: [...simulator],
+		command: `SCHEDULES=\${SCHEDULES:-300} WORKERS=1 ${simulated(nodeTest('test/simulated/model/model.test.ts'))}`,
+		covers: [],
 		cores: 1,
 	},
 	'guests/simulated': {
@@ -109,7 +104,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: [],
 		command: `LAB=simulated ${nodeTest('test/system/guests/all.ts')}`,
-		covers: [...stories],
+		covers: [],
 		cores: 1,
 	},
 	'forty-vms/simulated': {
@@ -117,7 +112,7 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: [],
 		command: `LAB=simulated ${nodeTest('test/system/forty-vms/stories.test.ts')}`,
-		covers: [...stories],
+		covers: [],
 		cores: 1,
 	},
 	'unit/alerts': {
@@ -128,25 +123,18 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 		covers: [...checks('report/metrics/'), 'consul.d/monitoring/'],
 		cores: 1,
 	},
-	scenarios: {
-		proves: 'Each scenario, run once, recovers exactly the expected hosts',
-		tier: 'nightly',
-		setup: ['node24'],
-		command: `RUNS=\${RUNS:-1} ${simulated(`${tsx} test/simulated/scenarios/run.ts`)}`,
-		covers: [...simulator],
-		cores: 1,
-	},
 	mutations: {
 		proves: 'A test fails for each safety rule that is broken on purpose',
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['node24'],
-		command: simulated(`${tsx} test/mutations/run.ts`),
-		covers: [...core('decide/', 'act/', 'kv/')],
+		command: mutations,
+		part: { wholeIn: 'weekly', command: `${mutations} --sample` },
+		covers: [...core('decide/', 'act/', 'kv/'), mutants],
 		cores: 2,
 	},
 	coverage: {
 		proves: 'Prints the branches of `decide/` and `act/` that no unit test or simulation takes',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'node24'],
 		command: `${tsx} test/coverage/run.ts`,
 		covers: [],
@@ -154,61 +142,62 @@ export const computingSuites: Readonly<Record<string, Row>> = {
 	},
 	'search/mutants': {
 		proves: 'A story of the search fails for each mutant of I4, I6 and I10 to I13',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['node24'],
 		command: simulated(nodeTest('test/simulated/search/mutants.test.ts')),
-		covers: [...simulator, 'test/mutations/'],
+		covers: [mutants],
 		cores: 1,
 	},
 	search: {
-		proves: '1,000 random stories of a fixed seed harm nobody',
-		tier: 'nightly',
+		proves: '1,000 random stories show no fault that may not stay open',
+		tier: 'release',
 		setup: ['node24'],
-		command: `${search} --seed \${SEED:-1} --stories \${STORIES:-1000}`,
-		covers: [...stories],
+		command: randomStories(1000),
+		part: { wholeIn: 'weekly', command: randomStories(300) },
+		covers: [],
 		cores: 2,
 	},
 	'search/storage': {
 		proves: 'The single faults do no harm with the configurations for block storage and for NFS',
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['node24'],
 		command: `${search} --singles --storage block && ${search} --singles --storage nfs`,
-		covers: [...stories, 'docs/recommended.md'],
+		covers: [],
 		cores: 2,
 	},
 	'search/pairs': {
 		proves: 'No pair of faults does serious harm, or causes a false statement about VMs',
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['node24'],
 		command: `${search} --pairs`,
-		covers: [...stories],
+		part: { wholeIn: 'weekly', command: `${search} --first crash --sample 300` },
+		covers: [],
 		cores: 2,
 	},
 	'search/variants': {
 		proves: 'The kept stories do no serious harm with other seeds, or with their steps moved',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['node24'],
 		command: `${search} --variants`,
-		covers: [...stories],
+		covers: [],
 		cores: 2,
 	},
 	'scenarios/long': {
 		proves: 'The scenarios pass with 20 seeds each',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['node24'],
 		command: simulated(`${tsx} test/simulated/scenarios/run.ts`),
-		covers: [...simulator],
+		covers: [],
 		cores: 1,
 	},
 	'model/long': {
 		proves: 'The invariants hold in 20,000 schedules',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['node24'],
 		command: `SCHEDULES=\${SCHEDULES:-20000} ${simulated(`${tsx} --test --test-reporter=spec test/simulated/model/model.test.ts`)}`,
-		covers: [...simulator],
+		covers: [],
 		cores: 2,
 	},
 	'unit/node-20': unitsOnNode(20),
-	'unit/node-22': unitsOnNode(22),
 	'unit/node-24': unitsOnNode(24),
 };

@@ -6,12 +6,15 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { runSideBySide } from './schedule.ts';
-import type { Suite } from './suite.ts';
+import type { ChosenSuite } from './suite.ts';
 
-export type ChosenSuite = Suite & {
-	readonly name: string;
-	readonly env: Readonly<Record<string, string>>;
-};
+/** How a suite has ended. Its shards run side by side, so its minutes are those of the slowest. */
+export interface Ending {
+	readonly hasPassed: boolean;
+	readonly minutes: number;
+}
+
+export type OnEnd = (suite: ChosenSuite, ending: Ending) => void | Promise<void>;
 
 const logs = join(root, '.cache/logs');
 /** How many lines of a failed suite's log are printed. */
@@ -23,12 +26,14 @@ const logOf = (name: string) => join(logs, `${name.replace(/[/ ]/g, '-')}.log`);
 const readLog = (name: string) =>
 	existsSync(logOf(name)) ? readFileSync(logOf(name), 'utf8') : '';
 
+export const minutesSince = (startMs: number) => (performance.now() - startMs) / 60_000;
+
 export const secondsSince = (startMs: number) =>
 	`${((performance.now() - startMs) / 1000).toFixed(0)} s`;
 
 /** Runs a shell command in the foreground, and returns its exit code. */
-export async function runVisibly(command: string, args: readonly string[] = [], env = {}) {
-	const options = { cwd: root, env, stdio: 'inherit', reject: false } as const;
+export async function runVisibly(command: string, args: readonly string[] = []) {
+	const options = { cwd: root, stdio: 'inherit', reject: false } as const;
 	return (await execa('sh', ['-c', `${command} "$@"`, 'sh', ...args], options)).exitCode ?? 1;
 }
 
@@ -44,7 +49,7 @@ async function runLogged({ name, command, env }: ChosenSuite): Promise<boolean> 
 	const startMs = performance.now();
 	const { failed, stdout: times } = await execa(
 		'sh',
-		['-c', `${command} >"$1" 2>&1; status=$?; times; exit $status`, 'sh', logOf(name)],
+		['-c', `(${command}) >"$1" 2>&1; status=$?; times; exit $status`, 'sh', logOf(name)],
 		{ cwd: root, env: { ...env, NO_COLOR: '1' }, stdin: 'ignore', reject: false },
 	);
 	const output = readLog(name);
@@ -83,20 +88,23 @@ function shardsOf(suite: ChosenSuite): ChosenSuite[] {
 export async function runSuites(
 	chosen: readonly ChosenSuite[],
 	startMs: number,
-	onPass: (name: string) => void,
+	onEnd: OnEnd = () => {},
 ): Promise<ChosenSuite[]> {
 	const [running, failed] = [new Set<string>(), new Set<ChosenSuite>()];
 	const jobs = chosen.flatMap((suite) => shardsOf(suite).map((shard) => ({ ...shard, suite })));
-	const unfinished = new Set(jobs);
+	const minutesByJob = new Map<ChosenSuite, number>();
 	mkdirSync(logs, { recursive: true });
 	const timer = setInterval(printProgress, progressMs, running, startMs);
 	await runSideBySide(jobs, availableParallelism(), async (job) => {
+		const jobStartMs = performance.now();
 		running.add(job.name);
 		if (!(await runLogged(job))) failed.add(job.suite);
 		running.delete(job.name);
-		unfinished.delete(job);
-		const isComplete = ![...unfinished].some(({ suite }) => suite === job.suite);
-		if (isComplete && !failed.has(job.suite)) onPass(job.suite.name);
+		minutesByJob.set(job, minutesSince(jobStartMs));
+		const shards = jobs.filter(({ suite }) => suite === job.suite);
+		const minutes = shards.flatMap((shard) => minutesByJob.get(shard) ?? []);
+		if (minutes.length < shards.length) return;
+		await onEnd(job.suite, { hasPassed: !failed.has(job.suite), minutes: Math.max(...minutes) });
 	});
 	clearInterval(timer);
 	return [...failed];

@@ -1,6 +1,18 @@
-/** Compat 0.5.0: the names that suites had before they were named after their folders. */
+/** The names that suites once had, each with the suite that proves the same today. */
+
+const newestOpenStack = 'openstack/masakari-22-consul-1.14';
 
 export const formerNames: Readonly<Record<string, string>> = {
+	// Compat 0.8.0: these suites repeated another one.
+	'forty-vms/auto-masakari-22': 'forty-vms/auto',
+	'forty-vms/failed-masakari-22': 'forty-vms/failed',
+	'forty-vms/failed-three-engines': 'forty-vms/failed',
+	'forty-vms/masakari-22': 'forty-vms',
+	'openstack/consul-1.14': newestOpenStack,
+	'openstack/masakari-22': newestOpenStack,
+	scenarios: 'scenarios/long',
+	'unit/node-22': 'unit/node-24',
+	// Compat 0.5.0: suites were not yet named after their folders.
 	alerts: 'unit/alerts',
 	'attacks-consul-1.14': 'attacks/consul-1.14',
 	'consul-upgrade': 'releases/consul-upgrade',
@@ -11,7 +23,7 @@ export const formerNames: Readonly<Record<string, string>> = {
 	'guests-simulated': 'guests/simulated',
 	'model-long': 'model/long',
 	'node/20': 'unit/node-20',
-	'node/22': 'unit/node-22',
+	'node/22': 'unit/node-24',
 	'node/24': 'unit/node-24',
 	page: 'rehearse/page',
 	receivers: 'events/receivers',
@@ -20,15 +32,15 @@ export const formerNames: Readonly<Record<string, string>> = {
 	'rolling/0.4.0': 'releases/0.4.0',
 	'rolling/0.5.0': 'releases/0.5.0',
 	'search-mutants': 'search/mutants',
-	simulation: 'scenarios',
+	simulation: 'scenarios/long',
 	'simulation-long': 'scenarios/long',
 	stories: 'search/kept',
 	story: 'end-to-end',
 	trace: 'scenarios/trace',
 	units: 'unit',
-	'versions/consul-1.14': 'openstack/consul-1.14',
-	'versions/masakari-22': 'openstack/masakari-22',
-	'versions/masakari-22-consul-1.14': 'openstack/masakari-22-consul-1.14',
+	'versions/consul-1.14': newestOpenStack,
+	'versions/masakari-22': newestOpenStack,
+	'versions/masakari-22-consul-1.14': newestOpenStack,
 	'unit/workflow': 'lint',
 	workflow: 'lint',
 };

@@ -1,7 +1,7 @@
 /** The suites on real programs, which depend on timing. */
 
 import { olderReleases, previousRelease } from '#test/system/releases/upgrade-sources.ts';
-import { below, checks, cli, core, nodeTest, support, tsx } from './commands.ts';
+import { below, checks, cli, core, nodeTest, quick, support, tsx } from './commands.ts';
 import type { Row } from './suite.ts';
 
 const filesOf = (folder: string, ...names: string[]) =>
@@ -28,55 +28,24 @@ const openstack = [
 	...support('openstack/', 'bin/openstack', 'setup/openstack', 'setup/masakari'),
 ];
 
-const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Row => {
-	const command = onOpenStack('dead-host.ts');
-	return {
-		proves: `A host is recovered by Masakari ${masakari}, on ${consul === 'new' ? 'Consul 1.14' : 'the default Consul'}`,
-		tier: 'nightly',
-		setup: [
-			'consul',
-			'build',
-			masakari === 22 ? 'masakari22' : 'openstack',
-			...(consul === 'new' ? (['newConsul'] as const) : []),
+/** The three suites differ in their Masakari, so that together they have both releases, and several engines. */
+const onRealNova = (file: string, masakari: 14 | 22, engines: 1 | 3) =>
+	({
+		setup: ['consul', 'build', masakari === 22 ? 'masakari22' : 'openstack'],
+		command: `MASAKARI=\${MASAKARI:-${masakari}} ENGINES=\${ENGINES:-${engines}} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', file))}`,
+		covers: [
+			...openstack,
+			...core('decide/vms/', 'model/vm-', 'act/read-vms.ts'),
+			...cli('operate/vms/', 'operate/restart-vms/'),
+			...checks('restart/'),
 		],
-		command: `MASAKARI=${masakari} ${consul === 'new' ? onNewConsul(command) : command}`,
-		covers: openstack,
-		// OpenStack takes all cores while it starts or evacuates, and requests of other suites time out.
 		cores: 2,
 		exclusive: 'openstack',
-	};
-};
-
-const fortyVmsOn = (masakari: 14 | 22): Row => ({
-	proves: `The VMs of a full host come back on real Nova with Masakari ${masakari}, by one mover at a time`,
-	tier: 'nightly',
-	setup: ['consul', 'build', masakari === 22 ? 'masakari22' : 'openstack'],
-	command: `MASAKARI=${masakari} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'stories'))}`,
-	covers: [
-		...openstack,
-		...core('decide/vms/', 'model/vm-', 'act/read-vms.ts'),
-		...cli('operate/vms/', 'operate/restart-vms/'),
-		...checks('restart/'),
-	],
-	cores: 2,
-	exclusive: 'openstack',
-});
-
-const failedEvacuationsOn = (masakari: 14 | 22, engines: 1 | 3): Row => ({
-	...fortyVmsOn(masakari),
-	proves: `Failed evacuations end with one guest for each VM, with Masakari ${masakari} and ${engines === 1 ? 'one engine' : 'three engines'}`,
-	command: `MASAKARI=${masakari} ENGINES=${engines} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'failed-evacuations'))}`,
-});
-
-const autoEvacuationsOn = (masakari: 14 | 22, engines: 1 | 3): Row => ({
-	...fortyVmsOn(masakari),
-	proves: `\`evacuate_vms: auto\` finishes failed evacuations, with Masakari ${masakari} and ${engines === 1 ? 'one engine' : 'three engines'}`,
-	command: `MASAKARI=${masakari} ENGINES=${engines} sh test/support/bin/openstack ${nodeTest(filesOf('forty-vms', 'auto-evacuations'))}`,
-});
+	}) as const;
 
 const pausedUpgradeFrom = (version: string): Row => ({
 	proves: `A cloud is upgraded from ${version} under a pause, while hosts fail`,
-	tier: 'nightly',
+	tier: 'weekly',
 	setup: ['consul', 'build'],
 	command: `UPGRADE_FROM=${version} ${nodeTest('test/system/releases/paused-upgrade.test.ts')}`,
 	covers: storedForms,
@@ -89,7 +58,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'ansible', 'openstack', 'fencing', 'hosts'],
 		command: nodeTest('test/system/hosts/*.test.ts'),
-		commandInCi: nodeTest(filesOf('hosts', 'ansible')),
+		part: { wholeIn: 'weekly', command: quick(nodeTest(filesOf('hosts', 'ansible'))) },
 		covers: [
 			...hosts,
 			'scripts/ansible/',
@@ -106,6 +75,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'previousRelease'],
 		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
+		part: { wholeIn: 'release' },
 		covers: [...storedForms, ...installation],
 		// It fails on any request that times out, as one does while OpenStack starts and takes all cores.
 		cores: 1,
@@ -116,7 +86,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'openstack'],
 		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
-		commandInCi: onOpenStack('dead-host.ts'),
+		part: { wholeIn: 'weekly', command: quick(onOpenStack('dead-host.ts')) },
 		covers: [
 			...openstack,
 			...core('decide/vms/', 'act/'),
@@ -134,9 +104,12 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'receivers'],
 		command: inNamespaces(nodeTest('test/system/fencing/*.test.ts', 3)),
-		commandInCi: inNamespaces(
-			nodeTest(filesOf('fencing', 'cloud', 'agent', 'kdump', 'redfish'), 2),
-		),
+		part: {
+			wholeIn: 'weekly',
+			command: quick(
+				inNamespaces(nodeTest(filesOf('fencing', 'cloud', 'agent', 'kdump', 'redfish'), 2)),
+			),
+		},
 		covers: [
 			...namespaces,
 			'handlers/fence-host.ts',
@@ -150,7 +123,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'end-to-end/demo': {
 		proves: '`npm run demo` runs to its end',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: `${tsx} scripts/dev/demo.ts`,
 		covers: [
@@ -167,7 +140,10 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/partition/*.test.ts', 2)),
-		commandInCi: inNamespaces(nodeTest(filesOf('partition', 'hosts', 'reset'))),
+		part: {
+			wholeIn: 'weekly',
+			command: quick(inNamespaces(nodeTest(filesOf('partition', 'hosts', 'reset')))),
+		},
 		covers: [
 			...clusters,
 			...core(
@@ -187,7 +163,10 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fping'],
 		command: inNamespaces(nodeTest('test/system/links/*.test.ts')),
-		commandInCi: inNamespaces(nodeTest(filesOf('links', 'measurement'))),
+		part: {
+			wholeIn: 'weekly',
+			command: quick(inNamespaces(nodeTest(filesOf('links', 'measurement')))),
+		},
 		covers: [
 			...namespaces,
 			'checks/links.ts',
@@ -198,7 +177,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'openstack/early-return': {
 		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'openstack'],
 		command: onOpenStack('early-return.test.ts'),
 		covers: [
@@ -208,22 +187,31 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 2,
 		exclusive: 'openstack',
 	},
-	'forty-vms': fortyVmsOn(14),
-	'forty-vms/masakari-22': fortyVmsOn(22),
-	'forty-vms/failed': failedEvacuationsOn(14, 1),
-	'forty-vms/failed-three-engines': failedEvacuationsOn(14, 3),
-	'forty-vms/failed-masakari-22': failedEvacuationsOn(22, 3),
-	'forty-vms/auto': autoEvacuationsOn(14, 3),
-	'forty-vms/auto-masakari-22': autoEvacuationsOn(22, 1),
+	'forty-vms': {
+		proves: 'The VMs of a full host come back on real Nova, by one mover at a time',
+		tier: 'weekly',
+		...onRealNova('stories', 14, 1),
+	},
+	'forty-vms/failed': {
+		proves: 'Failed evacuations end with one guest for each VM, with three engines of Masakari 14',
+		tier: 'release',
+		...onRealNova('failed-evacuations', 14, 3),
+	},
+	'forty-vms/auto': {
+		proves: '`evacuate_vms: auto` finishes failed evacuations, with Masakari 22',
+		tier: 'release',
+		...onRealNova('auto-evacuations', 22, 1),
+	},
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['consul', 'build', 'namespaces', 'guests'],
 		// Each story has a timeout of its own, since together they take longer than a file may.
 		command: inNamespaces(
 			`${tsx} --test --test-reporter=spec test/system/guests/\${GUEST_TESTS:-all.ts}`,
 		),
+		part: { wholeIn: 'weekly' },
 		covers: [
 			...namespaces,
 			...core('act/', 'decide/recovery/', 'decide/vms/'),
@@ -235,7 +223,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	nemesis: {
 		proves: 'Random faults of controllers and Masakari lose or repeat no notification',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: `${tsx} test/system/nemesis/run.ts \${SEED:+--seed $SEED}`,
 		covers: [...clusters, ...core('act/', 'kv/', 'loops/', 'process/')],
@@ -247,7 +235,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		setup: ['consul', 'build', 'prometheus'],
 		// One cloud at a time: beside the playground's thirty agents, another one loses its Raft leader.
 		command: nodeTest('test/system/cloud/*.test.ts'),
-		commandInCi: nodeTest(filesOf('cloud', 'nights')),
+		part: { wholeIn: 'weekly', command: quick(nodeTest(filesOf('cloud', 'nights'))) },
 		covers: [
 			...clusters,
 			...checks('report/metrics/', 'pipeline/'),
@@ -262,7 +250,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	redfish: {
 		proves: "A host's identity selects and verifies its system in OpenStack's Redfish emulator",
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['fencing', 'receivers', 'sushy'],
 		command: nodeTest('test/system/redfish/*.test.ts'),
 		covers: [
@@ -277,6 +265,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
 		command: inNamespaces(nodeTest('test/system/ceph/*.test.ts')),
+		part: { wholeIn: 'weekly' },
 		covers: [
 			...namespaces,
 			'handlers/fence-ceph.ts',
@@ -289,26 +278,26 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'manual-install': {
 		proves: 'The guide for a manual installation works on Debian hosts, key rotation included',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/manual-install/*.test.ts'),
-		covers: [...hosts, 'docs/install-manual.md'],
+		covers: hosts,
 		cores: 0.75,
 		exclusive: 'hosts',
 	},
 	tutorial: {
 		proves: "The tutorial's commands, in order, lead from bare Debian hosts to a failover",
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['consul', 'build', 'newConsul', 'ansible', 'fencing', 'hosts'],
 		command: nodeTest('test/system/tutorial/*.test.ts'),
-		covers: [...hosts, 'scripts/ansible/', 'scripts/setup-consul', 'docs/tutorial.md'],
+		covers: [...hosts, 'scripts/ansible/', 'scripts/setup-consul'],
 		// Ansible on six hosts takes all cores, and would starve any cluster beside it.
 		cores: 2,
 		exclusive: 'hosts',
 	},
 	machine: {
 		proves: 'A host with its own kernel is installed, reboots, is shut down, panics and hangs',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'ansible', 'fencing', 'machine'],
 		command: `${tsx} test/system/machine/run.ts test/system/machine/machine.test.ts`,
 		covers: [
@@ -322,18 +311,25 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	rehearse: {
 		proves: 'Real clusters behave as `rehearse` predicts',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/rehearse/real-clusters.test.ts')),
 		covers: [...namespaces, ...cli('rehearse/', 'simulator/')],
 		cores: 0.5,
 	},
-	'openstack/masakari-22': recoveryOn(22, 'old'),
-	'openstack/consul-1.14': recoveryOn(14, 'new'),
-	'openstack/masakari-22-consul-1.14': recoveryOn(22, 'new'),
+	'openstack/masakari-22-consul-1.14': {
+		proves: 'A host is recovered by Masakari 22, on Consul 1.14',
+		tier: 'weekly',
+		setup: ['consul', 'build', 'masakari22', 'newConsul'],
+		command: `MASAKARI=22 ${onNewConsul(onOpenStack('dead-host.ts'))}`,
+		covers: openstack,
+		// OpenStack takes all cores while it starts or evacuates, and requests of other suites time out.
+		cores: 2,
+		exclusive: 'openstack',
+	},
 	'events/on-hosts': {
 		proves: "Each event program works from within the agent's systemd unit",
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'ansible', 'receivers'],
 		command: nodeTest('test/system/events/on-hosts.ts'),
 		covers: [...hosts, ...checks('events/event-program.ts'), ...cli('receivers/')],
@@ -345,7 +341,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	),
 	attacks: {
 		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/attacks/attacks.test.ts')),
 		covers: [...installation, ...namespaces, ...core('io/consul/', 'decide/network/')],
@@ -353,7 +349,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'attacks/consul-1.14': {
 		proves: 'The same holds on Consul 1.14',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'namespaces', 'newConsul'],
 		command: onNewConsul(inNamespaces(nodeTest('test/system/attacks/attacks.test.ts'))),
 		covers: [...installation, 'scripts/setup-consul'],
@@ -361,7 +357,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'attacks/defenceless': {
 		proves: 'The same attacks succeed once the defences are removed',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'namespaces'],
 		command: inNamespaces(`${tsx} test/system/attacks/defenceless.ts`),
 		covers: [...installation, 'test/mutations/'],
@@ -369,7 +365,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'releases/consul-upgrade': {
 		proves: 'Consul is upgraded to 1.14 while a host fails',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'newConsul'],
 		command: nodeTest('test/system/releases/consul-upgrade.test.ts'),
 		covers: [...installation, ...core('io/consul/'), 'scripts/setup-consul'],
@@ -378,7 +374,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	consul: {
 		proves:
 			'The Consul of `CONSUL_BIN` does all that hostmonitor assumes, with the files of `render`',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: allConsulTests,
 		covers: [...clusters, ...installation, ...core('io/consul/')],
@@ -386,7 +382,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'consul/1.14': {
 		proves: 'The same holds for Consul 1.14',
-		tier: 'nightly',
+		tier: 'release',
 		setup: ['consul', 'build', 'newConsul'],
 		command: onNewConsul(allConsulTests),
 		covers: [...installation, ...core('io/consul/'), 'scripts/setup-consul'],
@@ -394,16 +390,16 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'existing-consul': {
 		proves: "The manual's commands add hostmonitor to agents that already run, and its checks pass",
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/existing-consul/*.test.ts'),
-		covers: [...hosts, 'docs/existing-consul.md'],
+		covers: hosts,
 		cores: 0.5,
 		exclusive: 'hosts',
 	},
 	events: {
 		proves: 'After `npm install`, a failed host raises alarms by webhook',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/events/*.test.ts'),
 		covers: ['checks/events.ts', ...checks('events/'), 'scripts/prepare'],
@@ -430,6 +426,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'default',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/end-to-end/recovery.test.ts'),
+		part: { wholeIn: 'ci' },
 		covers: [
 			...clusters,
 			...installation,
@@ -444,6 +441,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'default',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/integration/all.ts'),
+		part: { wholeIn: 'ci' },
 		covers: [
 			'handlers/',
 			'checks/',
@@ -458,7 +456,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	'rehearse/page': {
 		proves: 'The page of `rehearse` works in Chromium, by mouse and keyboard',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['build', 'chromium'],
 		command: nodeTest('test/system/rehearse/page.test.ts'),
 		covers: [...cli('rehearse/', 'page/'), ...support('page/')],
@@ -476,7 +474,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	scale: {
 		proves:
 			'A large cloud in a large outage is counted rightly, recovers a crash, and costs no more than its size',
-		tier: 'nightly',
+		tier: 'weekly',
 		setup: ['consul', 'build', 'namespaces'],
 		command: inNamespaces(nodeTest('test/system/scale/*.test.ts')),
 		covers: [

@@ -1,35 +1,42 @@
-/** Chooses suites from the table: by tier, by name, or by the files that have changed. */
+/** Chooses suites from the table by tier or by name, and says how much of each a tier runs. */
 
+import { quick } from './commands.ts';
 import { formerNames } from './former-names.ts';
-import { type Tier, tiers } from './suite.ts';
-import { coveredByAll, suites } from './table.ts';
+import { type ChosenSuite, isBefore, type Suite, type Tier } from './suite.ts';
+import { suites } from './table.ts';
 
 const names = Object.keys(suites);
 
+export const suitesWhere = (isWanted: (suite: Suite, name: string) => boolean): string[] =>
+	Object.entries(suites).flatMap(([name, suite]) => (isWanted(suite, name) ? name : []));
+
 /** The suites of this tier and of those before it. */
 export const suitesUpTo = (tier: Tier): string[] =>
-	Object.entries(suites)
-		.filter(([, suite]) => tiers.indexOf(suite.tier) <= tiers.indexOf(tier))
-		.map(([name]) => name);
+	suitesWhere((suite) => !isBefore(tier, suite.tier));
 
-/** The suite with this name, or else those whose names start with it and a slash. */
+/** The suites that CI does not run, or runs only in part. */
+export const slowSuites: readonly string[] = suitesWhere(({ tier, part }) =>
+	isBefore('ci', part?.wholeIn ?? tier),
+);
+
+/** The suite that has or had this name, or else those whose names start with it and a slash. */
 export function suitesNamed(wanted: string): string[] {
 	if (names.includes(wanted)) return [wanted];
-	const matches = (name: string) => `${name}/`.startsWith(`${wanted}/`);
-	const renamed = Object.entries(formerNames).filter(([former]) => matches(former));
-	return [...names.filter(matches), ...renamed.map(([, name]) => name)];
+	const renamed = new Map(Object.entries(formerNames));
+	const successor = renamed.get(wanted);
+	if (successor !== undefined) return [successor];
+	const isInFamily = (name: string) => name.startsWith(`${wanted}/`);
+	const successors = [...renamed].flatMap(([former, name]) => (isInFamily(former) ? name : []));
+	return [...new Set([...names.filter(isInFamily), ...successors])];
 }
 
-function isCovered(file: string, name: string): boolean {
-	const covers = suites[name]?.covers ?? [];
-	if (covers.includes('') || covers.includes(file)) return true;
-	if (file.endsWith('.md')) return false;
-	if (name === 'lint' && /\.(py|sh)$|\/[^./]+$/.test(file)) return true;
-	const [folder] = name.split('/');
-	const ownFolders = ['', 'simulated/', 'system/'].map((parent) => `test/${parent}${folder}/`);
-	return [...covers, ...ownFolders, ...coveredByAll].some((prefix) => file.startsWith(prefix));
-}
-
-/** The suites that cover at least one of these files. A document selects only those that read it. */
-export const suitesCovering = (files: readonly string[]): string[] =>
-	names.filter((name) => files.some((file) => isCovered(file, name)));
+/** Returns these suites in the order of the table, each as a run of this tier has it. */
+export const asRunIn = (tier: Tier, wanted: readonly string[]): ChosenSuite[] =>
+	Object.entries(suites)
+		.filter(([name]) => wanted.includes(name))
+		.map(([name, suite]) => {
+			const { part, command } = suite;
+			return part && isBefore(tier, part.wholeIn)
+				? { ...suite, name, isPart: true, command: part.command ?? quick(command) }
+				: { ...suite, name, isPart: false };
+		});

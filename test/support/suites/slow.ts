@@ -1,6 +1,6 @@
 /**
- * Marks the tests that their suite's own tier skips to stay within its time. Those of `npm test` run in
- * CI, and those of CI run nightly. All run if their suite or file is named.
+ * Marks the tests that are left out where a tier runs only a part of their suite, to stay within its
+ * time. All tests run if their suite or file is named.
  */
 
 /** Options for a test of node:test: it is skipped under `QUICK=1` if it is slow. */

@@ -1,11 +1,14 @@
 /** What describes a test suite. `table.ts` has the suites themselves. */
 
 /**
- * When a suite runs without being named. Each tier includes those before it: `default` is
- * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm test -- --all`.
+ * When a suite runs without being named. Each tier includes those before it: `default` is `npm test`,
+ * `ci` is `.ci/run`, `release` is `npm test -- --release`, and `weekly` is `npm test -- --all`.
  */
-export const tiers = ['default', 'ci', 'nightly'] as const;
+export const tiers = ['default', 'ci', 'release', 'weekly'] as const;
 export type Tier = (typeof tiers)[number];
+
+export const isBefore = (tier: Tier, other: Tier): boolean =>
+	tiers.indexOf(tier) < tiers.indexOf(other);
 
 /** Shell commands that prepare a suite, in the order in which they run. Each may run again. */
 export const setups = {
@@ -35,15 +38,20 @@ export type Setup = keyof typeof setups;
 
 export interface Row {
 	readonly proves: string;
+	/** The first tier that runs it. */
 	readonly tier: Tier;
 	readonly setup: readonly Setup[];
 	/** A shell command, run in the repository's root. Arguments after `--` are appended. */
 	readonly command: string;
-	/** Replaces `command` in CI. */
-	readonly commandInCi?: string;
 	/**
-	 * Prefixes of the paths whose change selects the suite for `--changed`, beside its own folder. They name
-	 * the code that this suite is there to prove, and not all that it runs.
+	 * What the tiers before `wholeIn` run instead of the whole suite. Without a command of its own, the
+	 * part is all tests that are not marked `slow`.
+	 */
+	readonly part?: { readonly wholeIn: Tier; readonly command?: string };
+	/**
+	 * Prefixes of the paths whose change selects the suite for `--changed`, beside those that
+	 * `changed.ts` finds by itself. For a suite on real programs, they name the part of the product that
+	 * it is there to prove.
 	 */
 	readonly covers: readonly string[];
 	/** The cores that are reserved for it, or for each of its shards. A suite that mostly waits needs part of one. */
@@ -57,4 +65,11 @@ export interface Row {
 export interface Suite extends Row {
 	/** The two never share the machine: even at a low priority, computing delays gossip enough to fail tests. */
 	readonly kind: 'computing' | 'real-time';
+}
+
+/** A suite as one run has it: `command` is that of its part, if `isPart` is set. */
+export interface ChosenSuite extends Suite {
+	readonly name: string;
+	readonly isPart: boolean;
+	readonly env?: Readonly<Record<string, string>>;
 }

@@ -71,7 +71,7 @@ story(
 
 story(
 	'a block alone stops the old guest of a disk without an exclusive lock, and outlasts the deletion of its VM',
-	{ monitoring },
+	{ monitoring, isInRelease: true },
 	async (story) => {
 		const { lab, host, guest } = story;
 		await guest.removeExclusiveLock();

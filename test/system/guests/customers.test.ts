@@ -11,6 +11,7 @@ import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { Customer } from '#test/support/guests/customer.ts';
 import type { Monitoring } from '#test/support/guests/lab.ts';
 import { runPrintedCommands } from '#test/support/guests/printed-commands.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { openLab, type RealLab } from './real-lab.ts';
 import { openStory, type Story } from './story.ts';
 
@@ -29,7 +30,10 @@ function story(
 	setting: Setting,
 	play: (story: CustomerStory) => Promise<void>,
 ): void {
-	void test(title, { timeout: 1_800_000, skip: process.env['LAB'] === 'simulated' }, async (t) => {
+	void test(title, {
+		timeout: 1_800_000,
+		skip: process.env['LAB'] === 'simulated' || slow.skip,
+	}, async (t) => {
 		const lab = await openLab(t, setting);
 		const { customer, ...guest } = await lab.bootLinuxGuest();
 		const opened = openStory(t, lab, guest);

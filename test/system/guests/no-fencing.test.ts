@@ -19,7 +19,7 @@ story(
 
 story(
 	'the control: a host that is cut off, and gets its storage back, makes two writers, which is critical',
-	setting,
+	{ ...setting, isInRelease: true },
 	async (story) => {
 		const { lab, host, guest } = story;
 		await host.cut();

@@ -21,7 +21,7 @@ story(
 
 story(
 	'a host that loses only storage is powered off, and its guest writes again elsewhere',
-	{ monitoring },
+	{ monitoring, isInRelease: true },
 	async (story) => {
 		const { host } = story;
 		await host.cut('storage');

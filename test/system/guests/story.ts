@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { isStored } from '#test/support/guests/guest.ts';
+import { slowIf } from '#test/support/suites/slow.ts';
 import type { Lab, LabGuest, LabSettings } from './lab.ts';
 
 const { openLab } = await (process.env['LAB'] === 'simulated'
@@ -16,6 +17,8 @@ interface Setting extends LabSettings {
 	readonly prepare?: (lab: Lab) => Promise<void>;
 	/** How many hosts are reported. Default: 1. */
 	readonly hostCount?: number;
+	/** The release's gate runs it with real guests. All other stories are slow. */
+	readonly isInRelease?: true;
 }
 
 /** What a story has to work with. */
@@ -77,7 +80,7 @@ export function story(
 	setting: Setting,
 	play: (story: Story) => Promise<void>,
 ): void {
-	void test(title, { timeout: 1_800_000 }, async (t) => {
+	void test(title, { timeout: 1_800_000, ...slowIf(!setting.isInRelease) }, async (t) => {
 		const lab = await openLab(t, setting);
 		await setting.prepare?.(lab);
 		await play(openStory(t, lab, await lab.bootGuest()));

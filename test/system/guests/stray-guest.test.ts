@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually } from '#test/support/eventually.ts';
 import { isStored } from '#test/support/guests/guest.ts';
+import { slow } from '#test/support/suites/slow.ts';
 import { openLab } from './real-lab.ts';
 import { openStory } from './story.ts';
 
@@ -13,7 +14,7 @@ const resetDuringSpawn = `update instances set vm_state = 'error', task_state = 
 
 void test('the guest of an evacuation that Nova records as failed goes on writing, and the alert names its host', {
 	timeout: 1_800_000,
-	skip: process.env['LAB'] === 'simulated',
+	skip: process.env['LAB'] === 'simulated' || slow.skip,
 }, async (t) => {
 	const lab = await openLab(t, { monitoring: 'power-off' });
 	const { host, guest, untilWritesElsewhere, untilFinding, repair } = openStory(

@@ -1,23 +1,30 @@
 /** The table of suites, and how `npm test` chooses and schedules them. */
 
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { root } from '#cli/repository.ts';
 import manifest from '#package.json' with { type: 'json' };
+import { listFiles } from '#test/support/repository.ts';
+import { readCoverage } from '#test/support/suites/changed.ts';
 import { formerNames } from '#test/support/suites/former-names.ts';
+import {
+	formatMinutes,
+	labelOf,
+	readSavedMinutes,
+	withMeasurements,
+} from '#test/support/suites/minutes.ts';
+import { nights } from '#test/support/suites/nights.ts';
+import { readRequest } from '#test/support/suites/request.ts';
 import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
-import { suitesCovering, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
+import { asRunIn, slowSuites, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
+import { isBefore, tiers } from '#test/support/suites/suite.ts';
 import { suites } from '#test/support/suites/table.ts';
 
-const files = ['handlers', 'checks', 'scripts', 'consul.d', 'test', '.github', 'docs'].flatMap(
-	(folder) =>
-		readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
-			join(folder, file),
-		),
-);
+const files = listFiles();
+const suitesCovering = readCoverage();
 
 test('every path that a suite covers exists', () => {
 	const prefixes = Object.values(suites).flatMap(({ covers }) => covers);
@@ -60,7 +67,8 @@ test('a name selects one suite, or a whole family', () => {
 
 test('the former name of a suite or a family still selects it', () => {
 	assert.deepEqual(suitesNamed('units'), ['unit']);
-	assert.deepEqual(suitesNamed('node'), ['unit/node-20', 'unit/node-22', 'unit/node-24']);
+	assert.deepEqual(suitesNamed('node'), ['unit/node-20', 'unit/node-24']);
+	assert.deepEqual(suitesNamed('scenarios'), ['scenarios/long']);
 	assert.deepEqual(
 		Object.values(formerNames).filter((name) => !suites[name]),
 		[],
@@ -70,7 +78,7 @@ test('the former name of a suite or a family still selects it', () => {
 test('each suite is named after a folder', () => {
 	const hasFolder = (name: string) =>
 		['test', 'test/simulated', 'test/system'].some((parent) =>
-			files.includes(join(parent, name.replace(/\/.*/, ''))),
+			files.some((file) => file.startsWith(`${parent}/${name.replace(/\/.*/, '')}/`)),
 		);
 	assert.deepEqual(
 		Object.keys(suites).filter((name) => !hasFolder(name)),
@@ -98,17 +106,115 @@ test('CI runs the default suites, and one for each real component', () => {
 
 for (const [changed, selected] of [
 	[[], []],
-	[['docs/development/code.md'], ['unit']],
+	[['README.md'], ['unit']],
 	[['.github/workflows/test.yml'], ['lint', 'unit']],
-	[['checks/lib/messages/hosts.ts'], ['unit', 'features', 'integration']],
-	[['checks/lib/links/tcp.ts'], ['unit', 'features', 'links', 'integration']],
-	[['scripts/dev/new.py'], ['lint', 'unit']],
+	[['scripts/dev/new.py'], ['lint/typescript', 'lint', 'unit']],
 	[['package-lock.json'], Object.keys(suites)],
 ] as const) {
 	test(`a change of [${changed}] selects ${selected.length} suites`, () => {
 		assert.deepEqual(suitesCovering(changed), selected);
 	});
 }
+
+const searches = Object.keys(suites).filter((name) => name.startsWith('search'));
+
+for (const [changed, selected, leftOut] of [
+	['checks/lib/restart/auto-evacuation.ts', [...searches, 'features', 'forty-vms/auto'], ['links']],
+	['checks/lib/messages/hosts.ts', [...searches, 'guests/simulated'], ['ceph']],
+	['handlers/lib/messages/reasons.ts', [...searches, 'scenarios/trace', 'model'], ['ceph']],
+	['docs/recommended.md', searches, ['scenarios/trace']],
+	['docs/development/code.md', ['unit'], ['features', 'search/kept', 'integration']],
+	['docs/runbook.md', ['cloud', 'manual-install'], ['ceph']],
+	['checks/lib/links/tcp.ts', ['links', 'integration'], ['scenarios/trace', 'ceph']],
+	['test/support/eventually.ts', ['hosts', 'partition', 'guests'], ['scenarios/trace']],
+	['test/support/setup/fencing', ['fencing', 'guests', 'openstack'], ['partition']],
+	['test/system/hosts/hosts.ts', ['hosts', 'tutorial'], ['search']],
+] as const) {
+	test(`a change of ${changed} selects the suites that run it, but not ${leftOut}`, () => {
+		const covering = suitesCovering([changed]);
+		const isSelected = (name: string) => covering.includes(name);
+		assert.deepEqual([...selected, ...leftOut].filter(isSelected), selected);
+	});
+}
+
+test('a suite with a part is whole in a later tier than its own', () => {
+	for (const [name, { tier, part }] of Object.entries(suites))
+		assert.ok(!part || isBefore(tier, part.wholeIn), name);
+});
+
+for (const [argv, expected] of [
+	[
+		['--ci', 'search/singles', 'unit'],
+		['unit', 'search/singles (part)'],
+	],
+	[
+		['search/singles', 'guests'],
+		['search/singles', 'guests'],
+	],
+	[['--night', 'Monday'], nights['monday']],
+] as const) {
+	test(`npm test -- ${argv.join(' ')} runs ${expected}`, async () => {
+		assert.deepEqual((await readRequest(argv)).chosen.map(labelOf), expected);
+	});
+}
+
+for (const [argv, message] of [
+	[['--night', 'moonday'], /expected one of monday, /],
+	[['--release', 'unit'], /in only one way/],
+	[['--ci', '--resume'], /--resume needs --release or --all/],
+] as const) {
+	test(`npm test -- ${argv.join(' ')} is refused`, () =>
+		assert.rejects(readRequest(argv), message));
+}
+
+test('the gate has all suites of CI, all single faults, and the real programs that move VMs', async () => {
+	const { chosen } = await readRequest(['--release']);
+	const whole = [
+		'search/singles',
+		'search/storage',
+		'forty-vms/failed',
+		'forty-vms/auto',
+		'tutorial',
+	];
+	const isRun = (name: string) =>
+		chosen.some((suite) => suite.name === name && !(suite.isPart && whole.includes(name)));
+	assert.deepEqual(
+		[...suitesUpTo('ci'), ...whole, 'guests'].filter((name) => !isRun(name)),
+		[],
+	);
+});
+
+test('each slow suite has exactly one night of the week', () => {
+	assert.equal(Object.keys(nights).length, 7);
+	assert.deepEqual(Object.values(nights).flat().sort(), slowSuites.toSorted());
+});
+
+test('minutes.json has one figure for each suite and each part', () => {
+	const { measured, estimated } = readSavedMinutes();
+	const labels = tiers.flatMap((tier) => asRunIn(tier, suitesUpTo(tier)).map(labelOf));
+	assert.deepEqual(
+		[...Object.keys(measured), ...Object.keys(estimated)].sort(),
+		[...new Set(labels)].sort(),
+	);
+});
+
+test("the gate's suites take at most 150 minutes, even one after the other", () => {
+	const { measured, estimated } = readSavedMinutes();
+	const minutes = asRunIn('release', suitesUpTo('release'))
+		.map((suite) => measured[labelOf(suite)] ?? estimated[labelOf(suite)] ?? Infinity)
+		.reduce((sum, one) => sum + one);
+	assert.ok(minutes <= 150, `${minutes} minutes`);
+});
+
+test('a measurement replaces an estimate or an older figure, and brings no removed suite back', () => {
+	const saved = { measured: { a: 1, b: 2 }, estimated: { c: 3, d: 4 } };
+	const minutes = withMeasurements(saved, { a: 5, c: 6, removed: 7 });
+	assert.deepEqual(
+		['a', 'b', 'c', 'd', 'removed'].map((label) => formatMinutes(minutes, label)),
+		['5.0', '2.0', '6.0', '~4', '~?'],
+	);
+	assert.deepEqual(minutes.estimated, { d: 4 });
+});
 
 const [half, whole] = [{ cores: 0.5 }, { cores: 1 }];
 const onHosts = { ...half, exclusive: 'hosts' } as const;

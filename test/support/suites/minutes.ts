@@ -1,0 +1,56 @@
+/**
+ * How long each suite takes. `minutes.json` has the figures for two cores, without the set-ups. A suite
+ * that passes in this checkout leaves its own figure in `.cache/`, and `--save-minutes` takes those over.
+ */
+
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { root } from '#cli/repository.ts';
+import type { ChosenSuite } from './suite.ts';
+
+type MinutesByLabel = Readonly<Record<string, number>>;
+
+export interface Minutes {
+	readonly measured: MinutesByLabel;
+	/** For the suites that have not been timed. */
+	readonly estimated: MinutesByLabel;
+}
+
+const savedFile = join(import.meta.dirname, 'minutes.json');
+const localFile = join(root, '.cache/minutes.json');
+
+/** Tells the part of a suite from the whole. */
+export const labelOf = ({ name, isPart }: Pick<ChosenSuite, 'name' | 'isPart'>): string =>
+	isPart ? `${name} (part)` : name;
+
+const readLocal = (): MinutesByLabel =>
+	existsSync(localFile) ? JSON.parse(readFileSync(localFile, 'utf8')) : {};
+
+const writeJson = (file: string, value: object) =>
+	writeFileSync(file, `${JSON.stringify(value, null, '\t')}\n`);
+
+export const readSavedMinutes = (): Minutes => JSON.parse(readFileSync(savedFile, 'utf8'));
+
+/** A new measurement replaces a suite's figure. That of a suite which no longer exists is dropped. */
+export function withMeasurements(saved: Minutes, newer: MinutesByLabel): Minutes {
+	const labels = Object.keys({ ...saved.measured, ...saved.estimated }).sort();
+	const measured = { ...saved.measured, ...newer };
+	const pick = (from: MinutesByLabel, wanted: readonly string[]) =>
+		Object.fromEntries(wanted.map((label) => [label, from[label] ?? 0]));
+	const untimed = labels.filter((label) => !(label in measured));
+	const timed = labels.filter((label) => label in measured);
+	return { measured: pick(measured, timed), estimated: pick(saved.estimated, untimed) };
+}
+
+export const readMinutes = (): Minutes => withMeasurements(readSavedMinutes(), readLocal());
+
+export const saveMinutes = (): void => writeJson(savedFile, readMinutes());
+
+export function recordMinutes(suite: ChosenSuite, minutes: number): void {
+	mkdirSync(dirname(localFile), { recursive: true });
+	writeJson(localFile, { ...readLocal(), [labelOf(suite)]: Math.ceil(minutes * 10) / 10 });
+}
+
+/** An estimate begins with `~`. */
+export const formatMinutes = ({ measured, estimated }: Minutes, label: string): string =>
+	measured[label]?.toFixed(1) ?? `~${estimated[label] ?? '?'}`;

@@ -1,0 +1,58 @@
+/**
+ * The night of the week in which each slow suite runs whole. The nights are fixed, and not computed from
+ * the suites' minutes, so that a new suite cannot make another one miss its week.
+ */
+
+import { olderReleases, previousRelease } from '#test/system/releases/upgrade-sources.ts';
+
+const upgrades = [...olderReleases, previousRelease].map(({ version }) => `releases/${version}`);
+
+export const nights: Readonly<Record<string, readonly string[]>> = {
+	monday: ['search/pairs'],
+	tuesday: ['guests', 'tutorial'],
+	wednesday: ['hosts', 'machine', 'manual-install', 'existing-consul', 'events', 'events/on-hosts'],
+	thursday: [
+		'openstack',
+		'openstack/early-return',
+		'openstack/masakari-22-consul-1.14',
+		'forty-vms',
+		'forty-vms/failed',
+		'forty-vms/auto',
+		'ceph',
+		'fencing',
+		'redfish',
+	],
+	friday: [
+		'mutations',
+		'search/mutants',
+		'coverage',
+		'attacks',
+		'attacks/consul-1.14',
+		'attacks/defenceless',
+		'unit/node-20',
+		'unit/node-24',
+	],
+	saturday: [
+		'search',
+		'search/singles',
+		'search/storage',
+		'search/variants',
+		'scenarios/trace',
+		'scenarios/long',
+		'model/long',
+		'rehearse',
+		'rehearse/page',
+	],
+	sunday: [
+		...upgrades,
+		'releases/consul-upgrade',
+		'consul',
+		'consul/1.14',
+		'partition',
+		'links',
+		'cloud',
+		'nemesis',
+		'scale',
+		'end-to-end/demo',
+	],
+};
