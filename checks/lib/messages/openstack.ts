@@ -208,11 +208,15 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'While that fails, vm_disks: ask holds every failed host.',
 		next: `check Nova's speed, and the permissions and Neutron's service_type in ${permissions}.`,
 	}),
-	'nova-refuses': ({ request }) => ({
-		summary: `Nova refused ${request}`,
+	'nova-refuses': ({ request, missingRole }) => ({
+		summary: missingRole
+			? `the OpenStack credential lacks the role ${missingRole}`
+			: `Nova refused ${request}`,
 		outlook: request.includes('/servers/')
 			? 'start_vms and evacuate_vms cannot act on VMs, so you must run restart-vms after a failure.'
 			: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
-		next: `grant the permissions in ${permissions}.`,
+		next: missingRole
+			? 'replace the credential, as docs/requirements.md#a-dedicated-keystone-role describes.'
+			: `grant the permissions in ${permissions}.`,
 	}),
 };

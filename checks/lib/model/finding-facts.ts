@@ -376,7 +376,12 @@ export interface OpenStackFindingFacts {
 	'no-room': AboutHost<Omit<Shortage, 'host'>>;
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
-	'nova-refuses': { request: string; error: string };
+	'nova-refuses': {
+		request: string;
+		error: string;
+		/** Set if hostmonitor does not send the request at all, because its token lacks this role. */
+		missingRole?: string;
+	};
 	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
 	'vms-unlisted': { of: string; error: string };
 }

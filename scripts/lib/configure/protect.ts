@@ -29,15 +29,18 @@ import {
 	otherCloudError,
 } from '../cli/operator-credentials.ts';
 import { type Arguments, type Options, rejectArguments, requireHosts } from '../cli/options.ts';
-import { loadOrCreateSecrets, tokenPurposes } from '../install/secrets.ts';
-import { accessRules, type CredentialKind, type ServiceUrls } from './access-rules.ts';
+import { loadOrCreateSecrets } from '../install/secrets.ts';
+import {
+	type AcceptedCredential,
+	acceptedCredentials,
+	type CredentialNeeds,
+	dedicatedRole,
+} from './accepted-credentials.ts';
+import { accessRules, type ServiceUrls } from './access-rules.ts';
 import { findMissingHosts } from './segment-names.ts';
 
 /** A line that reports a change in OpenStack ends with a code, which the Ansible role looks for. */
 const changeLine = (text: string) => `${text} [changed]`;
-
-/** A dedicated role, which only the policies of Masakari and Nova mention. */
-const dedicatedRole = 'hostmonitor';
 
 /** An OpenStack client with an administrator's token. A refused request throws. */
 interface AdminClient {
@@ -136,12 +139,9 @@ function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: st
 const credentialIdIn = (text: string) =>
 	/^# Made by `hostmonitor protect`.*?_credential_id: "([\w-]+)"/s.exec(text)?.[1];
 
-/** The kinds of credential that are good enough, the best first. */
-type AcceptedKinds = readonly [CredentialKind, ...CredentialKind[]];
-
 /**
- * Finds an application credential of one of these kinds, or creates one of the first. The id is null
- * if a dry run would have created it.
+ * Finds an application credential that is good enough, or creates the best one. The id is null if a
+ * dry run would have created it.
  *
  * Its name contains a hash of the secret, the role and the access rules. So an existing credential
  * of that name can be reused, and another secret or release never replaces the credential of a
@@ -149,37 +149,39 @@ type AcceptedKinds = readonly [CredentialKind, ...CredentialKind[]];
  */
 async function ensureCredential(
 	{ send, urls, isDryRun }: AdminClient,
-	secret: string,
-	kinds: AcceptedKinds,
+	secretFor: (purpose: string) => string,
+	needs: CredentialNeeds,
 ) {
 	const tokenDetails = await send('GET', `${urls.identity}/auth/tokens`);
 	const user = valueAt(tokenDetails, '/token/user/id');
 	const roles = valueAt(tokenDetails, '/token/roles');
-	// Keystone before 23.0.2 does not enforce access rules on its own API. There, only a
-	// role that its policy does not mention restricts a credential.
 	const hasDedicatedRole =
 		Array.isArray(roles) && roles.some((granted) => valueAt(granted, '/name') === dedicatedRole);
-	const role = hasDedicatedRole ? dedicatedRole : 'admin';
-	const nameOf = (kind: CredentialKind) => {
+	const accepted = acceptedCredentials(needs, hasDedicatedRole);
+	const nameOf = ({ kind, role, purpose }: AcceptedCredential) => {
 		const hash = createHash('sha256').update(
-			JSON.stringify([accessRules(urls, kind), role, secret]),
+			JSON.stringify([accessRules(urls, kind), role, secretFor(purpose)]),
 		);
 		return `hostmonitor-${hash.digest('hex').slice(0, 8)}`;
 	};
 	const url = `${urls.identity}/users/${user}/application_credentials`;
-	for (const kind of kinds) {
+	for (const one of accepted) {
 		const found = valueAt(
-			await send('GET', `${url}?name=${nameOf(kind)}`),
+			await send('GET', `${url}?name=${nameOf(one)}`),
 			'/application_credentials/0/id',
 		);
-		if (found !== undefined) return { role, kind, id: String(found), isNew: false };
+		if (found !== undefined) return { ...one, id: String(found), isNew: false };
 	}
-	const [kind] = kinds;
-	if (isDryRun) return { role, kind, id: null, isNew: true };
-	const access_rules = accessRules(urls, kind);
-	const credential = { name: nameOf(kind), secret, roles: [{ name: role }], access_rules };
+	const [best] = accepted;
+	if (isDryRun) return { ...best, id: null, isNew: true };
+	const credential = {
+		name: nameOf(best),
+		secret: secretFor(best.purpose),
+		roles: [{ name: best.role }],
+		access_rules: accessRules(urls, best.kind),
+	};
 	const created = await send('POST', url, { application_credential: credential });
-	return { role, kind, id: String(valueAt(created, '/application_credential/id')), isNew: true };
+	return { ...best, id: String(valueAt(created, '/application_credential/id')), isNew: true };
 }
 
 /**
@@ -190,22 +192,18 @@ async function ensureCloudsFile(
 	admin: AdminClient,
 	name: string,
 	keysDirectory: string,
-	kinds: AcceptedKinds,
+	needs: CredentialNeeds,
 ) {
 	const { isDryRun } = admin;
 	const secrets = await loadOrCreateSecrets(keysDirectory, { isDryRun });
-	const startsVms = kinds[0] === 'starts-vms';
-	// With the same secret, a copy of an earlier clouds.yaml could log in with the further right.
-	const secret = secrets.token(
-		startsVms ? tokenPurposes.keystoneStartingVms : tokenPurposes.keystone,
-	);
-	const credential = await ensureCredential(admin, secret, kinds);
+	const credential = await ensureCredential(admin, secrets.token, needs);
+	const secret = secrets.token(credential.purpose);
 	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsYamlText(name, admin.cloud, credential.id, secret);
 	if (after && after !== before && !isDryRun) await writeFile(path, after, { mode: 0o600 });
 	const createdLine = changeLine(
-		`made in Keystone: an application credential with the role ${credential.role}${startsVms ? ', which may act on VMs' : ''}`,
+		`made in Keystone: an application credential with the role ${credential.role}${needs.actsOnVms ? ', which may act on VMs' : ''}`,
 	);
 	const previousId = credentialIdIn(before ?? '');
 	return [
@@ -216,11 +214,7 @@ async function ensureCloudsFile(
 					`This does not revoke the previous credential. Once all controllers have the new file, run: openstack application credential delete ${previousId}`,
 				]
 			: []),
-		...(credential.kind === '0.5.0'
-			? [
-					'Kept the credential of an earlier release. It cannot read who has stopped a VM. To replace it, add --renew, or set hostmonitor_renew_credential.',
-				]
-			: []),
+		...(credential.note ? [credential.note] : []),
 	];
 }
 
@@ -297,8 +291,9 @@ const options = {
 	},
 	renew: {
 		help: [
-			'with --keys: replace a credential that hostmonitor 0.5.0 has created. Such a',
-			'credential may not read who has stopped a VM',
+			'with --keys: replace a credential of an earlier release that lacks a right. That of',
+			'0.5.0 may not read who has stopped a VM, and one with the role hostmonitor may not',
+			'act on VMs',
 		],
 	},
 	revoke: {
@@ -333,13 +328,9 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			: loadCloud(name, { OS_CLIENT_CONFIG_FILE: join(keysDirectory, 'clouds.yaml') }).cloud;
 	await requireMonitorsCloud(admin.cloud, loadMonitors, call.signal);
 	const changes = await addHostsToSegment(admin, hosts, segment);
-	const kinds: AcceptedKinds = actsOnVms(settings)
-		? ['starts-vms']
-		: values.renew
-			? ['default']
-			: ['default', '0.5.0'];
+	const needs = { actsOnVms: actsOnVms(settings), renews: values.renew === true };
 	if (keysDirectory !== undefined)
-		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, kinds)));
+		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, needs)));
 	return {
 		output:
 			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',

@@ -32,6 +32,7 @@ export const tokenPurposes = {
 	service: 'service hostmonitor',
 	keystone: 'application credential in Keystone',
 	keystoneStartingVms: 'application credential in Keystone that starts VMs',
+	keystoneStartingVmsAsAdmin: 'application credential in Keystone that starts VMs as admin',
 	/** Not a token, but a public fingerprint of the secret. */
 	fingerprint: 'mark of this secret',
 	agent: (host: string) => `agent of ${host}`,

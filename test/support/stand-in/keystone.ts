@@ -18,6 +18,8 @@ export interface User {
 	 * user of a project without VMs.
 	 */
 	readonly role: 'admin' | 'reader' | 'member';
+	/** Roles that only show in its tokens. */
+	furtherRoles?: readonly string[];
 }
 
 export interface Credential {
@@ -28,6 +30,8 @@ export interface Credential {
 	readonly expiresAt?: number;
 	/** Without any, it may make every call. */
 	readonly accessRules?: readonly AccessRule[];
+	/** Its tokens show only these. Default: those of its user. */
+	readonly roles?: readonly { readonly name: string }[];
 }
 
 interface AccessRule {
@@ -139,12 +143,14 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 		'POST /v3/users/*/application_credentials': (user, { body }) => {
 			const sent = (key: string) => String(valueAt(body, 'application_credential', key));
 			const rules = valueAt(body, 'application_credential', 'access_rules');
+			const roles = valueAt(body, 'application_credential', 'roles');
 			const credential = {
 				id: randomUUID(),
 				name: sent('name'),
 				secret: sent('secret'),
 				user,
 				...(Array.isArray(rules) && { accessRules: rules }),
+				...(Array.isArray(roles) && { roles }),
 			};
 			this.credentials.push(credential);
 			this.emit('credential', 'created');
@@ -185,10 +191,17 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 
 	#logInByCredential(sent: unknown): ApiResponse {
 		const key = valueAt(sent, 'id') === undefined ? 'name' : 'id';
-		return this.#withCredential(key, valueAt(sent, key), ({ id, secret, user, accessRules }) =>
-			secret === valueAt(sent, 'secret')
-				? this.#newTokenResponse(user, { application_credential: { id } }, accessRules)
-				: unauthorized,
+		return this.#withCredential(
+			key,
+			valueAt(sent, key),
+			({ id, secret, user, accessRules, roles }) =>
+				secret === valueAt(sent, 'secret')
+					? this.#newTokenResponse(
+							user,
+							{ application_credential: { id }, ...(roles && { roles }) },
+							accessRules,
+						)
+					: unauthorized,
 		);
 	}
 
@@ -204,13 +217,13 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 		};
 	}
 
-	#tokenFields({ name, role, passwordExpiresAt }: User) {
+	#tokenFields({ name, role, furtherRoles = [], passwordExpiresAt }: User) {
 		const now = this.#now();
 		return {
 			issued_at: `${timeText(now)}Z`,
 			expires_at: `${timeText(now + tokenLifetimeMs)}Z`,
 			user: { id: name, password_expires_at: expiryText(passwordExpiresAt) },
-			roles: [{ name: role }],
+			roles: [role, ...furtherRoles].map((one) => ({ name: one })),
 			catalog: this.catalog,
 		};
 	}

@@ -11,19 +11,23 @@ import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 
 /** The name that 0.5.0 gives its credential, with this secret and the stand-in's catalog. */
 const [keysSecret, nameIn050] = ['0'.repeat(64), 'hostmonitor-cc052092'];
+/** The same for 0.8.0, with `start_vms: auto` and the dedicated role. */
+const dedicatedNameIn080 = 'hostmonitor-d3cf276a';
 const [readLog, act] = ['GET /v2.1/servers/*/os-instance-actions', 'POST /v2.1/servers/*/action'];
 const auto = 'start_vms: auto\n';
 const evacuating = 'evacuate_vms: auto\nvm_disks: shared\nfencing: { mode: verify }\n';
 
-async function open(t: TestContext, { hasCredentialOf050 = false } = {}) {
+async function open(t: TestContext, { hasCredentialOf050 = false, hasDedicatedRole = false } = {}) {
 	const { keystone, env, close } = await startStandIn({ hosts: ['n1'] });
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-protect-'));
 	t.after(close);
 	t.after(() => rmSync(dir, { recursive: true }));
 	writeFileSync(join(dir, 'secret'), keysSecret);
 	const user = keystone.user(monitorUser.name);
-	if (hasCredentialOf050)
-		keystone.credentials.push({ id: 'old', name: nameIn050, secret: '', user });
+	const addCredential = (id: string, name: string) =>
+		keystone.credentials.push({ id, name, secret: '', user });
+	if (hasDedicatedRole) user.furtherRoles = ['hostmonitor'];
+	if (hasCredentialOf050) addCredential('old', nameIn050);
 
 	/** Returns the output, and the credential that clouds.yaml then has. */
 	async function protect(settings: string, ...options: string[]) {
@@ -39,9 +43,9 @@ async function open(t: TestContext, { hasCredentialOf050 = false } = {}) {
 		const callsOnVm = credential.accessRules
 			?.map(({ method, path }) => `${method} ${path}`)
 			.filter((rule) => rule.includes('/servers/*'));
-		return { ...credential, text, callsOnVm };
+		return { ...credential, text, callsOnVm, file };
 	}
-	return { protect, credentialIds: () => keystone.credentials.map(({ id }) => id) };
+	return { protect, addCredential, credentialIds: () => keystone.credentials.map(({ id }) => id) };
 }
 
 test('a new credential reads the action log, and acts on VMs only with start_vms: auto', async (t) => {
@@ -81,4 +85,29 @@ test('after start_vms: auto is removed, the output names the credential that may
 	const { callsOnVm, text } = await protect('');
 	assert.deepEqual(callsOnVm, [readLog]);
 	assert.match(text, new RegExp(`application credential delete ${id}$`, 'm'));
+});
+
+test('a new credential has the dedicated role only if it does not act on VMs', async (t) => {
+	const { protect } = await open(t, { hasDedicatedRole: true });
+	const [manual, starting] = [await protect(''), await protect(auto)];
+	assert.deepEqual(
+		[manual.roles, starting.roles],
+		[[{ name: 'hostmonitor' }], [{ name: 'admin' }]],
+	);
+	assert.match(starting.text, /has the role admin instead of hostmonitor/);
+});
+
+test("0.8.0's credential with the dedicated role gets a warning, and the role admin only with --renew", async (t) => {
+	const { protect, addCredential } = await open(t, { hasDedicatedRole: true });
+	addCredential('old', dedicatedNameIn080);
+	const kept = await protect(auto);
+	assert.equal(kept.id, 'old');
+	assert.match(kept.text, /^WARNING: .* act on no VM .* add --renew/m);
+	const renewed = await protect(auto, '--renew');
+	assert.deepEqual(renewed.roles, [{ name: 'admin' }]);
+	assert.ok(
+		!kept.file.includes(renewed.secret),
+		'the old clouds.yaml must not open the new credential',
+	);
+	assert.equal((await protect(auto)).id, renewed.id);
 });

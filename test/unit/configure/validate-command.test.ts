@@ -272,13 +272,22 @@ for (const [what, mode, readStatus, startStatus, expected] of [
 			readActions: async () => novaError(readStatus, 'No'),
 			startVm: async () => novaError(startStatus ?? assert.fail('a POST was sent'), 'No'),
 		};
-		const { findings } = await checkStartPermission(nova, mode);
+		const { findings } = await checkStartPermission(nova, mode, { roles: ['admin'] });
 		assert.deepEqual(
 			findings.map(({ code, why }) => code === 'nova-refuses' && why.request),
 			expected,
 		);
 	});
 }
+
+test('validate --online names the role that start_vms lacks, also in mode observe', async () => {
+	const nova = { readActions: () => assert.fail(), startVm: () => assert.fail() };
+	const { findings } = await checkStartPermission(nova, 'observe', { roles: ['hostmonitor'] });
+	assert.deepEqual(
+		findings.map(({ code, why }) => code === 'nova-refuses' && why.missingRole),
+		['admin'],
+	);
+});
 
 test('validate --online lists VMs until it finds a host that has some', async () => {
 	const services = ['n1', 'n2', 'n3'].map((host) => ({ host, isEnabled: true }));

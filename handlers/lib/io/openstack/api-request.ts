@@ -18,6 +18,8 @@ export interface Authorization {
 	/** Nova's endpoint with the version; null if the catalog has none. */
 	readonly nova?: string | null;
 	readonly headers: Readonly<Record<string, string>>;
+	/** The token's roles in lower case, if they are known. */
+	readonly roles?: readonly string[] | undefined;
 	readonly tls?: TlsFiles;
 	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
 	readonly clockOffsetMs?: number | null;

@@ -116,6 +116,10 @@ function novaOrPlacementEndpoint(
 	return (isNova ? versionedEndpoint(found.url, 'v2.1') : parseEndpoint(found.url)) ?? null;
 }
 
+/** OpenStack's policies compare the names of roles without regard to case. */
+const rolesOf = ({ roles = [] }: TokenDetails): string[] =>
+	roles.flatMap(({ name }) => name?.toLowerCase() ?? []);
+
 /** Requests a new token, and returns it with Keystone's details about it. */
 async function requestToken(cloud: CloudConfig, requestOptions: RequestOptions) {
 	const response = await requestWithRetries({
@@ -157,6 +161,7 @@ export async function issueToken(
 			offset_ms: issuedAt === null ? null : now - issuedAt,
 			endpoint: masakariEndpoint(cloud, issued),
 			nova: novaOrPlacementEndpoint('compute', cloud, issued),
+			roles: rolesOf(issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
@@ -197,13 +202,12 @@ export async function openKeystoneSession(
 ): Promise<KeystoneSession> {
 	try {
 		const { token, issued } = await requestToken(cloud, requestOptions);
-		const roles = (issued.roles ?? []).flatMap(({ name }) => name?.toLowerCase() ?? []);
 		const urls = {
 			'instance-ha': masakariEndpoint(cloud, issued),
 			compute: novaOrPlacementEndpoint('compute', cloud, issued),
 			placement: novaOrPlacementEndpoint('placement', cloud, issued),
 		};
-		return { token, roles, tls: cloud.tls, catalog: issued.catalog ?? [], urls };
+		return { token, roles: rolesOf(issued), tls: cloud.tls, catalog: issued.catalog ?? [], urls };
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
 	}
@@ -288,8 +292,12 @@ export function openAuthorize(
 		// Another process may have renewed it meanwhile.
 		const cached = file.read();
 		// If our clock was wrong when the token was issued, it may have been corrected since. Only a
-		// new token shows the current offset.
-		if (isUsable(cached, renewBeforeExpiryMs) && isClockOffsetAllowed(cached.offset_ms))
+		// new token shows the current offset. Compat 0.8.0: its tokens are renewed for their roles.
+		if (
+			isUsable(cached, renewBeforeExpiryMs) &&
+			isClockOffsetAllowed(cached.offset_ms) &&
+			cached.roles
+		)
 			return cached;
 		try {
 			return await issue(requestOptions);
@@ -312,13 +320,14 @@ export function openAuthorize(
 	return async () => {
 		const first = await currentToken();
 		// Another request may have had this token refused during the await.
-		const { token, endpoint, nova, offset_ms } = refusedTokens.has(first.token)
+		const { token, endpoint, nova, roles, offset_ms } = refusedTokens.has(first.token)
 			? await currentToken()
 			: first;
 		return {
 			endpoint,
 			nova,
 			headers: { 'X-Auth-Token': token },
+			roles,
 			tls: cloud.tls,
 			clockOffsetMs: offset_ms,
 			refreshCatalog,

@@ -23,6 +23,7 @@ import { codeOf } from '../http/connection.ts';
 import { type HttpResponse, request, responseTimeoutCode } from '../http/http.ts';
 import { requestWithRetries } from '../http/retry.ts';
 import {
+	type Authorization,
 	type Authorize,
 	awaitOrRefreshCatalog,
 	describeResponse,
@@ -95,6 +96,21 @@ const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
 /** The first that detects shared storage by itself. From 2.95 on, an evacuated VM stays stopped. */
 const evacuationMicroversion = '2.14';
 
+/**
+ * Whether an action on a VM may be sent with this token. Nova passes the token on to Cinder and
+ * Neutron, which hide other projects' volumes and ports from anybody but an administrator. Before a
+ * reboot, Nova deletes the mapping of each volume that Cinder hides. So Nova's own consent is not enough.
+ */
+export const mayActOnVms = ({ roles }: Pick<Authorization, 'roles'>): boolean =>
+	roles?.includes('admin') === true;
+
+/** The client refuses such an action itself, with the status that Nova has for a missing right. */
+export const notAdminFailure: NovaFailure = {
+	ok: false,
+	status: 403,
+	error: 'not sent to Nova: without the role admin, an action can cost a VM its volumes',
+};
+
 type Method = 'GET' | 'PUT' | 'POST';
 
 /**
@@ -105,7 +121,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	let version = byUuidMicroversion;
 
 	async function send(
-		{ headers, tls, nova: address }: Awaited<ReturnType<Authorize>>,
+		{ headers, tls, nova: address }: Authorization,
 		method: Method,
 		path: string,
 		body?: object,
@@ -136,6 +152,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const authorization = await authorize();
 			if (!authorization.nova)
 				return { ok: false, error: "Keystone's catalog has no endpoint for Nova", status: 0 };
+			if (method === 'POST' && !mayActOnVms(authorization)) return notAdminFailure;
 			let response = await awaitOrRefreshCatalog(
 				authorization,
 				send(authorization, method, path, body),

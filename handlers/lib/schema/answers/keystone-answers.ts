@@ -54,6 +54,8 @@ const cachedTokenShape = shape.object({
 	endpoint: { ...shape.text, minLength: 1 },
 	/** Nova's endpoint, with its version; null if the catalog has no matching one. */
 	nova: shape.orNull({ ...shape.text, minLength: 1 }),
+	/** In lower case. Compat 0.8.0: that release stores none, and logs in again if it finds them. */
+	roles: shape.optional(shape.listOf(shape.text)),
 });
 
 /** The last login with a password that Keystone has refused, as `cache_dir` has it. */

@@ -128,6 +128,7 @@ test("a token keeps the lifetime that Keystone gave it, and records our clock's 
 		nova: 'http://nova/v2.1',
 		expires_at: now + 3_600_000,
 		offset_ms: 900_000,
+		roles: ['admin'],
 	});
 });
 
@@ -277,6 +278,7 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 	assert.deepEqual(shown, {
 		endpoint: 'http://m:15868/v1',
 		nova: 'http://nova/v2.1',
+		roles: ['admin'],
 		headers: { 'X-Auth-Token': 't1' },
 		tls: { caFile: '/ca.pem' },
 		clockOffsetMs: 0,
@@ -347,6 +349,15 @@ test('after a large clock offset the next run gets a new token, so that a correc
 	file.write({ ...cached, offset_ms: 60_000 });
 	const authorize = start();
 	assert.deepEqual([(await authorize()).clockOffsetMs, tokenOf(await authorize())], [0, 't2']);
+});
+
+test('a cached token of 0.8.0 is replaced by one whose roles are known', async (t) => {
+	const { file, start } = await openTestbed(t);
+	await start()();
+	const { roles: _, ...withoutRoles } = file.read() ?? assert.fail();
+	file.write(withoutRoles);
+	const authorization = await start()();
+	assert.deepEqual([authorization.roles, tokenOf(authorization)], [['admin'], 't2']);
 });
 
 // --- The requester's identity

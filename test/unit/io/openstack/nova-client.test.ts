@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
-import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
+import { type Nova, notAdminFailure, openNova } from '#core/io/openstack/nova-client.ts';
 import { listenUntilEnd } from '#test/support/servers/json-server.ts';
 
 const signal = new AbortController().signal;
@@ -82,7 +82,9 @@ async function open(
 	});
 	const nova = `${await listenUntilEnd(t, server)}/v2.1`;
 	const authorization = { endpoint: '', nova, headers: { 'X-Auth-Token': 'secret' } };
-	return { nova: openNova(async () => authorization, limits), requests };
+	const openWith = (roles?: readonly string[]) =>
+		openNova(async () => ({ ...authorization, roles }), limits);
+	return { nova: openWith(['admin', 'member']), openWith, requests };
 }
 
 const readServiceCall = 'GET os-services?binary=nova-compute&host=n3';
@@ -222,6 +224,13 @@ for (const [what, act, status, body] of [
 		assert.deepEqual(requests, [`14 ${actionCall} ${body}`]);
 	});
 
+	test(`${what} is not sent unless the token is known to have the role admin`, async (t) => {
+		const { openWith, requests } = await open(t, 96, { [actionCall]: [status, undefined] });
+		for (const roles of [['hostmonitor', 'member'], [], undefined])
+			assert.deepEqual(await act(openWith(roles)), notAdminFailure);
+		assert.deepEqual(requests, []);
+	});
+
 	test(`${what} is not repeated after a 5xx`, async (t) => {
 		for (const code of [500, 502, 503, 504]) {
 			const { nova, requests } = await open(t, 93, {
@@ -241,7 +250,7 @@ for (const [what, act, status, body] of [
 			request.socket.destroy();
 		});
 		const authorization = { endpoint: '', nova: await listenUntilEnd(t, server), headers: {} };
-		const nova = openNova(async () => authorization, limits);
+		const nova = openNova(async () => ({ ...authorization, roles: ['admin'] }), limits);
 		assert.deepEqual(await nova.readServices(), { ok: true, value: [] });
 		assert.deepEqual([(await act(nova)).ok, postCount], [false, 1]);
 	});

@@ -67,9 +67,10 @@ hostmonitor_clouds: ""
 # credential for the controllers, and to add compute hosts to failover segments. The administrator's
 # password is not kept on any host.
 hostmonitor_admin: ""
-# Set it to `true` to replace an OpenStack credential that hostmonitor 0.5.0 has created. Such a
-# credential may not read who has stopped a VM. With `start_vms: auto` in `hostmonitor_config`, the
-# playbook replaces it anyway.
+# Set it to `true` to replace an OpenStack credential of an earlier release that lacks a right. A
+# credential with the dedicated role `hostmonitor` may not act on VMs, as `start_vms` and
+# `evacuate_vms` must. That of 0.5.0 may not read who has stopped a VM, and with `start_vms: auto` in
+# `hostmonitor_config`, the playbook replaces it anyway.
 hostmonitor_renew_credential: false
 # The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
 hostmonitor_segment: hostmonitor

@@ -1,0 +1,56 @@
+/** Decides which application credential `hostmonitor protect` creates, and which older ones it keeps. */
+
+import { tokenPurposes } from '../install/secrets.ts';
+import type { CredentialKind } from './access-rules.ts';
+
+/**
+ * A role that only the policies of Masakari, Nova and Placement mention. Keystone before 23.0.2 does not
+ * enforce access rules on its own API, so only such a role restricts a credential there.
+ */
+export const dedicatedRole = 'hostmonitor';
+
+export interface CredentialNeeds {
+	/** `start_vms` or `evacuate_vms` is `auto`. */
+	readonly actsOnVms: boolean;
+	/** The operator has asked to replace a credential that lacks a right. */
+	readonly renews: boolean;
+}
+
+export interface AcceptedCredential {
+	readonly kind: CredentialKind;
+	readonly role: string;
+	/**
+	 * Its secret is derived from this text. A credential with a further right has another secret, or a
+	 * copy of an earlier clouds.yaml could log in with that right.
+	 */
+	readonly purpose: string;
+	/** What the operator must know about it. */
+	readonly note?: string;
+}
+
+const howToRenew = 'To replace it, add --renew, or set hostmonitor_renew_credential.';
+
+/** Returns the credential to create, and then those of earlier releases that are kept until a renewal. */
+export function acceptedCredentials(
+	{ actsOnVms, renews }: CredentialNeeds,
+	hasDedicatedRole: boolean,
+): readonly [AcceptedCredential, ...AcceptedCredential[]] {
+	const role = hasDedicatedRole ? dedicatedRole : 'admin';
+	if (!actsOnVms) {
+		const best = { kind: 'default', role, purpose: tokenPurposes.keystone } as const;
+		const note = `Kept the credential of an earlier release. It cannot read who has stopped a VM. ${howToRenew}`;
+		return renews ? [best] : [best, { ...best, kind: '0.5.0', note }];
+	}
+	const usual = { kind: 'starts-vms', role, purpose: tokenPurposes.keystoneStartingVms } as const;
+	if (!hasDedicatedRole) return [usual];
+	const asAdmin = {
+		...usual,
+		role: 'admin',
+		purpose: tokenPurposes.keystoneStartingVmsAsAdmin,
+		note: `The credential has the role admin instead of ${dedicatedRole}, because start_vms and evacuate_vms need that. See docs/requirements.md#a-dedicated-keystone-role.`,
+	};
+	// Compat 0.8.0: that release gave such a credential the dedicated role. Its operator has chosen that
+	// restriction, so an upgrade alone does not lift it.
+	const note = `WARNING: Kept the credential with the role ${dedicatedRole}. start_vms and evacuate_vms act on no VM with it, because they need the role admin. ${howToRenew}`;
+	return renews ? [asAdmin] : [asAdmin, { ...usual, note }];
+}
