@@ -1,7 +1,7 @@
 /**
  * The faults of the product that are known and not mended. `npm run docs` copies their descriptions
- * into `docs/known-issues.md`. An open fault is no excuse: its harm is still found and counted, but
- * fails no search.
+ * into `docs/reference/rare-faults.md`. An open fault is no excuse: its harm is still found and
+ * counted, but fails no search.
  */
 
 import { reasons } from '#core/messages/reasons.ts';
