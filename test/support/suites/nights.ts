@@ -9,7 +9,7 @@ const upgrades = [...olderReleases, previousRelease].map(({ version }) => `relea
 
 export const nights: Readonly<Record<string, readonly string[]>> = {
 	monday: ['search/pairs'],
-	tuesday: ['guests', 'tutorial'],
+	tuesday: ['guests', 'tutorial', 'events/receivers'],
 	wednesday: ['hosts', 'machine', 'manual-install', 'existing-consul', 'events', 'events/on-hosts'],
 	thursday: [
 		'openstack',
@@ -42,6 +42,7 @@ export const nights: Readonly<Record<string, readonly string[]>> = {
 		'model/long',
 		'rehearse',
 		'rehearse/page',
+		'status/page',
 	],
 	sunday: [
 		...upgrades,

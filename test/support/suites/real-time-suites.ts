@@ -262,7 +262,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	},
 	ceph: {
 		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
-		tier: 'ci',
+		tier: 'release',
 		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
 		command: inNamespaces(nodeTest('test/system/ceph/*.test.ts')),
 		part: { wholeIn: 'weekly' },
@@ -408,7 +408,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	'events/receivers': {
 		proves:
 			'An alarm with 300 VMs reaches real ntfy through Apprise, Alertmanager and an SMTP server',
-		tier: 'ci',
+		tier: 'release',
 		setup: ['build', 'receivers'],
 		command: nodeTest('test/system/events/receivers/*.test.ts'),
 		covers: [
@@ -465,7 +465,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	'status/page': {
 		proves:
 			'The page of `status` shows simulated clouds in Chromium, follows its file, and goes stale',
-		tier: 'ci',
+		tier: 'release',
 		setup: ['chromium'],
 		command: nodeTest('test/system/status/page.test.ts'),
 		covers: [...cli('operate/status', 'page/'), ...checks('report/status/'), ...support('page/')],

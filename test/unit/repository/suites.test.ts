@@ -20,7 +20,7 @@ import { nights } from '#test/support/suites/nights.ts';
 import { readRequest } from '#test/support/suites/request.ts';
 import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
 import { asRunIn, slowSuites, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
-import { isBefore, tiers } from '#test/support/suites/suite.ts';
+import { isBefore, type Tier, tiers } from '#test/support/suites/suite.ts';
 import { suites } from '#test/support/suites/table.ts';
 
 const files = listFiles();
@@ -86,22 +86,15 @@ test('each suite is named after a folder', () => {
 	);
 });
 
-test('CI runs the default suites, and one for each real component', () => {
-	const components = [
-		'openstack',
-		'fencing',
-		'hosts',
-		'partition',
-		'cloud',
-		'status/page',
-		'ceph',
-		'links',
-		'events/receivers',
-	];
-	const missing = [...suitesUpTo('default'), ...components, 'scenarios/trace'].filter(
-		(name) => !suitesUpTo('ci').includes(name),
+test('CI runs the default suites and the real programs of a recovery, and the gate all other programs', () => {
+	const missingIn = (tier: Tier, names: readonly string[]) =>
+		names.filter((name) => !suitesUpTo(tier).includes(name));
+	const components = ['openstack', 'fencing', 'hosts', 'partition', 'cloud', 'links'];
+	assert.deepEqual(
+		missingIn('ci', [...suitesUpTo('default'), ...components, 'scenarios/trace']),
+		[],
 	);
-	assert.deepEqual(missing, []);
+	assert.deepEqual(missingIn('release', ['ceph', 'events/receivers', 'status/page']), []);
 });
 
 for (const [changed, selected] of [
