@@ -292,12 +292,8 @@ export function openAuthorize(
 		// Another process may have renewed it meanwhile.
 		const cached = file.read();
 		// If our clock was wrong when the token was issued, it may have been corrected since. Only a
-		// new token shows the current offset. Compat 0.8.0: its tokens are renewed for their roles.
-		if (
-			isUsable(cached, renewBeforeExpiryMs) &&
-			isClockOffsetAllowed(cached.offset_ms) &&
-			cached.roles
-		)
+		// new token shows the current offset.
+		if (isUsable(cached, renewBeforeExpiryMs) && isClockOffsetAllowed(cached.offset_ms))
 			return cached;
 		try {
 			return await issue(requestOptions);

@@ -142,6 +142,17 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		});
 	}
 
+	/**
+	 * A cached token may be older than the grant of its user's role. Compat 0.8.0: or it does not list
+	 * its roles. The refresh of the catalog comes with a new token.
+	 */
+	async function authorizeAction(): Promise<Authorization> {
+		const cached = await authorize();
+		if (mayActOnVms(cached)) return cached;
+		await cached.refreshCatalog?.();
+		return await authorize();
+	}
+
 	async function call<T>(
 		method: Method,
 		path: string,
@@ -149,7 +160,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		body?: object,
 	): Promise<NovaResult<T>> {
 		try {
-			const authorization = await authorize();
+			const authorization = await (method === 'POST' ? authorizeAction() : authorize());
 			if (!authorization.nova)
 				return { ok: false, error: "Keystone's catalog has no endpoint for Nova", status: 0 };
 			if (method === 'POST' && !mayActOnVms(authorization)) return notAdminFailure;

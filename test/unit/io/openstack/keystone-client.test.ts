@@ -351,13 +351,16 @@ test('after a large clock offset the next run gets a new token, so that a correc
 	assert.deepEqual([(await authorize()).clockOffsetMs, tokenOf(await authorize())], [0, 't2']);
 });
 
-test('a cached token of 0.8.0 is replaced by one whose roles are known', async (t) => {
+test('a cached token of 0.8.0 is still used, and a refresh shows its roles', async (t) => {
 	const { file, start } = await openTestbed(t);
 	await start()();
 	const { roles: _, ...withoutRoles } = file.read() ?? assert.fail();
 	file.write(withoutRoles);
-	const authorization = await start()();
-	assert.deepEqual([authorization.roles, tokenOf(authorization)], [['admin'], 't2']);
+	const authorize = start();
+	const cached = await authorize();
+	assert.deepEqual([cached.roles, tokenOf(cached)], [undefined, 't1']);
+	await cached.refreshCatalog?.();
+	assert.deepEqual((await authorize()).roles, ['admin']);
 });
 
 // --- The requester's identity

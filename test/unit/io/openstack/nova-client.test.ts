@@ -84,7 +84,7 @@ async function open(
 	const authorization = { endpoint: '', nova, headers: { 'X-Auth-Token': 'secret' } };
 	const openWith = (roles?: readonly string[]) =>
 		openNova(async () => ({ ...authorization, roles }), limits);
-	return { nova: openWith(['admin', 'member']), openWith, requests };
+	return { nova: openWith(['admin', 'member']), openWith, authorization, requests };
 }
 
 const readServiceCall = 'GET os-services?binary=nova-compute&host=n3';
@@ -255,6 +255,15 @@ for (const [what, act, status, body] of [
 		assert.deepEqual([(await act(nova)).ok, postCount], [false, 1]);
 	});
 }
+
+test('a token without the role admin is renewed before an action is refused', async (t) => {
+	const { authorization, requests } = await open(t, 96, { [actionCall]: [202, undefined] });
+	const roles = ['member'];
+	const refreshCatalog = async () => void roles.push('admin');
+	const authorize = async () => ({ ...authorization, roles: [...roles], refreshCatalog });
+	assert.deepEqual(await reboot(openNova(authorize, limits)), { ok: true, value: null });
+	assert.equal(requests.length, 1);
+});
 
 const migrationsRemainMessage =
 	'Unable to force up host n1 as `done` evacuation migration records remain.';
