@@ -24,6 +24,7 @@ import { type ChosenSuite, setups } from './support/suites/suite.ts';
 const variations = [
 	...['QUICK', 'SHARD', 'GUEST_TESTS', 'OPENSTACK_TESTS', 'LAB', 'KEEP', 'MUTANT', 'REPLAY'],
 	...['SEED', 'GUEST_SEED', 'STORIES', 'SCHEDULES', 'RUNS', 'MASAKARI', 'ENGINES', 'PATIENCE'],
+	'CONSUL_BIN',
 ].filter((name) => process.env[name]);
 
 const recordIfPassed: OnEnd = (suite, { hasPassed, minutes }) => {
@@ -82,14 +83,14 @@ async function runAll(chosen: readonly ChosenSuite[], onEnd = recordIfPassed): P
 
 /** Runs `--release` or `--all`, which pass only if all their suites have passed on the same code. */
 async function runWithResults({ chosen, release, resume = false }: Request): Promise<number> {
-	const results = await openResults(root, resume);
+	const results = await openResults(root, release ? 'release' : 'all', resume);
 	const obstacles = [
 		...variations.map((name) => `Unset ${name}: it changes what the suites test.`),
-		...(release && !results.code.isCommitted
+		...(!results.code.isCommitted
 			? ['The gate tests one commit. Commit or remove the changes that `git status` shows.']
 			: []),
 	];
-	if (obstacles.length > 0) {
+	if (release && obstacles.length > 0) {
 		console.error(obstacles.join('\n'));
 		return 64;
 	}

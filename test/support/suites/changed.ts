@@ -76,7 +76,7 @@ function filesUsedBy(suite: Suite, files: readonly string[], uses: Map<string, s
 }
 
 function isListed(file: string, { covers }: Suite, name: string): boolean {
-	if (covers.includes('')) return true;
+	if (covers.includes('') || covers.includes(file)) return true;
 	if (file.endsWith('.md')) return false;
 	if (name === 'lint' && (file.endsWith('.py') || isShellScript(file))) return true;
 	const [folder] = name.split('/');

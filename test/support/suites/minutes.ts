@@ -6,7 +6,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { root } from '#cli/repository.ts';
-import type { ChosenSuite } from './suite.ts';
+import { asRunIn, suitesUpTo } from './select.ts';
+import { type ChosenSuite, tiers } from './suite.ts';
 
 type MinutesByLabel = Readonly<Record<string, number>>;
 
@@ -31,18 +32,27 @@ const writeJson = (file: string, value: object) =>
 
 export const readSavedMinutes = (): Minutes => JSON.parse(readFileSync(savedFile, 'utf8'));
 
-/** A new measurement replaces a suite's figure. That of a suite which no longer exists is dropped. */
-export function withMeasurements(saved: Minutes, newer: MinutesByLabel): Minutes {
-	const labels = Object.keys({ ...saved.measured, ...saved.estimated }).sort();
-	const measured = { ...saved.measured, ...newer };
+/** Each suite and each part that some tier runs. */
+export const allLabels = (): string[] =>
+	[...new Set(tiers.flatMap((tier) => asRunIn(tier, suitesUpTo(tier)).map(labelOf)))].sort();
+
+/** Returns the figures for these labels. A new measurement replaces an older one, or an estimate. */
+export function withMeasurements(
+	saved: Minutes,
+	newer: MinutesByLabel,
+	labels: readonly string[],
+): Minutes {
 	const pick = (from: MinutesByLabel, wanted: readonly string[]) =>
-		Object.fromEntries(wanted.map((label) => [label, from[label] ?? 0]));
+		Object.fromEntries(
+			wanted.flatMap((label) => (from[label] === undefined ? [] : [[label, from[label]]])),
+		);
+	const measured = pick({ ...saved.measured, ...newer }, labels);
 	const untimed = labels.filter((label) => !(label in measured));
-	const timed = labels.filter((label) => label in measured);
-	return { measured: pick(measured, timed), estimated: pick(saved.estimated, untimed) };
+	return { measured, estimated: pick(saved.estimated, untimed) };
 }
 
-export const readMinutes = (): Minutes => withMeasurements(readSavedMinutes(), readLocal());
+export const readMinutes = (): Minutes =>
+	withMeasurements(readSavedMinutes(), readLocal(), allLabels());
 
 export const saveMinutes = (): void => writeJson(savedFile, readMinutes());
 

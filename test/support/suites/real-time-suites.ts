@@ -65,6 +65,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 			...core('process/', 'io/journal.ts'),
 			...cli('configure/'),
 			...support('setup/ansible', 'stand-in/'),
+			...below('docs/', 'ansible-fencing.md', 'kolla.md'),
 		],
 		// Ansible on six hosts takes all cores, and would starve any cluster beside it.
 		cores: 2,
@@ -393,7 +394,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'weekly',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/system/existing-consul/*.test.ts'),
-		covers: hosts,
+		covers: [...hosts, 'docs/reachability.md'],
 		cores: 0.5,
 		exclusive: 'hosts',
 	},

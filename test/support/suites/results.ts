@@ -60,10 +60,13 @@ function formatTable(head: readonly string[], rows: readonly (readonly string[])
 		.join('\n');
 }
 
-/** Opens the results for the code that the checkout has now. Those of earlier runs count only if `isResumed`. */
-export async function openResults(checkout: string, isResumed: boolean) {
+/**
+ * Opens the results for the code that the checkout has now. Those of earlier runs count only if
+ * `isResumed`. The gate has a file of its own, because `--all` allows variables that the gate refuses.
+ */
+export async function openResults(checkout: string, run: 'release' | 'all', isResumed: boolean) {
 	mkdirSync(join(checkout, '.cache'), { recursive: true });
-	const [file, code] = [join(checkout, '.cache/suite-results.jsonl'), await readCode(checkout)];
+	const [file, code] = [join(checkout, `.cache/results-${run}.jsonl`), await readCode(checkout)];
 	const earlier = isResumed && existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
 	const results = earlier.filter(Boolean).map((line): Result => JSON.parse(line));
 	const resultsOf = (suite: Named) =>

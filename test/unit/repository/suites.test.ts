@@ -11,6 +11,7 @@ import { listFiles } from '#test/support/repository.ts';
 import { readCoverage } from '#test/support/suites/changed.ts';
 import { formerNames } from '#test/support/suites/former-names.ts';
 import {
+	allLabels,
 	formatMinutes,
 	labelOf,
 	readSavedMinutes,
@@ -20,7 +21,7 @@ import { nights } from '#test/support/suites/nights.ts';
 import { readRequest } from '#test/support/suites/request.ts';
 import { canStart, runSideBySide } from '#test/support/suites/schedule.ts';
 import { asRunIn, slowSuites, suitesNamed, suitesUpTo } from '#test/support/suites/select.ts';
-import { isBefore, type Tier, tiers } from '#test/support/suites/suite.ts';
+import { isBefore, type Tier } from '#test/support/suites/suite.ts';
 import { suites } from '#test/support/suites/table.ts';
 
 const files = listFiles();
@@ -117,6 +118,7 @@ for (const [changed, selected, leftOut] of [
 	['handlers/lib/messages/reasons.ts', [...searches, 'scenarios/trace', 'model'], ['ceph']],
 	['docs/recommended.md', searches, ['scenarios/trace']],
 	['docs/development/code.md', ['unit'], ['features', 'search/kept', 'integration']],
+	['docs/kolla.md', ['hosts'], ['ceph']],
 	['docs/runbook.md', ['cloud', 'manual-install'], ['ceph']],
 	['checks/lib/links/tcp.ts', ['links', 'integration'], ['scenarios/trace', 'ceph']],
 	['test/support/eventually.ts', ['hosts', 'partition', 'guests'], ['scenarios/trace']],
@@ -184,11 +186,7 @@ test('each slow suite has exactly one night of the week', () => {
 
 test('minutes.json has one figure for each suite and each part', () => {
 	const { measured, estimated } = readSavedMinutes();
-	const labels = tiers.flatMap((tier) => asRunIn(tier, suitesUpTo(tier)).map(labelOf));
-	assert.deepEqual(
-		[...Object.keys(measured), ...Object.keys(estimated)].sort(),
-		[...new Set(labels)].sort(),
-	);
+	assert.deepEqual([...Object.keys(measured), ...Object.keys(estimated)].sort(), allLabels());
 });
 
 test("the gate's suites take at most 150 minutes, even one after the other", () => {
@@ -201,10 +199,10 @@ test("the gate's suites take at most 150 minutes, even one after the other", () 
 
 test('a measurement replaces an estimate or an older figure, and brings no removed suite back', () => {
 	const saved = { measured: { a: 1, b: 2 }, estimated: { c: 3, d: 4 } };
-	const minutes = withMeasurements(saved, { a: 5, c: 6, removed: 7 });
+	const minutes = withMeasurements(saved, { a: 5, c: 6, e: 8, removed: 7 }, [...'abcde']);
 	assert.deepEqual(
-		['a', 'b', 'c', 'd', 'removed'].map((label) => formatMinutes(minutes, label)),
-		['5.0', '2.0', '6.0', '~4', '~?'],
+		['a', 'b', 'c', 'd', 'e', 'removed'].map((label) => formatMinutes(minutes, label)),
+		['5.0', '2.0', '6.0', '~4', '8.0', '~?'],
 	);
 	assert.deepEqual(minutes.estimated, { d: 4 });
 });

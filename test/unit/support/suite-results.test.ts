@@ -27,27 +27,27 @@ async function createCheckout(name: string): Promise<string> {
 test('a suite counts as passed until any file changes', async () => {
 	const checkout = await createCheckout('changing');
 	for (const file of ['new.ts', '.gitignore']) {
-		await (await openResults(checkout, false)).add(unit, passed);
-		const resumed = await openResults(checkout, true);
+		await (await openResults(checkout, 'release', false)).add(unit, passed);
+		const resumed = await openResults(checkout, 'release', true);
 		assert.deepEqual([unit, hosts].map(resumed.hasPassed), [true, false]);
 		writeFileSync(join(checkout, file), '.cache/\ndist/\n');
-		const changed = await openResults(checkout, true);
+		const changed = await openResults(checkout, 'release', true);
 		assert.deepEqual([changed.hasPassed(unit), changed.code.isCommitted], [false, false], file);
 	}
 });
 
 test('only a resumed run takes over earlier results, and a part does not stand for its suite', async () => {
 	const checkout = await createCheckout('resumed');
-	await (await openResults(checkout, false)).add(partOfHosts, passed);
-	const resumed = await openResults(checkout, true);
+	await (await openResults(checkout, 'release', false)).add(partOfHosts, passed);
+	const resumed = await openResults(checkout, 'release', true);
 	assert.deepEqual([partOfHosts, hosts].map(resumed.hasPassed), [true, false]);
-	assert.equal((await openResults(checkout, false)).hasPassed(partOfHosts), false);
+	assert.equal((await openResults(checkout, 'release', false)).hasPassed(partOfHosts), false);
 });
 
 test('a suite does not count if a file has changed while it ran', async (t) => {
 	const logged = t.mock.method(console, 'error', () => {});
 	const checkout = await createCheckout('edited');
-	const results = await openResults(checkout, false);
+	const results = await openResults(checkout, 'release', false);
 	writeFileSync(join(checkout, 'new.ts'), '');
 	await results.add(unit, passed);
 	assert.equal(results.hasPassed(unit), false);
@@ -56,11 +56,11 @@ test('a suite does not count if a file has changed while it ran', async (t) => {
 
 test("the table has each suite's last result with its minutes and commit, and hides no failure", async () => {
 	const checkout = await createCheckout('table');
-	const first = await openResults(checkout, false);
+	const first = await openResults(checkout, 'release', false);
 	await first.add(unit, passed);
 	await first.add(partOfHosts, failed);
 	await first.add(whole('ceph'), failed);
-	const resumed = await openResults(checkout, true);
+	const resumed = await openResults(checkout, 'release', true);
 	await resumed.add(partOfHosts, passed);
 	const { commit } = resumed.code;
 	assert.deepEqual(resumed.table([unit, partOfHosts, whole('ceph'), whole('guests')]).split('\n'), [
