@@ -4,6 +4,7 @@
  * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
  */
 
+import { isLostNotification } from '#checks/restart/masakari-work.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
@@ -17,6 +18,7 @@ import { isEvacuationOver } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import type { OperatorContext } from '../cli/operator.ts';
+import { lostEvacuationRefusal } from './return-lost.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
@@ -60,7 +62,7 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 		return 'its recovery has begun, and Masakari is yet to be notified.';
 	const record = unreturnedIncident(host, stored);
 	if (record?.state === 'notified' && !isEvacuationOver(record))
-		return 'its evacuation has not ended.';
+		return `its evacuation has not ended: the notification ${record.uuid} is "${record.masakari_status ?? 'new'}".`;
 
 	const segmentHost = world.masakari?.ok ? world.masakari.hosts.get(host) : undefined;
 	const unfinished = await masakari.listUnfinishedNotifications();
@@ -68,8 +70,12 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 		return 'Masakari does not show whether it is evacuating the host.';
 	// If VMs are left on the host, an engine that is busy with another host may retry this one next.
 	const hasVmsLeft = !!record && downVmsOn(host, stored).some(({ on }) => on === undefined);
-	if (unfinished.rows.some((row) => hasVmsLeft || row.source_host_uuid === segmentHost.uuid))
-		return 'Masakari may still move its VMs.';
+	const busy = unfinished.rows.find(
+		({ uuid, source_host_uuid }) =>
+			source_host_uuid === segmentHost.uuid || (hasVmsLeft && !isLostNotification(uuid, world)),
+	);
+	if (busy)
+		return `Masakari may still move its VMs: the notification ${busy.uuid} is "${busy.status}".`;
 
 	if (nova === null) return null;
 	const { name } = segmentHost;
@@ -136,7 +142,7 @@ export async function takePowerStep(
 	const { vector, verdict } = evaluateHost(host, world);
 	const needsPowerCycle = await mayRunOldCopies(host, world, operator);
 	if (verdict === 'none' && !needsPowerCycle) return { kind: 'needless' };
-	const refusal = switchingRefusal(host, world);
+	const refusal = switchingRefusal(host, world) ?? lostEvacuationRefusal(host, world);
 	if (refusal !== null) return refuse(refusal);
 
 	const power = await operator.fence.readPower(host);

@@ -1,0 +1,24 @@
+/**
+ * What `return` says about a notification that a restarted masakari-engine has lost. Masakari keeps it
+ * `running` for a day, and changes no host of its segment meanwhile, so waiting is useless.
+ */
+
+import { sentences } from '#checks/messages/parts.ts';
+import { expiryAdvice, isLostNotification } from '#checks/restart/masakari-work.ts';
+import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { fixes } from '#core/messages/text.ts';
+import { downVmsOn } from '#core/model/stored-vm-lists.ts';
+import type { World } from '#core/model/world.ts';
+
+export const lostNotificationText = (uuid: string, hostName: string): string =>
+	`masakari-engine has lost its notification ${uuid} for ${hostName}, and Masakari changes no host of the segment until that expires, after a day. ${expiryAdvice}`;
+
+/** Returns the refusal for a host whose own notification is lost, or null. VMs that are down come first. */
+export function lostEvacuationRefusal(host: string, world: World): string | null {
+	const incident = unreturnedIncident(host, world.stored);
+	if (!incident?.uuid || !isLostNotification(incident.uuid, world)) return null;
+	const hasDownVms = downVmsOn(host, world.stored).length > 0;
+	return hasDownVms
+		? `masakari-engine has lost its notification ${incident.uuid}, and some of its VMs are still down. To bring them back first, run: ${fixes.restartVms(incident)}`
+		: sentences(lostNotificationText(incident.uuid, incident.name), 'Then run this command again.');
+}
