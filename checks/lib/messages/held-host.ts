@@ -11,7 +11,14 @@ import type { Situation } from '../model/finding.ts';
 import type { HeldHostFacts } from '../model/finding-facts.ts';
 import { type HeldHost, isHealthy } from './hold-remedies.ts';
 import { remedyFor } from './holds.ts';
-import { briefNetworksText, lossText, sentences, vmsText, type Wording } from './parts.ts';
+import {
+	briefNetworksText,
+	localDisksText,
+	lossText,
+	sentences,
+	vmsText,
+	type Wording,
+} from './parts.ts';
 
 export function withheldText({ action, after_seconds }: WithheldRecovery): string {
 	const done = action === 'power-off' ? 'powered off and reported' : 'reported';
@@ -66,6 +73,7 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 		'said' in hold && `${'pause' in hold ? 'Pause' : 'Maintenance'} by ${overrideText(hold.said)}`,
 		'key' in hold && `The name of the key in Consul's KV is "${hold.key}"`,
 		'error' in hold && hold.error ? `Cause: ${hold.error}` : remedy.evidence,
+		localDisksText(host.local_disks),
 		...others.map((other) => `Another obstacle: ${causeText(other)}`),
 	);
 	// After a notification an evacuation may be under way.

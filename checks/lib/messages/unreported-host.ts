@@ -6,7 +6,15 @@ import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts, IncidentProgress } from '../model/finding-facts.ts';
 import { proofTexts } from './evacuations.ts';
 import { heldWording } from './held-host.ts';
-import { diskLossNote, run, seenOffText, vmsText, type Wording } from './parts.ts';
+import {
+	diskLossNote,
+	localDisksText,
+	run,
+	seenOffText,
+	sentences,
+	vmsText,
+	type Wording,
+} from './parts.ts';
 
 const attemptTexts = {
 	open: 'has no result yet',
@@ -37,7 +45,7 @@ export function unreportedHostWording(
 ): Wording {
 	const { name, holds, progress, silent: isBmcUnreachable } = facts;
 	const summary = `${name} has failed, and is not evacuated yet: ${vmsText(situation.vms)}`;
-	const evidence = progressText(progress);
+	const evidence = sentences(progressText(progress), localDisksText(facts.local_disks));
 	const repairOrCutPower = (repair: string) =>
 		run(
 			`${repair}. Or cut the host's power. ${seenOffText(name)}${diskLossNote(situation)}`,

@@ -45,6 +45,8 @@ export type HeldHostFacts = AboutHost<{
 	answers?: true;
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
+	/** With `vm_disks: ask`: the names of the VMs whose disks an evacuation may erase. */
+	local_disks?: readonly string[];
 	dark?: HoldEndFacts;
 	timing?: HoldTiming;
 }>;

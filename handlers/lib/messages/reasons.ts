@@ -74,7 +74,7 @@ export const reasons = {
 	cephNotQueried: 'the answer of Ceph is awaited',
 	bmcNotRead: 'its BMC has not been tried lately',
 	bmcSilent: 'its BMC does not answer',
-	mayReachItsDisks: 'its VMs may still reach their disks',
+	mayReachItsDisks: 'it still runs, and nothing confirms that its VMs have stopped writing',
 	cephCannotWrite: (error: string) => `Ceph may be unable to write (${error})`,
 	vmsWouldNotFit: 'its VMs would not fit on the other hosts',
 	forecastTooOld: 'the capacity forecast is older than this outage',

@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
-import { afterEngineRestart, startCloud } from './operated-cloud.ts';
+import { afterEngineRestart, afterReboot, startCloud } from './operated-cloud.ts';
 
 test('the command of the page about a failed evacuation brings the VMs back', async () => {
 	const { cloud, run, until, events, copies } = await startCloud();
@@ -61,3 +62,46 @@ test('with verify, the page asks for a power-off, which is noticed within 90 s',
 	await wait(90);
 	assert.equal(cloud.masakari.rows.length, 1);
 });
+
+test('return does not wait for a lost evacuation of a host that is off, and puts its VMs first', async () => {
+	const { cloud, run, wait } = await afterEngineRestart();
+	assert.match((await run(returnHost, 'n01 --power-on')).text, /^n01 is not .* restart-vms n01$/);
+	await run(restartVms, 'n01');
+	await wait(60);
+	for (const line of ['n01', 'n01 --power-on'])
+		assert.match(
+			(await run(returnHost, line)).text,
+			/^n01 is not .* lost its notification row-0 for/,
+		);
+	assert.equal(cloud.machine('n01').state, 'off');
+});
+
+test('maintenance and pause say that the VMs of a failed host stay down, and of no other', async () => {
+	const { cloud, run, wait } = await startCloud();
+	cloud.machine('n01').fail('hung', 20);
+	await wait(45);
+	assert.match((await run(maintenance, 'n01 n02 --reason x')).text, /VMs stay down .*: n01\./);
+	assert.match((await run(pause, '--reason x')).text, /VMs stay down .*: n01\./);
+});
+
+test('maintenance says that VMs stay down which a reboot has stopped', async () => {
+	const { run, wait } = await afterReboot();
+	await wait(60);
+	assert.match((await run(maintenance, 'n01 --reason x')).text, /you bring them back: n01\./);
+});
+
+for (const [hosts, names] of [
+	[['n01'], 'vm1'],
+	[['n01', 'n02'], 'vm1, vm2'],
+] as const)
+	test(`the page about ${hosts.join(' and ')}, and recover, name the VMs that may lose their disks`, async () => {
+		const { cloud, run, until, pages } = await startCloud({
+			features: ['local-disks'],
+			otherSettings: { storm: { at_once: 2 } },
+		});
+		for (const vm of cloud.nova.vms.slice(0, 2)) vm.hasLocalDisk = true;
+		for (const host of hosts) cloud.machine(host).fail('hung', 20);
+		await until(() => pages()[0]);
+		assert.match(pages()[0]?.text ?? '', new RegExp(`VMs with local disks: ${names}\\.`));
+		assert.match((await run(recover, 'n01 --reason x')).text, /of its VMs: vm1\./);
+	});

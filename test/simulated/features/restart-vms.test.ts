@@ -118,7 +118,7 @@ test('the VMs that a restarted engine has lost are evacuated, and started if the
 	assert.match((await run(vms)).text, /left on the failed host: Masakari's recovery has stalled/);
 	const { ok, text } = await run(restartVms, 'n01');
 	assert.ok(ok, text);
-	assert.match(text, /^n01: 7 VMs are down\. Its BMC reports power off\./);
+	assert.match(text, /^n01: 7 VMs are down\. Its BMC or PDU reports power off\./);
 	assert.deepEqual(copies(), [1, 1, 1, 1, 1, 1, 1]);
 });
 

@@ -53,6 +53,12 @@ export function hostsNeedingVmList(
 		.map(({ host }) => host);
 }
 
+/** Returns the names of the host's VMs whose data an evacuation may erase, as far as Nova has listed them. */
+export function vmsWithLocalDisk(host: string, { settings, vms }: World): string[] {
+	const listed = settings.holdsForDisks ? vms?.get(host) : undefined;
+	return listed?.ok ? listed.value.flatMap((vm) => (vm.bootsFromVolume ? [] : vm.name)) : [];
+}
+
 /**
  * Returns why the gate holds a host. It is open only if Nova shows that all VMs boot from volumes.
  */
@@ -60,6 +66,6 @@ export function disksHold(host: string, world: World): Cause | null {
 	if (!world.settings.holdsForDisks || nameInMasakari(host, world) === undefined) return null;
 	const vms = world.vms?.get(host);
 	if (!vms?.ok) return { kind: 'disks-unknown', error: vms?.error ?? null };
-	const withLocalDisk = vms.value.filter(({ bootsFromVolume }) => !bootsFromVolume);
+	const withLocalDisk = vmsWithLocalDisk(host, world);
 	return withLocalDisk.length > 0 ? { kind: 'local-disks', vms: withLocalDisk.length } : null;
 }

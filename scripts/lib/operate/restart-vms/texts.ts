@@ -103,7 +103,7 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 }
 
 const proofTexts = {
-	off: 'Its BMC reports power off.',
+	off: 'Its BMC or PDU reports power off.',
 	blocked: 'It is blocked in Ceph.',
 	'declared-off': 'You declare that it is off.',
 };

@@ -84,7 +84,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 
 	// Hosts
 	[
-		/if (?:\S+ stays|they stay) down, (?:power (?:it|them) off|cut its power|unplug them)/,
+		/if (?:\S+ stays|hosts stay) down, (?:power (?:it|them) off|cut its power|unplug them)/,
 		powerOffIfStillDown,
 	],
 	[

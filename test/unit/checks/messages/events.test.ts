@@ -49,7 +49,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
+		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC or PDU confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
 	);
 	assert.equal(fix, 'hostmonitor return n1');
 });
@@ -64,7 +64,11 @@ const rows: readonly (readonly [string, Partial<ClosedIncident>, RegExp])[] = [
 		{ fencing: unproven },
 		/cannot prove that it is off\..* is off before any repair/,
 	],
-	['that was off already', { fencing: { ...provenOff, offs: 0 } }, /Its BMC reported it off/],
+	[
+		'that was off already',
+		{ fencing: { ...provenOff, offs: 0 } },
+		/Its BMC or PDU reported it off/,
+	],
 	['declared off', { fencing: { ...provenOff, readings: 0 }, recover }, /An operator declared/],
 	[
 		'without VMs',

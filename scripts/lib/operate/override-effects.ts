@@ -1,0 +1,70 @@
+/**
+ * Says what a new pause or maintenance means for the hosts that have already failed. It uses only KV,
+ * because `pause` must work while nothing else does.
+ */
+
+import { groupNamesText } from '#checks/messages/groups.ts';
+import { isHeldBy, isLastKnownFailed } from '#core/decide/host/state.ts';
+import { mayBeBlocked } from '#core/decide/recovery/block.ts';
+import { isEvacuationOver, wasPowerOffSent } from '#core/model/incident.ts';
+import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { awaitsListing, downVmsOf } from '#core/model/vm-list.ts';
+import { hostsInKv, type Stored } from '#core/model/world.ts';
+
+function outageOf(host: string, stored: Stored) {
+	const incident = stored.incidents[host]?.value;
+	const states = Object.values(stored.views).flatMap(({ value }) => value.hosts.get(host) ?? []);
+	const list = vmListOf(host, stored);
+	const isListed = !!list && list.back_at === undefined && !awaitsListing(list);
+	const isEmpty = isListed && downVmsOf(list).length === 0;
+	const isNotified = incident?.state === 'notified';
+	const isWaiting = !isNotified && (!!incident || states.some(isLastKnownFailed));
+	const seemsToRun = !incident && states.some((state) => isHeldBy(state, 'heartbeat', 'alive'));
+	const isBlocked = !!incident && mayBeBlocked({ host, incident }, stored);
+	const isEvacuating = isNotified && !isEvacuationOver(incident) && !isEmpty;
+	return {
+		name: incident?.name ?? host,
+		isBlocked,
+		isPoweredOff: wasPowerOffSent(incident) && !isBlocked,
+		isWaitingWithVms: isWaiting && !seemsToRun && !isEmpty,
+		isWaitingEmpty: isWaiting && !seemsToRun && isEmpty,
+		seemsToRun: isWaiting && seemsToRun,
+		isEvacuating,
+		hasLeftVms:
+			!isWaiting &&
+			downVmsOn(host, stored).some(
+				({ state }) => state === 'stopped' || (state === 'left' && isNotified && !isEvacuating),
+			),
+	};
+}
+
+/** Returns a line for each kind of outage among these hosts, by default among all. */
+export function outageLines(
+	override: 'pause' | 'maintenance',
+	stored: Stored,
+	hosts: readonly string[] = [...hostsInKv(stored)].sort(),
+): string[] {
+	const outages = hosts.map((host) => outageOf(host, stored));
+	const rows = [
+		['isPoweredOff', 'Already powered off'],
+		['isBlocked', 'Already blocked in Ceph'],
+		[
+			'isWaitingWithVms',
+			`These hosts are down, and their VMs stay down during the ${override}, because Masakari has not been notified yet`,
+		],
+		['isWaitingEmpty', 'Down, with no VM left to recover'],
+		['seemsToRun', 'Down in Consul, but probably still running'],
+		[
+			'isEvacuating',
+			`A ${override} does not stop the evacuations of which Masakari was already notified`,
+		],
+		[
+			'hasLeftVms',
+			`VMs of these hosts are down, and stay down during the ${override} unless you bring them back`,
+		],
+	] as const;
+	return rows.flatMap(([kind, label]) => {
+		const names = outages.filter((outage) => outage[kind]).map(({ name }) => name);
+		return names.length > 0 ? `${label}: ${groupNamesText(names)}.` : [];
+	});
+}
