@@ -123,10 +123,16 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'Its hosts would not be evacuated after a failure.',
 		next: 'reserve an empty host in Masakari, or use the recovery method rh_priority.',
 	}),
-	'no-segment': ({ name }) => ({
+	'no-segment': ({ name }, { isPartlyReachable }) => ({
 		summary: `${name} is in no failover segment of Masakari`,
 		outlook: unprotected,
-		...run('unless it belongs in hosts.exclude', fixes.addToSegment({ name })),
+		...(isPartlyReachable === false
+			? {
+					outlook: 'Consul has it up on no network, and Masakari cannot evacuate it.',
+					...run('only if it was retired', fixes.forget({ name })),
+					details: `If Masakari should evacuate it instead, run: ${fixes.addToSegment({ name })}`,
+				}
+			: run('unless it belongs in hosts.exclude', fixes.addToSegment({ name }))),
 	}),
 	'segment-host-server': ({ name, segment }) => ({
 		summary: `${name} of segment ${segment} is not monitored, because it is a Consul server`,

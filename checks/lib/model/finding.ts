@@ -28,6 +28,16 @@ export interface GroupFacts {
 	readonly incomplete?: true;
 }
 
+/** A VM that was evacuated, and that Nova has shown running on a host that cannot serve it now. */
+export interface UnservedVm {
+	readonly name: string;
+	readonly source: string;
+	readonly destination: string;
+	readonly cause: 'lost-network' | 'bad-link' | 'outage';
+	/** That trouble began before the evacuation ended, so the VM has not been recovered yet. */
+	readonly isSinceArrival: boolean;
+}
+
 /** What the message about a failed host depends on, beside its facts. */
 export interface Situation {
 	/** The other controllers that have `mode: act`, if there are any. */
@@ -47,6 +57,8 @@ export interface Situation {
 	readonly withheld?: WithheldRecovery | undefined;
 	/** Evacuated hosts on which the old copies of their VMs may still run. */
 	readonly unfencedHosts?: readonly string[];
+	/** Those that were evacuated from this host, or to it. */
+	readonly unservedVms?: readonly UnservedVm[];
 	/** Set if all other hosts that are up in Nova are disabled. `return` accepts those in `returnable`. */
 	readonly disabledHosts?: Readonly<Record<'names' | 'returnable', readonly string[]>>;
 }

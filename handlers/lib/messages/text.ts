@@ -155,6 +155,8 @@ export const fixes = {
 			`openstack compute service set --disable ${host} nova-compute`;
 		return names.length > 1 ? `for h in ${hosts}; do ${disable('"$h"')}; done` : disable(hosts);
 	},
+	enableInNova: ({ name }: Named) =>
+		`openstack compute service set --enable ${shellQuote(name)} nova-compute`,
 	enableSegment: ({ segment }: { readonly segment: string }) =>
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };

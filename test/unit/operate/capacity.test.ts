@@ -93,3 +93,8 @@ test('a host that is not in Nova is not reported as empty', () => {
 		/^Nova has no host called n9/,
 	);
 });
+
+test('status shows no forecast that is older than the failure of a host', () => {
+	const report = { read_at: 0, outlook: forecastCloud(cloudWithFreeGb(8, 8)), doubt: null };
+	assert.match(capacityLines(report, 'shared', 240_000, 60_000).join(), /^capacity: unknown/);
+});

@@ -1,10 +1,11 @@
 /** `hostmonitor status`: reads the cloud once or repeatedly, and shows it as text, JSON or a page. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { withServicesForAlerts } from '#checks/events/nova-services.ts';
 import { unmonitoredFindings, wrongNameFindings } from '#checks/report/findings/coverage.ts';
 import { inModeOfCloud } from '#checks/report/status/what-if.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
-import { isLastKnownFailed } from '#core/decide/host/state.ts';
+import { failedAtMs, isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
@@ -83,13 +84,19 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 		const isRepeated = world.masakari.ok || values.html !== undefined;
 		const masakari = isRepeated ? world.masakari : { ...world.masakari, error: 'see above' };
 		const { kvPrefix, vmDisks } = operator.config;
-		const currentPlan = plan({ ...world, masakari });
+		const currentPlan = await withServicesForAlerts(plan({ ...world, masakari }), operator);
 		const report = operator.diagnostics?.readCapacityReport() ?? null;
 		// During an incident, a missing forecast would look like its cause.
 		const hasIncident =
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
 		const isShown = report?.outlook || values.all || !hasIncident;
-		const capacity = capacityLines(isShown ? report : null, vmDisks, world.now);
+		const failures = [...currentPlan.view.hosts.values()].map((state) => failedAtMs(state) ?? 0);
+		const capacity = capacityLines(
+			isShown ? report : null,
+			vmDisks,
+			world.now,
+			Math.max(0, ...failures),
+		);
 		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks };
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;

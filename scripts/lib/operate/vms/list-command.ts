@@ -1,6 +1,8 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
 import { currentSweep } from '#checks/masakari/unseen-outages.ts';
+import { unservedVmsText } from '#checks/messages/lost-network.ts';
+import { unservedVmsOf } from '#checks/report/findings/unserved-vms.ts';
 import {
 	type DownVm,
 	downVmsIn,
@@ -11,6 +13,7 @@ import {
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
+import { plan } from '#core/decide/plan.ts';
 import { namedVmOf } from '#core/decide/vms/reading.ts';
 import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
 import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
@@ -159,6 +162,11 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const hostsWhere = (matches: (one: HostVms) => boolean) =>
 		hosts.filter(matches).map(({ facts }) => facts.host);
 	const needsOperator = vms.some(({ state }) => state !== 'unknown');
+	// The table has the VMs whose new host has failed.
+	const unserved = unservedVmsOf(plan(world)).filter(
+		({ cause, source, destination }) =>
+			cause !== 'outage' && (!names || names.includes(source) || names.includes(destination)),
+	);
 	const output = values.json
 		? // JSON.stringify leaves DEL and the C1 controls as they are, which terminals obey.
 			jsonText({
@@ -173,6 +181,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 		: spaced([
 				[headline(vms, isComplete, acknowledged.length > 0), gaps, acknowledged],
 				vmTable(vms, vmNamerFor(hosts)),
+				unservedVmsText(unserved) || [],
 				otherVmLines(hosts),
 				needsOperator
 					? `To see which can be brought back, run: hostmonitor restart-vms ${names?.join(' ') ?? '--all'} --dry-run`

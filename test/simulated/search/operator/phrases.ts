@@ -150,6 +150,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/run: openstack segment host delete \S+ (n\d\d)/,
 		({ world }, host = '') => removeFromOpenStack(world, host),
 	],
+	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
 	[

@@ -10,6 +10,7 @@ import { currentOutageOf } from '#checks/report/findings/current-outage.ts';
 import { groupsByTime } from '#checks/report/findings/host-groups.ts';
 import { isAboutUnrecoveredHost } from '#checks/report/findings/pipeline-findings.ts';
 import { cloudSituation, inSituation } from '#checks/report/findings/situation.ts';
+import { unservedVmsFor, unservedVmsOf } from '#checks/report/findings/unserved-vms.ts';
 import type { FindingGroup } from '#checks/report/status/overview.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { capitalize, countText } from '#core/messages/text.ts';
@@ -97,11 +98,16 @@ export function cardsOf(findings: readonly Finding[], plan: Plan, hosts: Hosts):
 		problems.map(({ first }) => first),
 		plan,
 	);
+	const unserved = unservedVmsOf(plan);
 	const byMessage = new Map<string | FindingGroup, Alike>();
 	for (const problem of problems) {
 		const { first: found } = problem;
 		// Hosts that have failed together are one finding already, and the others have their own times.
-		const isAlone = !found.host || !('name' in found.why) || isAboutUnrecoveredHost(found);
+		const isAlone =
+			!found.host ||
+			!('name' in found.why) ||
+			isAboutUnrecoveredHost(found) ||
+			unservedVmsFor(found, unserved).length > 0;
 		const shared = isAlone ? found : anonymous(found, plan, cloud);
 		const { code, level, summary, outlook, next } = shared;
 		// The hosts of one outage share a card, whatever their numbers of VMs.
