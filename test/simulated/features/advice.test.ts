@@ -105,3 +105,14 @@ for (const [hosts, names] of [
 		assert.match(pages()[0]?.text ?? '', new RegExp(`VMs with local disks: ${names}\\.`));
 		assert.match((await run(recover, 'n01 --reason x')).text, /of its VMs: vm1\./);
 	});
+
+test('a dead host that is gone from Nova and Masakari pages nobody, and leads to forget', async () => {
+	const { cloud, untilFinding, wait, own, pages } = await startCloud();
+	await wait(120);
+	for (const vm of own) vm.host = 'n02';
+	cloud.absentHosts.add('n01');
+	cloud.machine('n01').fail('off', 180);
+	await wait(900);
+	assert.match(await untilFinding('no-segment'), /hostmonitor forget n01/);
+	assert.deepEqual(pages(), []);
+});
