@@ -31,6 +31,8 @@ const backSummaries: Partial<Record<Code, string>> = {
 	'no-controller-works': 'A controller is running its checks again',
 	'controller-silent': 'All controllers are running their checks again',
 	'bmc-unreadable': 'The alert about hosts that cannot be fenced is over',
+	paused: 'The long pause has ended, or was renewed',
+	'held-by-maintenance': 'The long maintenance has ended, or was renewed',
 	'nova-unreadable': 'Nova answers again',
 	'hub-unreadable': "This controller can use Consul's KV again",
 	'controller-cannot-notify': 'The controllers can notify Masakari again',

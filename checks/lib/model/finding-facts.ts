@@ -173,6 +173,11 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'host-dead': AboutHost;
 	/** `lives`: the host is up on at least one network. `evacuated`: all its VMs had moved. */
 	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true; evacuated?: true }>;
+	/** These hosts have failed one after the other. Each VM in `suspects` ran on so many `hosts` of them. */
+	'failure-series': {
+		names: readonly string[];
+		suspects: readonly { id: string; name: string; hosts: number }[];
+	};
 	'storm-limit': { hold: ShownHold };
 	'host-reported': NotifiedHostFacts;
 	/** Masakari was notified, and Nova will refuse, because the host still sends heartbeats. */

@@ -91,6 +91,7 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'certificate-ends': foretells('check'),
 	'certificate-unreadable': foretells('check'),
 	'credentials-end': foretells('check'),
+	'failure-series': foretells('cycle'),
 	'disk-full': foretells('kv'),
 	'configuration-differs': foretells('cycle', rolloutSeconds),
 
@@ -151,7 +152,7 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'host-dead': outage('command'),
 	'storm-limit': outage('command'),
 
-	// An operator wants it so.
+	// An operator wants it so. `events/decide/reminders.ts` recalls a pause that has no end.
 	paused: chosen('cycle'),
 	'never-recovered': chosen('command'),
 

@@ -111,6 +111,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
 	],
 	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agentFaults)],
+	// No story has such a cause, and each host's own event has led to its repair.
+	[/look for a common cause in their logs/, () => {}],
 	[/check the BMC/, repairs(...bmcFaults)],
 	[/check its VMs' disks for damage|check that its VMs work/, () => {}],
 
