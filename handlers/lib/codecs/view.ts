@@ -42,6 +42,9 @@ const stateShape = shape.object({
 	held: shape.recordOf(shape.text),
 	gates: shape.optional(shape.recordOf(shape.name)),
 	withheld: shape.optional(withheldRecoveryShape),
+	postponed: shape.optional(
+		shape.object({ from: signedUptimeSeconds, to: shape.orNull(signedUptimeSeconds) }),
+	),
 });
 
 type StoredWatch = shape.TypeOf<typeof watchShape>;
@@ -68,7 +71,7 @@ const viewShape = shape.kvValue({
 
 /** The status has no field. It follows from which is later: the last failure, or the last return. */
 function decodeStatus(stored: StoredState): Status {
-	const { fell, began, first, fell_at, seen_at, back, withheld } = stored;
+	const { fell, began, first, fell_at, seen_at, back, withheld, postponed } = stored;
 	if (fell === null) return back === null ? { kind: 'unseen' } : { kind: 'alive', since: back };
 	const starts = began === null ? null : { first: first ?? began, latest: began };
 	const failure = { since: fell, starts };
@@ -80,6 +83,7 @@ function decodeStatus(stored: StoredState): Status {
 		...wallTimes,
 		previousReturn: back,
 		...(withheld && { withheld }),
+		...(postponed && { postponed }),
 	};
 }
 
@@ -139,6 +143,7 @@ function encodeState(state: HostState): StoredState {
 		held: encodeHolds(state.holds),
 		...(gates && { gates }),
 		...(failed?.withheld && { withheld: failed.withheld }),
+		...(failed?.postponed && { postponed: failed.postponed }),
 	});
 }
 
