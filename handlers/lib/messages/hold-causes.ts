@@ -41,7 +41,7 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 	left: ({ networks }) =>
 		`it left Consul gracefully (${networks.join(', ')}), as in a shutdown, and has not returned`,
 	'bmc-foreign': ({ owner }) => reasons.bmcForeign(owner),
-	'fell-together': (storm) => `it failed ${stormText(storm)}`,
+	'fell-together': (storm) => `Consul lost it ${stormText(storm)}`,
 	'fell-in-gap': ({ network }) =>
 		`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 	'after-total-outage': () =>
@@ -49,7 +49,7 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 	'per-hour': ({ others }) =>
 		`the hourly limit of recoveries (storm.per_hour) is used up by ${firstNamesText(others)}`,
 	'sends-heartbeats': () =>
-		'Nova still receives its heartbeats, so it is running and Consul is wrong',
+		'Nova still recorded heartbeats after Consul had lost it, so it is probably running',
 	'needed-for-quorum': ({ network, remaining, servers }) =>
 		`powering it off would leave ${remaining} of ${servers} Consul servers on the ${network} network, and without a quorum no host can be evacuated`,
 	'quorum-unknown': ({ network }) =>

@@ -37,7 +37,7 @@ test('the alert about the second of two dead hosts names the first, and leads to
 	cloud.machine('n01').fail('off', 110);
 	await until(() => pages().length > 0);
 	const text = pages()[0]?.text ?? '';
-	assert.match(text, /Also failed at \S+: n02\. This hold ends 5 min after they are back\./);
+	assert.match(text, /Consul also lost n02 at \S+\. This hold ends 5 min after they are back\./);
 	assert.match(text, /Only once it is off.* run: hostmonitor recover n01 --reason/);
 	assert.ok((await run(recover, 'n01 --reason seen --yes')).ok);
 	await until(() => copies().every((count) => count === 1));

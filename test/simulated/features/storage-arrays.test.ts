@@ -70,7 +70,10 @@ describe('storage arrays', () => {
 		test(`${title} causes only a warning, and its VMs keep running`, async () => {
 			const { cloud, events, cut, findingsAt } = await startCloud(networks);
 			cut(nodes, lost);
-			assert.match((await findingsAt(400)).join('\n'), /^1 .* VMs keep running$/);
+			assert.match(
+				(await findingsAt(400)).join('\n'),
+				/^1 .* VMs (have another path|do not need it)$/,
+			);
 			assert.deepEqual([...cloud.power.poweredOff], []);
 			assert.deepEqual([...new Set(events.map(({ level }) => level))], ['warning']);
 		});

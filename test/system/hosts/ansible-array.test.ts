@@ -122,7 +122,7 @@ describe('a storage array with two fabrics', slow, () => {
 		const ofHosts = (await readFindings()).filter(({ host }) => host !== null);
 		assert.deepEqual(
 			ofHosts.map(({ level, summary }) => [level, summary]),
-			[[levels.warning, 'h2 lost the storage network: its VMs keep running']],
+			[[levels.warning, 'h2 lost the storage network: its VMs have another path']],
 		);
 	});
 

@@ -110,7 +110,7 @@ test('a failed switch is one finding, and a click on a host shows what holds it'
 	assert.match(await visibleText(page, '#problems'), /CRITICAL\s+held-by-together.*Next: \w/s);
 	assert.equal(await page.getByRole('article').count(), 1);
 	await tiles(page, 'r1-n3').click();
-	await untilShown(page, '#host', /^r1-n3.*together: it failed at about the same time/);
+	await untilShown(page, '#host', /^r1-n3.*together: Consul lost it at about the same time/);
 });
 
 test('a failed evacuation comes first, with its VMs and its timeline', async (t) => {

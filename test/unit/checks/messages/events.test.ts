@@ -49,7 +49,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC or PDU confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
+		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. Consul lost n1 at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC or PDU confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: once it is repaired and up, run: hostmonitor return n1',
 	);
 	assert.equal(fix, 'hostmonitor return n1');
 });
@@ -112,7 +112,7 @@ test("a finding's event has its summary as the subject, and its parts as lines a
 		'More: hostmonitor explain n1',
 	]);
 	assert.match(evidence, /db-3 \(No valid host was found\.\)/);
-	assert.ok(details.startsWith('n1 failed at ') && next.endsWith(`, run: ${fix}`), details);
+	assert.ok(details.startsWith('Consul lost n1 at ') && next.endsWith(`, run: ${fix}`), details);
 });
 
 for (const code of ['host-blocked', 'block-missing'] as const) {
