@@ -145,6 +145,17 @@ groups:
             Next: on a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-blocked
 
+      - alert: HostmonitorFailureSeries
+        expr: max(hostmonitor_check_findings{code="failure-series", level="critical"} and on (instance) hostmonitor:works) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A VM may be crashing one host after the other
+          description: >-
+            It ran on three hosts that have failed within a day.
+            Next: to see which VM, on a controller run: hostmonitor status
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#failure-series
+
       - alert: HostmonitorCephCapsMissing
         expr: max(hostmonitor_check_findings{code="ceph-caps-missing"} and on (instance) hostmonitor:works) > 0
         for: 15m

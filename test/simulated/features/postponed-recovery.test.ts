@@ -20,7 +20,11 @@ async function afterHold(
 	return story;
 }
 
-for (const [order, seconds, fencing] of [['maintenance', 200, 'power-off']] as const)
+for (const [order, seconds, fencing] of [
+	['maintenance', 900, 'power-off'],
+	['pause', 400, 'power-off'],
+	['pause', 900, 'none'],
+] as const)
 	test(`the end of a ${order} of ${seconds} s pages nobody, with fencing ${fencing}`, async () => {
 		const { until, events, pages } = await afterHold(order, seconds, fencing);
 		await until(() => events.at(-1)?.kind === 'host-recovered');
@@ -29,7 +33,7 @@ for (const [order, seconds, fencing] of [['maintenance', 200, 'power-off']] as c
 
 test('a BMC that does not answer after a pause pages within two minutes', async () => {
 	const { cloud, wait, pages } = await afterHold('pause', 900);
-	cloud.power.bmcReading = () => 'error';
+	cloud.power.bmcReading = () => 'nothing';
 	await wait(120);
 	assert.equal(pages().length, 1);
 });

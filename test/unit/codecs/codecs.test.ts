@@ -61,7 +61,12 @@ for (const [name, codec] of Object.entries(inPlace)) {
 }
 
 /** Clears the times that no release stores together with the others. Random `gates` name no gate. */
-function withCoherentTimes({ gates: _, withheld, ...state }: StoredView['hosts'][string]) {
+function withCoherentTimes({
+	gates: _,
+	withheld,
+	postponed,
+	...state
+}: StoredView['hosts'][string]) {
 	const { fell, back, began, first } = state;
 	const isDated = fell !== null && began !== null && first !== null;
 	const isFailed = fell !== null && (back === null || back < fell);
@@ -70,6 +75,7 @@ function withCoherentTimes({ gates: _, withheld, ...state }: StoredView['hosts']
 		...(!isDated && { began: null, first: null }),
 		...(!isFailed && { fell_at: null, seen_at: null }),
 		...(isFailed && withheld && { withheld }),
+		...(isFailed && postponed && { postponed }),
 	};
 }
 
