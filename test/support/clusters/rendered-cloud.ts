@@ -59,9 +59,12 @@ type Send = (
 	body?: string,
 ) => Promise<{ readonly status: number; readonly text: string }>;
 
+/** Where the hosts run. */
+export type Placement = Pick<Nets, 'address' | 'httpAddress' | 'enter' | 'bridgeAddress' | 'cut'>;
+
 /** A running cloud, and what its tests need to attack it. */
-export interface RenderedCloud {
-	readonly nets: Nets;
+export interface RenderedCloud<P extends Placement = Nets> {
+	readonly nets: P;
 	readonly masakari: MasakariApi;
 	readonly gossipKey: string;
 	/** The marker in the environment of all of this cloud's processes, by which they are killed. */
@@ -89,7 +92,9 @@ export interface RenderedCloud {
 interface Site {
 	readonly dir: string;
 	readonly mark: string;
-	readonly nets: Nets;
+	readonly nets: Placement;
+	/** Further keys of hostmonitor.yaml. */
+	readonly settings: object;
 	readonly masakari: MasakariApi;
 	/** The management token, which has all permissions. */
 	readonly rootToken: string;
@@ -156,6 +161,7 @@ function createHost(name: string, index: number, site: Site): RenderedHost {
 		networks: Object.fromEntries(networkEntries),
 		masakari: { endpoint: masakari.url, auth: 'none' },
 		confirm: '8s',
+		...site.settings,
 		// These tests kill hosts within minutes of each other, which must not close the storm gate.
 		storm: { at_once: 10, per_hour: 1000 },
 		agents: {
@@ -252,17 +258,25 @@ async function installHostmonitor(
  * Starts three controllers and these compute hosts. Resolves when every controller's pipeline check
  * passes or only warns.
  */
-export async function startRenderedCloud(computes: readonly string[]): Promise<RenderedCloud> {
+export const startRenderedCloud = (computes: readonly string[]): Promise<RenderedCloud> =>
+	startRenderedCloudOn((names) => makeNets(networks, names), computes);
+
+/** The same on hosts that `place` makes. */
+export async function startRenderedCloudOn<P extends Placement>(
+	place: (names: string[]) => Promise<P>,
+	computes: readonly string[],
+	settings: object = {},
+): Promise<RenderedCloud<P>> {
 	const { stdout: gossipKey } = await execa(consulBinary(), ['keygen']);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-attacks-'));
 	// An unprivileged user must be stopped by the permissions of the agents' files, not by those of
 	// this directory.
 	chmodSync(dir, 0o755);
 	const names = ['controller-1', 'controller-2', 'controller-3', ...computes];
-	const nets = await makeNets(networks, names);
+	const nets = await place(names);
 	const masakari = await startMasakariApi({ hosts: computes, address: nets.bridgeAddress });
 	const mark = `${process.pid}-attacks`;
-	const site = { dir, mark, nets, masakari, rootToken: crypto.randomUUID() };
+	const site = { dir, mark, nets, settings, masakari, rootToken: crypto.randomUUID() };
 	writeSecret(gossipKeyFile(site), gossipKey);
 	writeSecret(serviceTokenFile(site), '');
 	const hosts = names.map((name, index) => createHost(name, index, site));

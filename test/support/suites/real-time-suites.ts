@@ -231,7 +231,8 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		cores: 0.5,
 	},
 	cloud: {
-		proves: 'The runbook repairs five incidents while Prometheus watches, and watches back off',
+		proves:
+			'The runbook repairs five incidents while Prometheus watches, and a lost quorum, and watches back off',
 		tier: 'ci',
 		setup: ['consul', 'build', 'prometheus'],
 		// One cloud at a time: beside the playground's thirty agents, another one loses its Raft leader.
