@@ -5,6 +5,7 @@
 
 import { sentences } from '#checks/messages/parts.ts';
 import { expiryAdvice, isLostNotification } from '#checks/restart/masakari-work.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { fixes } from '#core/messages/text.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
@@ -18,7 +19,8 @@ export function lostEvacuationRefusal(host: string, world: World): string | null
 	const incident = unreturnedIncident(host, world.stored);
 	if (!incident?.uuid || !isLostNotification(incident.uuid, world)) return null;
 	const hasDownVms = downVmsOn(host, world.stored).length > 0;
-	return hasDownVms
+	// The VMs of a host that is back may need its return first, so that advice would go in a circle.
+	return hasDownVms && evaluateHost(host, world).verdict !== 'none'
 		? `masakari-engine has lost its notification ${incident.uuid}, and some of its VMs are still down. To bring them back first, run: ${fixes.restartVms(incident)}`
 		: sentences(lostNotificationText(incident.uuid, incident.name), 'Then run this command again.');
 }
