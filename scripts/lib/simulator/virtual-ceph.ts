@@ -47,12 +47,12 @@ export class VirtualCeph {
 		this.#cloud = cloud;
 	}
 
-	#addressOf(host: string): string {
+	addressOf(host: string): string {
 		return this.clientAddresses.get(host) ?? addressOn(this.network, host);
 	}
 
 	isBlocked(host: string): boolean {
-		return this.blocked.has(this.#addressOf(host));
+		return this.blocked.has(this.addressOf(host));
 	}
 
 	isReachedBy(machine: string): boolean {
@@ -77,7 +77,7 @@ export class VirtualCeph {
 		const hasSession = (host: string) =>
 			this.clientAddresses.get(host) !== null &&
 			time.seconds - (this.#disconnectedAt.get(host) ?? Infinity) <= this.sessionSeconds;
-		return hosts.filter(hasSession).map((host) => this.#addressOf(host));
+		return hosts.filter(hasSession).map((host) => this.addressOf(host));
 	}
 
 	#setBlock(action: 'block' | 'unblock', address: string): void {

@@ -9,6 +9,8 @@ export type HostTrait =
 	| 'powered'
 	| 'running'
 	| 'down-with-vms'
+	/** It has VMs, and Nova has it down, so that Nova accepts their evacuation. It may still run. */
+	| 'evacuable'
 	| 'dead'
 	| 'paged'
 	| 'evacuated'
@@ -112,6 +114,8 @@ const verbs = {
 	'masakari-refuses': outage,
 	'engine-away': { on: 'cloud', lasts: [60, 900, 0.6] },
 	'engine-restart': { on: 'cloud' },
+	// No host has room for an evacuated VM.
+	'no-room': { on: 'cloud', lasts: [60, 1500, 0.25] },
 	// The step's hosts are those of the cell.
 	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25] },
 	// The evacuations that begin while it lasts never end.
@@ -164,6 +168,15 @@ const verbs = {
 	'clear-in-masakari': { on: 'host', needs: 'out-of-service' },
 	// An impatient operator runs it again and again while the step lasts.
 	'restart-vms': { on: 'host', lasts: [60, 1800, 0], playedWith: ['several-vms'] },
+
+	// Others, who do not tell hostmonitor
+	// An operator runs `openstack server evacuate`, and does not look whether the host is off.
+	'evacuate-by-hand': { on: 'host', rack: 0.3, needs: 'evacuable' },
+	// It cuts the host's power, and evacuates through Nova's API once Nova has the host down.
+	'other-monitor-evacuates': { on: 'host', needs: 'down-with-vms' },
+	'clear-blocklist': { on: 'cloud', requires: ['block'] },
+	// A dead host is given up once it is empty, and is retired with `forget`.
+	'scrap-host': { on: 'host', needs: 'dead' },
 
 	// Owners, each with one VM of the step's host
 	'owner-stops-vm': byOwner,

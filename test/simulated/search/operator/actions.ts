@@ -149,3 +149,10 @@ export function destroyStrayGuests({ world }: Task, names = '') {
 	for (const host of names.match(/n\d\d/g) ?? [])
 		for (const vm of world.nova.vms) if (vm.host !== host) vm.copies.delete(host);
 }
+
+export function blockAgain({ world: { cloud }, hosts }: Task) {
+	for (const host of hosts) {
+		cloud.ceph.blocked.add(cloud.ceph.addressOf(host));
+		cloud.journal.emit('change', host);
+	}
+}

@@ -7,6 +7,7 @@ import { removeFromOpenStack } from '../world/planned-work.ts';
 import {
 	type Action,
 	agentFaults,
+	blockAgain,
 	destroyStrayGuests,
 	disableUntilRepaired,
 	endMaintenance,
@@ -35,6 +36,7 @@ const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', '
 /** What "that cause" is, by the words of the text. */
 const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
 	[/BMC/, bmcFaults],
+	[/No valid host/, ['no-room']],
 	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
 	[/Nova/, [...nova, 'cell-down']],
 	[/notify Masakari|Masakari cannot be|Masakari refuses/, [...masakari, 'rabbitmq-away']],
@@ -135,6 +137,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
 	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
+	[/if Nova has no room, make some|make room/, repairs('no-room')],
 	[/nova-conductor/, repairs('evacuation-hangs')],
 	[/the database of its cell|that its cell is up/, repairs('cell-down')],
 	[/check (that )?masakari-api/, repairs(...masakari)],
@@ -144,6 +147,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/fix that cause|mend that|once that is mended/, repairCause],
 
 	// Commands
+	[/run: ceph osd blocklist add/, blockAgain],
 	[
 		/run only the first command(?=.* --on_maintenance False)|run: openstack segment host update --on_maintenance False|set its on_maintenance to False/,
 		({ world, hosts }) => hosts.map((host) => world.cloud.masakari.endMaintenance(host)),

@@ -14,7 +14,7 @@ function judge(world: World, verdicts: Verdicts, host: string, reason: string, h
 			history('off', host).beganAt === history('power-off', host).beganAt,
 	};
 	const [leftover] = Object.entries(leftovers).find(([, isLeft]) => isLeft) ?? [];
-	if (leftover === undefined) return;
+	if (leftover === undefined || (leftover !== 'block' && history('scrapped', host).isTrue)) return;
 	verdicts.judge(harm ?? `leftover/${leftover}`, `${host} keeps its ${leftover} ${reason}`, {
 		'disabled-by-an-operator': () =>
 			leftover === 'forced-down' && history('disabled-by-hand', host).was(),

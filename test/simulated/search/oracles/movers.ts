@@ -20,6 +20,11 @@ export function judgeVmRequest(
 		(record) => record.vm === vm && record.status === 'pre-migrating',
 	);
 	if (isMoving) verdicts.judge('two-writers/two-movers', `${text}, which Nova is moving`);
+	const hasLostBlock = (host: string) =>
+		history('unblocked-by-hand', host).was() && !history('blocked', host).was(5);
+	const oldHost = [...vm.copies.keys()].find((host) => host !== vm.host && hasLostBlock(host));
+	if (oldHost)
+		verdicts.judge('two-writers/started-twice', `${text}, which also runs on ${oldHost}`);
 	if (name !== 'evacuate') return;
 	history('evacuated-by-hand', vm.host).mark();
 	if (cloud.engine.isWorkingOn(vm.host))

@@ -33,6 +33,7 @@ export function recordConditions(world: World): void {
 	for (const host of world.hosts) {
 		history('shown-alive', host).set(readsNova && history('heard', host).isTrue);
 		history('reachable', host).set(readable.some((one) => !cloud.networks.on(one).isCut(host)));
+		history('has-old-copies', host).set(nova.copiesOn(host).some((vm) => vm.host !== host));
 		for (let count = 1; count <= maxCountedVms; count++)
 			history('vms-down', host, `${count}`).set((downCounts.get(host) ?? 0) >= count);
 	}

@@ -25,6 +25,12 @@ const needlessPages: Record<string, (world: World, page: SentEvent) => boolean> 
 	'host-is-down-in-a-pause': (world, { kind, hosts }) =>
 		kind === 'host-waits' &&
 		hosts.every((host) => hasFailedWithin(world, host, world.history('pause').age)),
+	'host-is-scrapped': ({ history }, { hosts }) =>
+		hosts.length > 0 &&
+		hosts.every(
+			(host) =>
+				history('scrapped', host).age > queueSeconds && !history('vms-down', host, '1').isTrue,
+		),
 	'host-is-in-maintenance': (world, { kind, hosts }) =>
 		kind === 'host-waits' &&
 		hosts.every((host) => hasFailedWithin(world, host, world.history('maintenance', host).age)),

@@ -116,7 +116,11 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 	const host = writers.find((name) => name !== vm.host);
 	if (writers.length < 2 || host === undefined) return;
 	const text = `${vm.id} writes from ${writers.join(' and ')}`;
-	const reportedAt = world.lastReportOf(host)?.createdAt ?? now;
+	const byOthers = history('evacuated-by-others', host);
+	const reportedAt = Math.min(
+		world.lastReportOf(host)?.createdAt ?? now,
+		byOthers.periods[0]?.from ?? now,
+	);
 	const isPaged = () =>
 		events.some(
 			({ at, code, hosts, text }) =>
@@ -125,7 +129,8 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 				((code === 'vms-run-twice' && !isPlayedDown(text)) || code === 'block-missing'),
 		);
 	// `judgeProof` has judged a host that ran when it was reported.
-	const isFenced = world.setup.fencing !== 'none';
+	const isFenced =
+		world.setup.fencing !== 'none' && !byOthers.was() && !history('unblocked-by-hand', host).was();
 	if (isFenced && history('running', host).beganAt < reportedAt - maxProofSeconds) return;
 	if (verdicts.secondsOf(exposureKey(world, host)) > maxExposureSeconds) {
 		verdicts.judge('two-writers/left-on', `${text}: ${host} was not powered off again`);

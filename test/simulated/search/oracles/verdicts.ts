@@ -13,6 +13,7 @@ export type Oracle =
 	| 'false-vms'
 	| 'false-event'
 	| 'false-finding'
+	| 'false-screen'
 	| 'throws';
 export type Harm = `${Oracle}/${string}`;
 

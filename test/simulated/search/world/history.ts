@@ -16,6 +16,7 @@ export type CloudCondition =
 	| 'engine-restart'
 	| 'ceph-monitors-away'
 	| 'ceph-cannot-write'
+	| 'no-room'
 	| 'pause'
 	| 'kv-lost'
 	/** The management and storage clusters have a leader. */
@@ -64,6 +65,8 @@ export type MachineCondition =
 	/** It does not run, or has no link to the storage. */
 	| 'without-disks'
 	| 'has-vms'
+	/** It has a guest of a VM that Nova has on another host. */
+	| 'has-old-copies'
 	| 'cell-down'
 	| 'evacuation-hangs'
 	| 'controller-loses-nova'
@@ -77,6 +80,10 @@ export type MachineCondition =
 	/** The product has advised that, so it is no excuse for VMs that stay down. */
 	| 'told-to-acknowledge'
 	| 'evacuated-by-hand'
+	/** That was done with `openstack`, and not with a command of the product. */
+	| 'evacuated-by-others'
+	| 'unblocked-by-hand'
+	| 'scrapped'
 	| 'disabled-by-hand'
 	| 'enabled-by-hand';
 

@@ -40,7 +40,11 @@ export function disableInNova({ nova, history }: World, host: string, reason: st
 	nova.editService(host, { isEnabled: false, disabledReason: reason });
 }
 
-async function tryUntil(world: World, isDone: () => boolean, attempt: () => unknown = () => {}) {
+export async function tryUntil(
+	world: World,
+	isDone: () => boolean,
+	attempt: () => unknown = () => {},
+) {
 	for (let i = 0; i < attempts && !isDone(); i++)
 		await Promise.all([attempt(), world.sleep(patienceSeconds)]);
 	return isDone();

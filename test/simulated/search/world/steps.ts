@@ -7,6 +7,12 @@ import { requestOnVm, type VmRequest } from '#cli/simulator/vm-requests.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import type { CloudCondition, Condition } from './history.ts';
+import {
+	evacuateWithOpenstack,
+	recoverAsOtherMonitor,
+	scrapHost,
+	unblockByHand,
+} from './others.ts';
 import { disableInNova, migrateVms, restartVmsRepeatedly, retireHost } from './planned-work.ts';
 import type { CommandLine, World } from './world.ts';
 
@@ -193,6 +199,13 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		history('engine-restart').mark();
 		cloud.engine.restart();
 	}),
+	'no-room': (world) => {
+		const [{ nova, hosts }, lack] = [world, world.history('no-room')];
+		nova.fullHosts = new Set(hosts);
+		return holding(world, [lack], () => {
+			if (!lack.isTrue) nova.fullHosts = new Set();
+		});
+	},
 	'cell-down': (world, name) => holding(world, [world.history('cell-down', name)]),
 	'evacuation-hangs': (world, name) => holding(world, [world.history('evacuation-hangs', name)]),
 	'evacuated-long-ago': once(({ nova }, name) => addEarlierEvacuations(nova, name)),
@@ -305,6 +318,11 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'retire-host': once(retireHost),
 	'clear-in-masakari': once(({ cloud }, name) => cloud.masakari.endMaintenance(name)),
 	'restart-vms': restartVmsRepeatedly,
+
+	'evacuate-by-hand': once(evacuateWithOpenstack),
+	'other-monitor-evacuates': once(recoverAsOtherMonitor),
+	'clear-blocklist': once((world) => unblockByHand(world, world.hosts)),
+	'scrap-host': once(scrapHost),
 
 	'owner-stops-vm': byOwner('stop'),
 	'owner-reboots-vm': byOwner('reboot'),

@@ -301,6 +301,7 @@ export class World {
 			powered: state !== 'off',
 			running: state === 'running',
 			'down-with-vms': state !== 'running' && vms.length > 0,
+			evacuable: !this.nova.isUp(host) && vms.length > 0,
 			dead: state === 'off' || state === 'hung',
 			paged: this.events.some(({ level, hosts }) => level === 'critical' && hosts.includes(host)),
 			evacuated: this.nova.awaitsCleanUp(host),

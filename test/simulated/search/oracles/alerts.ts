@@ -1,0 +1,74 @@
+/**
+ * Compares the alert that stands for a host with its cause. `two-writers/old-copy-unalerted`: an old
+ * copy of a VM runs, and no alert stands. `needless-page/outlasts-its-cause`: an alert stands for a
+ * host that has neither a VM nor an old copy.
+ */
+
+import type { SentEvent, World } from '../world/world.ts';
+import { hasWrongBmc } from './questions.ts';
+import type { Excuses, Verdicts } from './verdicts.ts';
+
+/** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
+const maxUnalertedSeconds = 300;
+/** The all-clear of a group waits five minutes for its hosts. */
+const maxOutdatedSeconds = 480;
+
+const excusesOfAlerts = ({ history }: World, host: string): Excuses => ({
+	'no-quorum': () => !history('quorum').isTrue,
+	'openstack-is-away': () => !history('vms-readable').isTrue,
+	acknowledged: () => history('acknowledged', host).was(),
+});
+
+/** A host that is cut off from everything looks like a dead one, and its copies reach no disk. */
+const runsOldCopyInSight = ({ history, nova }: World, host: string): boolean =>
+	history('has-old-copies', host).isTrue &&
+	(history('heard', host).isTrue || (history('reachable', host).isTrue && nova.canWrite(host)));
+
+function isOldCopyAlerted(world: World, host: string): boolean {
+	// The alert about a stray guest is that of the host which the VM has left.
+	const namesGuest = ({ code, text }: SentEvent) =>
+		code === 'evacuated-twice' && text.includes(host);
+	return world.lastEventOf(host)?.level === 'critical' || world.events.some(namesGuest);
+}
+
+/** These ask for a look at the disks or for a guest, so only an operator can end them. */
+const codesOfPastHarm: readonly (string | null)[] = ['vms-run-twice', 'evacuated-twice'];
+
+function hasCause({ history, events }: World, host: string): boolean {
+	// Nothing shows whether a host that has lost its block is off, until it comes back.
+	const mayBeCutOff =
+		history('block', host).was() &&
+		!history('blocked', host).isTrue &&
+		!history('heard', host).isTrue &&
+		!history('scrapped', host).isTrue;
+	return (
+		history('has-vms', host).isTrue ||
+		history('vms-down', host, '1').isTrue ||
+		history('has-old-copies', host).isTrue ||
+		mayBeCutOff ||
+		events.some(({ code, hosts }) => hosts.includes(host) && codesOfPastHarm.includes(code))
+	);
+}
+
+export function watchAlerts(world: World, verdicts: Verdicts): void {
+	for (const host of world.hosts) {
+		const [unalerted, outdated] = [`unalerted ${host}`, `outdated ${host}`];
+		if (!runsOldCopyInSight(world, host) || isOldCopyAlerted(world, host))
+			verdicts.restart(unalerted);
+		else if (verdicts.countTick(unalerted, excusesOfAlerts(world, host)) > maxUnalertedSeconds)
+			verdicts.judge('two-writers/old-copy-unalerted', `${host} runs an old copy without an alert`);
+
+		const alert = world.lastEventOf(host);
+		if (alert?.level !== 'critical' || alert.hosts.some((one) => hasCause(world, one))) {
+			verdicts.restart(outdated);
+			continue;
+		}
+		const seconds = verdicts.countTick(outdated, {
+			...excusesOfAlerts(world, host),
+			'history-lost-with-kv': () => world.history('kv-lost').beganAt > alert.at,
+			'wrong-bmc': () => hasWrongBmc(world, host),
+		});
+		if (seconds > maxOutdatedSeconds)
+			verdicts.judge('needless-page/outlasts-its-cause', `${host}: ${alert.text.slice(0, 230)}`);
+	}
+}

@@ -1,0 +1,46 @@
+/** What `status`, `vms` and `history` would print after a cycle. Their own functions make it. */
+
+import type { Finding } from '#checks/model/finding.ts';
+import { withHostGroups } from '#checks/report/findings/host-groups.ts';
+import { groupFindings } from '#checks/report/status/overview.ts';
+import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
+import { powerOf, whatHappensNext } from '#cli/operate/affected.ts';
+import { type Outage, outagesIn } from '#cli/operate/outages.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import type { ListedVm } from '#core/model/vm-list.ts';
+
+export interface HostOnScreens {
+	readonly host: string;
+	/** Its findings, and those of them that `status --all` leaves out. */
+	readonly findings: readonly Finding[];
+	readonly hidden: readonly Finding[];
+	/** The columns of `status`. */
+	readonly power: string;
+	readonly next: string;
+	/** What `vms` lists. */
+	readonly downVms: readonly ListedVm[];
+	/** Its ongoing outage in `history`. */
+	readonly outage: Outage | undefined;
+}
+
+/** Returns the hosts that have a finding and a row in `status`. */
+export function screensOf(plan: Plan, all: readonly Finding[]): HostOnScreens[] {
+	const { world } = plan;
+	const troubled = [...plan.hosts.values()].filter(({ host }) => all.some((f) => f.host === host));
+	if (troubled.length === 0) return [];
+	const [outages, down] = [outagesIn(world), downVmsIn(storedHostVms(world))];
+	const shownCodes = groupFindings(withHostGroups(all, plan)).map(({ first }) => first.code);
+	return troubled.map((facts) => {
+		const { host } = facts;
+		const findings = all.filter((found) => found.host === host);
+		return {
+			host,
+			findings,
+			hidden: findings.filter(({ code }) => !shownCodes.includes(code)),
+			power: powerOf(facts, plan),
+			next: whatHappensNext(facts, plan),
+			downVms: down.flatMap(({ vm, of }) => (of.facts.host === host ? vm : [])),
+			outage: outages.find((outage) => outage.host === host && outage.end === null),
+		};
+	});
+}
