@@ -73,6 +73,8 @@ export interface HoldEndFacts {
 
 /** A host of which Masakari has accepted a notification. */
 export type NotifiedHostFacts = AboutHost<{
+	/** Somebody else has moved its VMs, and we have not notified Masakari. */
+	readonly by_others?: true;
 	uuid: string | null;
 	status: NotificationStatus | 'accepted';
 	vms: VmCount | null;
@@ -112,6 +114,8 @@ export interface RetryQueue {
  * why it is left on, or why the last attempt to power it off failed.
  */
 export interface EarlyReturnFacts {
+	/** No incident has its evacuation, so only Nova's records can end the alert. */
+	readonly unrecorded?: true;
 	state: 'powering-off' | 'left-on' | 'blocked' | 'down';
 	/** Set if Masakari moves no more VMs. */
 	ended?: true;

@@ -87,12 +87,12 @@ function decideStart({
 	if (hasMoved && vm?.isLocked && masakari === 'working') return leave('masakari-works');
 	if (vm?.status === 'VERIFY_RESIZE') return leave('needs-confirmation');
 	// Its old host removes the copy only when nova-compute starts, and then completes a record.
-	const mayRunOnOldHost = hasMoved && evacuations.length > 0 && !isCleanedUp(evacuations);
+	const mayRunOnOldHost = hasMoved && evacuations.length > 0 && !isLastMoveCompleted(evacuations);
 	if (mayRunOnOldHost && !isFenced) return leave('unfenced');
 	return mayBeCutOff ? leave('stray-bindings') : { kind: 'start' };
 }
 
-const isCleanedUp = (newestFirst: VmCase['evacuations']): boolean =>
+const isLastMoveCompleted = (newestFirst: VmCase['evacuations']): boolean =>
 	newestFirst.find((record) => !hasFailed(record))?.status === 'completed';
 
 /** A task is no obstacle, because a host that is off never ends it. */

@@ -67,7 +67,7 @@ export interface Surroundings {
 }
 
 /** Whether a host is up after an evacuation, and can write to the VMs' disks. */
-function mayRunOldCopies(host: string, world: World): boolean {
+function isUpAfterEvacuation(host: string, world: World): boolean {
 	const { stored } = world;
 	const wasEvacuated =
 		unreturnedIncident(host, stored)?.state === 'notified' ||
@@ -81,7 +81,7 @@ export async function readSurroundings(
 ): Promise<NovaResult<Surroundings>> {
 	const services = await readServices(nova, world);
 	if (!services.ok) return { ...services, ...(services.reason === 'refused' && { status: 403 }) };
-	const hosts = [...hostsInKv(world.stored)].filter((host) => mayRunOldCopies(host, world));
+	const hosts = [...hostsInKv(world.stored)].filter((host) => isUpAfterEvacuation(host, world));
 	const names = hosts.flatMap((host) => services.byHost.get(host)?.host ?? []);
 	const answers = await mapWithLimit(names, maxHostsAtOnce, async (name) => {
 		return [name, await nova.readEvacuations(name)] as const;

@@ -1,7 +1,8 @@
 /** The stored form of holds: for each closed gate, the message of its cause. */
 
 import { causeText } from '../messages/hold-causes.ts';
-import { type GateName, gateNames, type Hold } from '../model/hold.ts';
+import { codeOfGate, type GateName, gateNames, type Hold } from '../model/hold.ts';
+import type { HeldOutage } from '../model/incident.ts';
 
 import { keeping, restoringUnknown } from './codec.ts';
 
@@ -38,6 +39,9 @@ const releasedMessages: readonly (readonly [GateName, RegExp])[] = [
 	['quorum', /^powering it off/],
 	['disks', /^an evacuation may erase/],
 	['nova', /^Nova could move no VM/],
+	// Compat 0.8.0: these are in its history of held outages, which has no field `gates` either.
+	['nova', /^Nova would send VMs/],
+	['drained', /^somebody has disabled it/],
 ];
 
 export const storedNameOf = (name: string): string =>
@@ -77,4 +81,28 @@ export function decodeHolds(stored: StoredHolds, gates?: StoredGates): Hold[] {
 		isGateName(name) ? [{ gate: gateOf(name, text, gates), kind: 'stored', text }] : [],
 	);
 	return keeping(Object.fromEntries(entries.filter(([name]) => !isGateName(name))), holds);
+}
+
+/**
+ * Returns the holds of an outage in the history. Each is there under the code of its gate, and also
+ * under the older name, for those who read that.
+ */
+export const encodePastHolds = (holds: HeldOutage['holds']): StoredHolds =>
+	Object.fromEntries(
+		[storedNameOf, codeOfGate].flatMap((nameOf) =>
+			holds.map(({ gate, text }) => [nameOf(gate), text]),
+		),
+	);
+
+/** Returns each of those holds once, with the code of its real gate. */
+export function decodePastHolds(stored: StoredHolds): HeldOutage['holds'] {
+	const entries = Object.entries(stored);
+	const isOlderName = (name: string, text: string) =>
+		entries.some(
+			([other, same]) => other !== name && storedNameOf(other) === name && same === text,
+		);
+	return entries.flatMap(([name, text]) => {
+		const gate = isGateName(name) ? codeOfGate(gateOf(name, text, undefined)) : name;
+		return isOlderName(name, text) ? [] : { gate, text };
+	});
 }

@@ -19,7 +19,7 @@ import {
 } from '../model/incident.ts';
 import { type Codec, keepingUnknown, restoringUnknown, withKeyRenamed } from './codec.ts';
 import { decodeFencingMode, encodeFencingMode } from './fencing-mode.ts';
-import { storedNameOf } from './holds.ts';
+import { decodePastHolds, encodePastHolds } from './holds.ts';
 
 /** A time in Masakari's format: UTC, in whole seconds. */
 const generatedTime = shape.matching(
@@ -180,7 +180,7 @@ export const heldOutageCodec: Codec<StoredHeldOutage, HeldOutage> = {
 	shape: heldOutageShape,
 	decode: (stored) => {
 		const { name, reason, held, fell_at, closed_at, withheld } = stored;
-		const holds = Object.entries(held).map(([gate, text]) => ({ gate, text }));
+		const holds = decodePastHolds(held);
 		const outage = {
 			name,
 			reason,
@@ -193,7 +193,7 @@ export const heldOutageCodec: Codec<StoredHeldOutage, HeldOutage> = {
 	},
 	encode: (outage) => {
 		const { name, reason, holds, failed_at, closed_at, withheld } = outage;
-		const held = Object.fromEntries(holds.map(({ gate, text }) => [storedNameOf(gate), text]));
+		const held = encodePastHolds(holds);
 		const stored = { version: 1, name, reason, held, fell_at: failed_at, closed_at } as const;
 		return restoringUnknown(outage, { ...stored, ...(withheld && { withheld }) });
 	},

@@ -36,7 +36,7 @@ export const reasons = {
 	bmcTooSlow:
 		'a reading of its BMC takes so long that a power-off would not end within two minutes',
 	outletsTooSlow: 'reading all its outlets takes over a minute, so it cannot be proven off',
-	noIncident: 'KV has no record of its evacuation',
+	noIncident: 'Nova shows an evacuation that hostmonitor has no record of',
 	bmcOn: 'its BMC reports power on',
 	bmcOnAgain: 'its BMC reported power off, and then power on again',
 	offButUp: (networks: readonly string[]) =>

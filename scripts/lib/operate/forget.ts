@@ -152,12 +152,22 @@ async function forgetOldAddress(
 	);
 }
 
+const markForgotten = (host: string, { at }: CommandRecord, { kv }: OperatorContext) =>
+	updateAnnotation(kv, 'forgotten', host, () => ({ version: 1, at }));
+
 /** A block would outlive a forgotten host by years, and hit the next machine with its address. */
-async function requireNoBlock(host: string, stored: Stored, operator: OperatorContext) {
+async function requireNoBlock(
+	host: string,
+	stored: Stored,
+	forgotten: CommandRecord,
+	operator: OperatorContext,
+) {
 	const block = stored.annotations.blocked[host]?.value;
 	if (!block || (await forgetRemovedBlock(host, stored, operator))) return;
 	if (!isBlockEnabled(operator))
 		throw new InputError(`${host} cannot be forgotten: ${reasons.blockDisabled}`);
+	// Without this mark, the step below would raise the alert `block-missing`.
+	await markForgotten(host, forgotten, operator);
 	throw new InputError(
 		`${host} cannot be forgotten until Ceph confirms that it no longer blocks ${block.address}. Only if ${host} will never run its old VMs again, first run: ${fixes.unblock(block)}`,
 	);
@@ -197,11 +207,11 @@ async function runForget(
 	}
 	const refusal = reasonNotToForget(host, world);
 	if (refusal !== null) throw new InputError(refusal);
-	await requireNoBlock(host, stored, operator);
+	await requireNoBlock(host, stored, forgotten, operator);
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
-	await updateAnnotation(operator.kv, 'forgotten', host, () => ({ version: 1, at: forgotten.at }));
+	await markForgotten(host, forgotten, operator);
 	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
 	return {
 		output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.\nNext: if it is retired, delete it from its failover segment, and its compute service in Nova.`,

@@ -85,7 +85,7 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 }
 
 /** Whether the host is blocked after its evacuation, and may still run the old copies of its VMs. */
-async function mayRunOldCopies(host: string, world: World, operator: OperatorContext) {
+async function isBlockedWithOldCopies(host: string, world: World, operator: OperatorContext) {
 	const { stored } = world;
 	if (!stored.annotations.blocked[host] || unreturnedIncident(host, stored)?.state !== 'notified')
 		return false;
@@ -140,7 +140,7 @@ export async function takePowerStep(
 	}: { readonly mayPowerCycle: boolean; readonly starting: StartingHosts },
 ): Promise<PowerStep> {
 	const { vector, verdict } = evaluateHost(host, world);
-	const needsPowerCycle = await mayRunOldCopies(host, world, operator);
+	const needsPowerCycle = await isBlockedWithOldCopies(host, world, operator);
 	if (verdict === 'none' && !needsPowerCycle) return { kind: 'needless' };
 	const refusal = switchingRefusal(host, world) ?? lostEvacuationRefusal(host, world);
 	if (refusal !== null) return refuse(refusal);

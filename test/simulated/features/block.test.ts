@@ -91,6 +91,7 @@ test('a host whose BMC answers is not blocked, even if it stays on', async () =>
 
 test('a host whose BMC answers is powered off after a failed power-off, and not blocked', async () => {
 	const sandbox = createCephSandbox();
+	sandbox.nova.vms = { n1: [{ id: 'vm-1', name: 'vm-1', status: 'ACTIVE', fault: null }] };
 	sandbox.bmcs['n1'] = { power: 'on', isStuck: true };
 	await assertNeverBlocked(sandbox);
 	assert.deepEqual(criticalCodes(await sandbox.runCephCycles(1)), ['not-reported-yet']);
@@ -411,7 +412,7 @@ test('forget refuses a host until its block is gone from Ceph', async () => {
 		/ceph osd blocklist rm n1:0\/0/,
 	);
 	sandbox.cluster.blocked.clear();
-	assert.equal((await runCheck(sandbox)).findings[0]?.code, 'block-missing');
+	assert.deepEqual((await runCheck(sandbox)).findings, []);
 	await runOperatorCommand(sandbox, 'forget', 'n1');
 	assert.equal(blockOf(sandbox), undefined);
 });

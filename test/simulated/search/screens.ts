@@ -17,7 +17,7 @@ export interface HostOnScreens {
 	/** The columns of `status`. */
 	readonly power: string;
 	readonly next: string;
-	/** What `vms` lists. */
+	/** What `vms` lists of it. A VM that has moved here is on the list of its old host. */
 	readonly downVms: readonly ListedVm[];
 	/** Its ongoing outage in `history`. */
 	readonly outage: Outage | undefined;
@@ -39,7 +39,7 @@ export function screensOf(plan: Plan, all: readonly Finding[]): HostOnScreens[] 
 			hidden: findings.filter(({ code }) => !shownCodes.includes(code)),
 			power: powerOf(facts, plan),
 			next: whatHappensNext(facts, plan),
-			downVms: down.flatMap(({ vm, of }) => (of.facts.host === host ? vm : [])),
+			downVms: down.flatMap(({ vm, of }) => (of.facts.host === host || vm.on === host ? vm : [])),
 			outage: outages.find((outage) => outage.host === host && outage.end === null),
 		};
 	});

@@ -21,6 +21,7 @@ async function sandboxWithDeadBmc(healths = 'down/down/down', mode: FencingMode 
 	const sandbox = createFencingSandbox(healths, {
 		fencing: { ...powerOffFencing, mode, forceDown: true },
 	});
+	sandbox.nova.vms = { n1: [{ id: 'a', name: 'a', status: 'ACTIVE', fault: null }] };
 	sandbox.bmcs['n1'] = { power: 'off', error: 'no answer' };
 	await sandbox.runCycles(12);
 	return sandbox;

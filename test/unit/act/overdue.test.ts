@@ -26,6 +26,7 @@ const notifyRequest = 'POST n1 NORMAL';
 /** `n1` is down, and its maintenance ended a minute ago. */
 async function sandboxWithOverdueHost(healths?: string): Promise<FencingSandbox> {
 	const sandbox = createFencingSandbox(healths);
+	sandbox.nova.vms = { n1: [{ id: 'a', name: 'a', status: 'ACTIVE', fault: null }] };
 	putInKv(sandbox, 'maintenance/n1', overrideOf(30));
 	await sandbox.runCycles(9);
 	return sandbox;

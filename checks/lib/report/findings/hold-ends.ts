@@ -11,6 +11,9 @@ import type { HoldEndFacts } from '../../model/finding-facts.ts';
 export const holdEndMs = ({ at }: StormHoldEnd, { world }: Plan): EpochMs =>
 	Math.round(world.now + (at - world.uptime) * 1000);
 
+export const isFencingAnnounced = (host: string, { stormHoldEnds }: Plan): boolean =>
+	stormHoldEnds.byHost.get(host)?.isAnnounced === true;
+
 export function holdEndFactsOf(host: string, plan: Plan): HoldEndFacts | undefined {
 	const holdEnd = plan.stormHoldEnds.byHost.get(host);
 	if (!holdEnd) return undefined;

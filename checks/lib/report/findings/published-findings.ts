@@ -8,6 +8,7 @@ import { alsoFoundText } from '../../messages/impairments.ts';
 import { sentences } from '../../messages/parts.ts';
 import { type Finding, levels } from '../../model/finding.ts';
 import { alertCodes, sourceOf } from '../../model/finding-traits.ts';
+import { countIfAllMoved } from '../../outage/empty-hosts.ts';
 import { worstFirst } from './findings.ts';
 
 /** Published findings expire, because their check may have been removed or rolled back. */
@@ -25,7 +26,8 @@ export function needsProtection(host: string, { stored, now, services }: Protect
 	if (maintenance && isInForce(maintenance, now)) return false;
 	if (Object.values(stored.snapshots).some(({ value }) => value.maintenance.includes(host)))
 		return false;
-	if (stored.incidents[host]?.value.state === 'notified') return false;
+	if (stored.incidents[host]?.value.state === 'notified' || countIfAllMoved(host, stored))
+		return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	return !isEvacuated(host, stored) || (!!service?.isEnabled && !service.isForcedDown);
 }

@@ -19,13 +19,16 @@ import { isUpNowhere } from '../../model/health.ts';
 import { nonPowerProofOf } from '../../model/incident.ts';
 import {
 	currentOutagesOf,
+	isConfirmed,
 	type Ledger,
 	type LedgerEntry,
 	type LedgerIndex,
 	type Outage,
 	recentOutagesOf,
 } from '../../model/ledger.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timers } from '../../model/timers.ts';
+import { showsEmptyHost } from '../../model/vm-list.ts';
 import type { PlanContext } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { sinceBoot } from '../host/ledger-sources.ts';
@@ -170,7 +173,11 @@ function correlatedOutages(
 				: [],
 		),
 	);
-	const pairs = near.filter((pair) => isEvidence(pair, candidate, neighbour, context));
+	const pairs = near.filter(
+		(pair) =>
+			isEvidence(pair, candidate, neighbour, context) &&
+			!isRelapseOfEmptyHost(pair, candidate, neighbour, context),
+	);
 	if (pairs.length === 0 || hasStoppedCounting(candidate, neighbour, entry, context)) return [];
 	// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 	// all. The exception is a simultaneous failure: one switch may carry all networks of the
@@ -207,6 +214,30 @@ function isEvidence(
 	// be unable to confirm that a running host has lost a network. So the suspicion counts if it
 	// began together with the candidate's outage, and the neighbour is still up on some network.
 	return areSimultaneous(pair) && !isUpNowhere(evaluateHost(neighbour, context).vector);
+}
+
+/**
+ * Whether the neighbour has no VMs, and keeps failing by itself. Nobody is in a hurry to repair such a
+ * host, so one of its outages would be near any other host's, and would hold that host for good.
+ *
+ * If both have failed in the same moment, a switch may still be the cause. It then takes two returns
+ * before that moment to show that the neighbour flaps, or another failure after it.
+ */
+function isRelapseOfEmptyHost(
+	pair: Pair,
+	{ outages }: Candidate,
+	neighbour: string,
+	{ ledger, stored, uptime }: PlanContext,
+): boolean {
+	const own = ledger.get(neighbour)?.outages.filter((one) => one !== pair[1] && isConfirmed(one));
+	if (!own?.length || !showsEmptyHost(vmListOf(neighbour, stored))) return false;
+	const starts = outages.map(({ start }) => start);
+	const [first, last] = [Math.min(...starts), Math.max(...starts)];
+	// One outage can have several dates, which share their end.
+	const earlier = own.filter(({ start }) => start < first - timers.stormWindow);
+	if (new Set(earlier.map(({ end }) => end)).size >= (areSimultaneous(pair) ? 2 : 1)) return true;
+	const hasFailedSince = own.some(({ start }) => start > last + timers.stormWindow);
+	return hasFailedSince && uptime - last >= timers.stormCooldown;
 }
 
 /**

@@ -92,13 +92,16 @@ export const sendsHeartbeats = ({ received, missed }: Heartbeats): boolean =>
 export const isLongSilent = ({ received, missed }: Heartbeats): boolean =>
 	received === 0 && missed >= maxMissed;
 
+/** Whether the last stored reading of the host's service has it enabled, and not forced down. */
+export const isEnabledInNova = (host: string, { heartbeats }: Tracked): boolean =>
+	heartbeats.get(host)?.flags === flagsOf({ isEnabled: true });
+
 /**
  * Whether Nova may schedule VMs to the host: its service is enabled, is not forced down, and has
  * sent a recent heartbeat.
  */
 export const isInServiceInNova = (host: string, world: Tracked): boolean =>
-	hasRecentHeartbeat(host, world) &&
-	world.heartbeats.get(host)?.flags === flagsOf({ isEnabled: true });
+	hasRecentHeartbeat(host, world) && isEnabledInNova(host, world);
 
 /**
  * Whether the host's nova-compute runs. Nova reports a forced-down service as down even if it runs,

@@ -4,10 +4,21 @@
  * alarm, and they make the storm gate hold another host only if both fail at the same moment.
  */
 
-import { closedIncidentsOf, hasMovedAllVms, hostOfRecord } from '../../model/incident.ts';
+import {
+	closedIncidentsOf,
+	hasMovedAllVms,
+	hostOfRecord,
+	type Incident,
+} from '../../model/incident.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { downVmsOf } from '../../model/vm-list.ts';
 import type { Stored, World } from '../../model/world.ts';
+
+/** That can be so before the evacuation ends, because a lost notification stays `running` for a day. */
+function hasNoVmLeft(incident: Incident): boolean {
+	const { total = 0, running, stayed } = incident.vms ?? {};
+	return hasMovedAllVms(incident) || (total > 0 && running === total && !stayed);
+}
 
 /**
  * Whether the host's last recovery moved all VMs, and its return to service is not recorded. Its
@@ -15,13 +26,13 @@ import type { Stored, World } from '../../model/world.ts';
  */
 export function isEvacuated(host: string, stored: Stored): boolean {
 	const open = stored.incidents[host]?.value;
-	if (open) return hasMovedAllVms(open);
+	if (open) return hasNoVmLeft(open);
 	const [, last] =
 		closedIncidentsOf(host, stored)
 			.filter(([key, record]) => record.state === 'notified' && hostOfRecord(key, record) === host)
 			.sort(([, a], [, b]) => a.closed_at - b.closed_at)
 			.at(-1) ?? [];
-	return last !== undefined && hasMovedAllVms(last) && last.served_at === undefined;
+	return last !== undefined && hasNoVmLeft(last) && last.served_at === undefined;
 }
 
 /**

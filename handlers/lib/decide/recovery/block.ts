@@ -147,8 +147,10 @@ export function isBlockNext(facts: HostFacts, world: PlanContext): boolean {
  * the host is still down.
  */
 export function hasBlockProof(facts: HostFacts, world: World): boolean {
-	const confirmedAt = blockOfIncident(facts, world.stored)?.confirmed_at ?? -Infinity;
+	const { confirmed_at: confirmedAt = -Infinity, listed } =
+		blockOfIncident(facts, world.stored) ?? {};
 	return (
+		listed !== false &&
 		isDownForBlock(facts, world) &&
 		Math.abs(world.now - confirmedAt) <= timersMs.fencingProofLifetime
 	);

@@ -59,6 +59,12 @@ export function earlyReturnOf(
 	return earlyReturn?.opened_at === opened_at ? earlyReturn : undefined;
 }
 
+/** Returns the incident with the number of power-offs that were sent after its notification. */
+export const withRefences = <T extends Incident>(host: string, incident: T, stored: Stored) => ({
+	...incident,
+	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
+});
+
 export const newEarlyReturn = ({ opened_at }: Incident, now: EpochMs): EarlyReturn => ({
 	version: 1,
 	opened_at,

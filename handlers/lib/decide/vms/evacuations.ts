@@ -138,7 +138,7 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
 
 /** Whether a VM has moved, and nova-compute has completed no later record of it since. */
 export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boolean {
-	const isCleanedUp = ({ id, vm, updatedAt = Infinity }: Evacuation) =>
+	const hasLaterCompletedRecord = ({ id, vm, updatedAt = Infinity }: Evacuation) =>
 		evacuations.some(
 			(other) =>
 				other.vm === vm &&
@@ -146,5 +146,5 @@ export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boole
 				other.id > id &&
 				(other.updatedAt ?? 0) > updatedAt,
 		);
-	return evacuations.some((record) => record.status === 'done' && !isCleanedUp(record));
+	return evacuations.some((record) => record.status === 'done' && !hasLaterCompletedRecord(record));
 }

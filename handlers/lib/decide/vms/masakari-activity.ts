@@ -24,6 +24,9 @@ export const maxFirstMoveMs = 150_000;
 /** Masakari gives a move `wait_period_after_evacuation`, for which the manual advises 360 s. */
 export const maxMoveMs = 390_000;
 
+/** Once all VMs run, a Masakari that works ends the recovery within this time. */
+const maxWrapUpMs = 240_000;
+
 /** Returns Masakari's `wait_period_after_service_update`, or its default if we were not told. */
 export const masakariWaitMsOf = ({ masakariWaitMs = 180_000 }: Settings): number => masakariWaitMs;
 
@@ -90,11 +93,18 @@ export function movesAfter(
 }
 
 /**
+ * Returns when a recovery that has no final status counts as over: when it is lost, or when all its
+ * VMs have long been running.
+ */
+export const endWithoutStatusAt = (list: VmList | undefined, lostAt: EpochMs): EpochMs =>
+	Math.min(lostAt, (list?.running_at ?? Infinity) + maxWrapUpMs);
+
+/**
  * Whether this reading has to search all VMs for locks that a lost recovery has left. That is done
  * once. Later readings only check whether those VMs are still locked.
  */
-export const searchesLocks = ({ locked }: VmList, { lostAt, now }: Circumstances): boolean =>
-	locked === undefined && now >= lostAt;
+export const searchesLocks = (list: VmList, { lostAt, now }: Circumstances): boolean =>
+	list.locked === undefined && lostAt < Infinity && now >= endWithoutStatusAt(list, lostAt);
 
 /** Returns the VMs that a lost recovery has left locked, or undefined while that is not known. */
 export function locksAfter(

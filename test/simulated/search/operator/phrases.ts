@@ -109,7 +109,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		(task, links) => repairsOrPowersOff(...(links ? linkFaults : []), ...bmcFaults)(task),
 	],
 	[
-		/when it starts: if this lasts, restart it/,
+		/when it starts: if this lasts, restart it|restart its nova-compute/,
 		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
 	],
 	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agentFaults)],

@@ -192,11 +192,6 @@ test('a handler summarises a cycle in one line', () => {
 		'hosts: 2 failed, 2 held; notified Masakari of n1; attempted to fence n3; closed the incident of n2; another run holds the lock',
 	);
 });
-test('a failed evacuation whose VMs are all ACTIVE says that none has to move', () => {
-	const vms = { total: 2, running: 2, failed: 0, why: [] };
-	const { text } = finding('recovery-failed', 2, { name: 'n1', uuid: 'u', status: 'failed', vms });
-	assert.match(text, /^Masakari reports an error for n1, but its 2 VMs moved.*No VM needs to be/);
-});
 test('VMs that have moved and are stopped need a start, and no evacuation', () => {
 	const vms = { total: 2, running: 0, failed: 0, why: [] };
 	const { next } = finding('recovery-failed', 2, {

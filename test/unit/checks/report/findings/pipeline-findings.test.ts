@@ -272,8 +272,8 @@ for (const { name, incident, level, expected } of [
 			masakari_status: 'failed',
 			vms: { total: 2, running: 2, failed: 0, why: [] },
 		}),
-		level: 2,
-		expected: 'recovery-failed n1: hostmonitor acknowledge n1',
+		level: 1,
+		expected: 'host-reported n1',
 	},
 	{
 		name: 'could not be recovered, which an operator acknowledged',

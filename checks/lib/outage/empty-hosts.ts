@@ -1,0 +1,49 @@
+/**
+ * Decides whether a host's trouble can harm any VM. Nova's list of its VMs says so, whoever has moved
+ * them, and also after a loss of KV. The trouble of an empty host is only a warning. Old copies have
+ * their own alerts, which do not depend on this.
+ */
+
+import { isDrained } from '#core/decide/host/drained.ts';
+import { isEnabledInNova } from '#core/decide/host/heartbeats.ts';
+import { isOutOfService } from '#core/decide/host/out-of-service.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import type { Incident, VmCount } from '#core/model/incident.ts';
+import { vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
+import { movedVmsOf, showsEmptyHost, type VmList } from '#core/model/vm-list.ts';
+import type { HostFacts, Stored, World } from '#core/model/world.ts';
+
+/** Whether Nova can have started a new VM on the host since its VMs were listed. */
+function mayHaveNewVms({ host, vector }: HostFacts, list: VmList, { services }: World): boolean {
+	if (list.back_at !== undefined) return !list.is_disabled;
+	// `is_doubtful`: only Consul has lost the host.
+	if (isUpNowhere(vector) && !list.is_doubtful) return false;
+	const service = services?.ok ? services.byHost.get(host) : undefined;
+	return !service || (service.isUp && service.isEnabled);
+}
+
+/** Whether the host has no VM that should run, and gets none. */
+export function isEmptyHost(facts: HostFacts, world: World): boolean {
+	const { host, incident } = facts;
+	// No VM joins the list of a reported host, so that list holds only until the host is enabled again.
+	if (incident?.state === 'notified')
+		return !!incident.vms && isOutOfService(host, world) && !isEnabledInNova(host, world);
+	if (isOutOfService(host, world) || isDrained(host, world.stored)) return true;
+	const list = vmListOf(host, world.stored);
+	return !!list && showsEmptyHost(list) && !mayHaveNewVms(facts, list, world);
+}
+
+/** Counts the VMs of a host that is still down, if it had any and all of them run elsewhere. */
+export function countIfAllMoved(host: string, stored: Stored): VmCount | null {
+	const list = vmListOf(host, stored);
+	const { length } = movedVmsOf(list);
+	const isDown = list?.back_at === undefined && !list?.is_doubtful;
+	const isEmptied = length > 0 && isDown && showsEmptyHost(list);
+	return isEmptied ? { total: length, running: length, failed: 0, why: [] } : null;
+}
+
+/** Whether the host had no guest when this incident began, so that it can have no old copy. */
+export const hadNoVms = (host: string, incident: Incident, stored: Stored): boolean =>
+	incident.vms?.total === 0 &&
+	vmsRunningBefore(host, incident, stored)?.length === 0 &&
+	!vmListOf(host, stored)?.paused;
