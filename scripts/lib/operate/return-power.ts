@@ -23,11 +23,13 @@ import { lostEvacuationRefusal } from './return-lost.ts';
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
  * - `switched`: it was switched on just now.
+ * - `is-on`: its BMC reports on, so it may be booting.
+ * - `outlet-is-on`: its PDU gives it power, but the host may stay off until its BMC has started.
  * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
  * - `wait`: the obstacle may pass. `refuse`: an operator has to act first.
  */
 export type PowerStep =
-	| { readonly kind: 'needless' | 'switched' | 'needs-consent' }
+	| { readonly kind: 'needless' | 'switched' | 'is-on' | 'outlet-is-on' | 'needs-consent' }
 	| { readonly kind: 'wait' | 'refuse'; readonly why: string };
 
 /**
@@ -148,7 +150,9 @@ export async function takePowerStep(
 	const power = await operator.fence.readPower(host);
 	if (power.kind === 'error') return wait(`its BMC cannot be read (${power.error}).`);
 	// A power-on can work although the fence agent has reported an error.
-	if (power.kind === 'on' && starting.get(host) === 'was-off') return { kind: 'switched' };
+	const mayBoot = starting.get(host) === 'was-off' || (isUpNowhere(vector) && !needsPowerCycle);
+	if (power.kind === 'on' && mayBoot)
+		return { kind: power.source === 'fallback' ? 'outlet-is-on' : 'is-on' };
 	// Just after a power-off, Consul still has the host up. If this lasts, the BMC is another host's.
 	if (power.kind === 'off' && !isUpNowhere(vector))
 		return wait(
@@ -173,5 +177,9 @@ export async function takePowerStep(
 	starting.set(host, 'was-off');
 	operator.log('info', 'return --power-on switches a host on', { host });
 	const on = await operator.fence.powerOn(host);
-	return on.ok ? { kind: 'switched' } : wait(`its power-on has failed (${on.error}).`);
+	if (on.ok) return { kind: 'switched' };
+	// A BMC whose outlet was off cannot answer yet, so its error is expected.
+	const after = power.source === 'fallback' ? await operator.fence.readPower(host) : null;
+	const isOutletOn = after?.kind === 'on' || (after?.kind === 'off' && after.source === 'primary');
+	return isOutletOn ? { kind: 'outlet-is-on' } : wait(`its power-on has failed (${on.error}).`);
 }

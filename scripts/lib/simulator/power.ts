@@ -36,6 +36,8 @@ export class VirtualPower {
 	readonly pdus = new Map<string, string>();
 	/** Whether the host's PDU answers. It does not if its rack has no power. */
 	pduAnswers: (host: string) => boolean = () => true;
+	/** By host that stays off when its outlet is switched on, how long its BMC then needs to start. */
+	readonly bmcStartSeconds = new Map<string, number>();
 	/** Each outlet takes a login of its own. All outlets of a host have the same state. */
 	outletsPerHost = 1;
 	/** How many logins such devices have refused. */
@@ -54,6 +56,7 @@ export class VirtualPower {
 	readonly #busyUntil = new Map<string, number>();
 	/** By host, its `life` when its outlet was switched off, which also leaves its BMC without power. */
 	readonly #cutAtLife = new Map<string, number>();
+	readonly #startingBmcs = new Set<string>();
 	readonly #cloud: Surroundings;
 
 	constructor(cloud: Surroundings) {
@@ -63,7 +66,7 @@ export class VirtualPower {
 	/** Returns what a controller reads if it asks for the power of this host. */
 	readingOf(target: string, controller: string): BmcAnswer {
 		const host = this.wrongBmcs.get(target) ?? target;
-		if (this.#isCutByPdu(host)) return 'nothing';
+		if (this.#isCutByPdu(host) || this.#startingBmcs.has(host)) return 'nothing';
 		const reading = this.bmcReading(host, controller);
 		return reading === 'on' && this.#cloud.machine(host).state === 'off' ? 'off' : reading;
 	}
@@ -147,11 +150,19 @@ export class VirtualPower {
 				if (action === 'off') {
 					this.#cutPower(host, sentAt);
 					this.#cutAtLife.set(host, machine.life);
-				} else if (this.#isCutByPdu(host)) machine.enter('booting');
+				} else if (this.#isCutByPdu(host)) this.#restoreOutlet(host);
 				return { ok: true };
 			},
 		};
 		return [outlet];
+	}
+
+	#restoreOutlet(host: string): void {
+		const seconds = this.bmcStartSeconds.get(host);
+		this.#cloud.machine(host).enter(seconds === undefined ? 'booting' : 'off');
+		if (seconds === undefined) return;
+		this.#startingBmcs.add(host);
+		this.#cloud.time.after(seconds, () => this.#startingBmcs.delete(host));
 	}
 
 	#logIn(device: string, seconds: number): boolean {

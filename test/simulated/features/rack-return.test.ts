@@ -104,6 +104,24 @@ test('return --power-on brings a rack back, although one of its hosts does not b
 	assert.match(text, /n02 is not in service yet: .*console[\s\S]*2 of 3 hosts are in service/);
 });
 
+test('return --power-on starts hosts that stay off when their outlets are on, and gives no advice meanwhile', async () => {
+	const cloud = await afterRecovery(
+		(each) => {
+			silenceBmcs(each);
+			for (const host of rack) {
+				each.power.pdus.set(host, `pdu-${host}`);
+				each.power.bmcStartSeconds.set(host, 90);
+			}
+		},
+		{ hasCeph: false },
+	);
+	assert.deepEqual(statesOf(cloud), ['off', 'off', 'off']);
+	const { text } = await run(cloud, returnHost, 'n0[1:3] --power-on');
+	assert.deepEqual(inService(cloud), rack, text);
+	for (const line of text.trim().split('\n'))
+		assert.match(line, /: switched on|(is|are) in service/);
+});
+
 test('return --power-on goes on where an interrupted run has stopped', async () => {
 	const cloud = await afterRecovery();
 	const interruption = new AbortController();

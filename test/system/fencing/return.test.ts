@@ -79,9 +79,9 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 	const first = await runReturn('switched on');
 	assert.match(first.all, /0 of 3 hosts are in service\. To go on, run the command again\./);
 	const inService = ['compute-1 is in service', 'compute-2 is in service'];
-	const second = await runReturn(...inService, `${brokenHost}: waiting`);
+	const second = await runReturn(...inService, `${brokenHost}: `);
 	await booted;
-	assert.match(second.all, /compute-3: waiting: .*console.*2 of 3 hosts are in service/s);
+	assert.match(second.all, /compute-3: .*minutes to boot.*2 of 3 hosts are in service/s);
 	assert.deepEqual(
 		[hostsInService(), isRunning(cloud.host(brokenHost))],
 		[rack.slice(0, 2), false],

@@ -8,6 +8,7 @@ import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
+import { timers } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import { readVmsCheckingCell } from '#core/observe/nova.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
@@ -21,7 +22,6 @@ import { durationText } from '../../cli/tables.ts';
 import { type FenceTestHolds, maintenanceMs, openFenceTestHolds, pauseName } from './holds.ts';
 import {
 	awaitReturn,
-	bootTimeoutSeconds,
 	othersStillDown,
 	type PowerCycleResult,
 	type PowerTest,
@@ -103,7 +103,7 @@ async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToSt
 		...stillDownLines(await othersStillDown(test, result)),
 	];
 	if (!isBack) {
-		const late = `${host} is not back ${bootTimeoutSeconds / 60} minutes after the power-on. Check its console.`;
+		const late = `${host} is not back ${timers.boot / 60} minutes after the power-on. Check its console.`;
 		const held = `${host} stays in maintenance. If it is down when that expires, the check becomes critical. Once it is back, run: ${clearCommand([host])}`;
 		return { problems: [...problems, ...(result.onError === null ? [late] : [])], notes: [held] };
 	}

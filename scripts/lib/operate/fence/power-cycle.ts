@@ -16,7 +16,6 @@ import { isUpEverywhere } from './refusals.ts';
 
 /** Consul detects a power-off within this time, even with default gossip in a large cluster. */
 const detectionTimeoutSeconds = 120;
-export const bootTimeoutSeconds = 900;
 /** Below `shutdownGraceMs`, so that the command can end in time after SIGINT or SIGTERM. */
 const pollIntervalMs = 2000;
 /** A BMC can refuse commands for some seconds after its host has lost power. */
@@ -59,7 +58,7 @@ async function timed<T>(test: PowerTest, step: string, call: () => Promise<T>): 
 async function observeUntil(
 	{ operator, signal }: PowerTest,
 	deadline: number,
-	isDone: (world: World) => boolean,
+	isDone: (world: World) => boolean | Promise<boolean>,
 ): Promise<boolean> {
 	for (;;) {
 		const world = await observe(operator).catch((error: unknown) => {
@@ -68,7 +67,7 @@ async function observeUntil(
 			throw error;
 		});
 		signal.throwIfAborted();
-		if (world && isDone(world)) return true;
+		if (world && (await isDone(world))) return true;
 		if (operator.clock.uptime() >= deadline) return false;
 		await operator.clock.sleep(pollIntervalMs);
 	}
@@ -166,19 +165,30 @@ export async function powerOffAndOn(test: PowerTest): Promise<PowerCycleResult> 
 }
 
 /**
+ * Switches the host on if its BMC reports off. A BMC starts only after its PDU's outlet is on, so it
+ * has missed the first power-on. Returns whether the BMC itself reports on.
+ */
+async function confirmPowerOn({ host, operator: { fence } }: PowerTest): Promise<boolean> {
+	const reading = await fence.readPower(host);
+	if (reading.kind === 'off') await fence.powerOn(host);
+	return reading.kind === 'on' && reading.source !== 'fallback';
+}
+
+/**
  * Waits until the host is up, and no controller has it as failed: ending its maintenance sooner
- * would start its recovery. Returns false after `bootTimeoutSeconds`.
+ * would start its recovery. Returns false after `timers.boot`.
  */
 export async function awaitReturn(
 	test: PowerTest,
 	{ poweredOnAt, wentDown }: PowerCycleResult,
 ): Promise<boolean> {
 	const { host, operator, onStep } = test;
-	const isBack = await observeUntil(
-		test,
-		poweredOnAt + bootTimeoutSeconds,
-		(world) => isUpEverywhere(host, world) && !awaitsNotification(world, host),
-	);
+	let isOn = (await operator.fence.devicesOf(host)).length <= 1;
+	const isBack = await observeUntil(test, poweredOnAt + timers.boot, async (world) => {
+		if (isUpEverywhere(host, world)) return !awaitsNotification(world, host);
+		if (!isOn) isOn = await confirmPowerOn(test);
+		return false;
+	});
 	if (isBack && wentDown) onStep('boot, until up in Consul', operator.clock.uptime() - poweredOnAt);
 	return isBack;
 }
