@@ -42,6 +42,8 @@ export interface QueuedEvent {
 	readonly unreachable?: boolean;
 	/** In the outcome of one host's recovery: whether hostmonitor has powered it off. */
 	readonly powered_off?: boolean;
+	/** It has promised another alert, should `evacuate_vms` stop. */
+	readonly is_provisional?: boolean;
 	/** In `host-recovered` for one host: when it failed. */
 	readonly failed_at?: number;
 	/** In `host-waits`: the hosts whose fencing it announces, and the time of that if it is still ahead. */

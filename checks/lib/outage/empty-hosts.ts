@@ -9,7 +9,8 @@ import { isEnabledInNova } from '#core/decide/host/heartbeats.ts';
 import { isOutOfService } from '#core/decide/host/out-of-service.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import type { Incident, VmCount } from '#core/model/incident.ts';
-import { vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
+import { downVmsOn, vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
+import type { HostState } from '#core/model/view.ts';
 import { movedVmsOf, showsEmptyHost, type VmList } from '#core/model/vm-list.ts';
 import type { HostFacts, Stored, World } from '#core/model/world.ts';
 
@@ -47,3 +48,8 @@ export const hadNoVms = (host: string, incident: Incident, stored: Stored): bool
 	incident.vms?.total === 0 &&
 	vmsRunningBefore(host, incident, stored)?.length === 0 &&
 	!vmListOf(host, stored)?.paused;
+
+/** Whether a host without known VMs is gone from both Nova and Masakari. A cell that is down explains only Nova. */
+export const isRetired = (host: string, holds: HostState['holds'], { stored }: World): boolean =>
+	['nova-omits-host', 'no-segment'].every((cause) => holds.some(({ kind }) => kind === cause)) &&
+	downVmsOn(host, stored).length === 0;

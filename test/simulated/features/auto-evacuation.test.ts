@@ -192,3 +192,24 @@ test('a controller that has lost its lock makes no further request', async () =>
 	await story.wait(40);
 	assert.equal(story.requests().length, 1);
 });
+
+const endsOfTrying: Record<string, (story: Story) => unknown> = {
+	'the host boots': ({ cloud }) => cloud.machine('n01').enter('booting'),
+	'the host boots without its storage network': ({ cloud }) => {
+		cloud.networks.cut('n01', cloud.time.seconds, Infinity, ['storage']);
+		cloud.machine('n01').enter('booting');
+	},
+	'its BMC stops answering': ({ cloud }) => {
+		cloud.power.bmcReading = (host) => (host === 'n01' ? 'nothing' : 'on');
+	},
+};
+for (const [what, happen] of Object.entries(endsOfTrying))
+	test(`the promised second alert comes if ${what} while there is no room`, async () => {
+		const story = await afterMasakariGaveUp();
+		await story.wait(300);
+		assert.match(story.alerts().join(), /alerts you again if it has to stop/);
+		happen(story);
+		await story.wait(900);
+		assert.equal(story.alerts().length, 2, story.alerts().join('\n'));
+		assert.doesNotMatch(story.alerts()[1] ?? '', /alerts you again/);
+	});

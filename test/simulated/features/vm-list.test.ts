@@ -104,14 +104,14 @@ test('an acknowledged alarm does not return when the failed evacuation outlasts 
 	assert.deepEqual(told(), ['critical vms-stopped', 'info host-back', 'warning out-of-service']);
 });
 
-test('a host that reboots while its cell is down pages once the cell is back', async () => {
+test('a host that reboots while its cell is down pages at the deadline', async () => {
 	const { nova, runFor, reboot, told } = await openCloud({ grace_period: '110s' });
 	nova.hostsInDownCell.add('n1');
 	await reboot(['n1'], 40);
 	await runFor(1200);
 	nova.hostsInDownCell.clear();
 	await runFor(90);
-	assert.equal(told().at(-1), 'critical vms-stopped');
+	assert.equal(told().at(-1), 'critical vms-down');
 	assert.ok(!told().includes('info host-back'));
 });
 

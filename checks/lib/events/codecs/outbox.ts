@@ -39,6 +39,7 @@ const eventShape = shape.object({
 	next_try: shape.epochMs,
 	error: shape.orNull(shape.text),
 	unreachable: shape.optional(shape.boolean),
+	is_provisional: shape.optional(shape.boolean),
 	powered_off: shape.optional(shape.boolean),
 	failed_at: shape.optional(shape.epochMs),
 	announced: shape.optional(shape.listOf(shape.name)),

@@ -3,11 +3,9 @@
  * operator has chosen that delay. This holds only for as long as the recovery meets no obstacle.
  */
 
-import type { Plan } from '#core/decide/plan.ts';
 import { timers } from '#core/model/timers.ts';
 import type { HostState } from '#core/model/view.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
 import { stageOf } from '../../outage/stage.ts';
 
 /** Returns for how long an operator had held the recovery, and how long ago. Null if it has an obstacle. */
@@ -28,15 +26,4 @@ export function postponementOf(facts: HostFacts, state: HostState | undefined, w
 	if (isHeld || hasError || (stageOf(facts, world)?.reason ?? 'under-way') !== 'under-way')
 		return null;
 	return { seconds: postponed.to - postponed.from, secondsAgo };
-}
-
-/** Whether this is the alarm of the deadline, and the VMs are overdue only by the time of that hold. */
-export function isOverdueByPostponement(
-	{ code, level, host, why }: Finding,
-	{ hosts, view, world }: Plan,
-): boolean {
-	const facts = hosts.get(host ?? '');
-	if (code !== 'vms-down' || level !== levels.critical || why.faults || !facts) return false;
-	const postponement = postponementOf(facts, view.hosts.get(facts.host), world);
-	return !!postponement && (world.now - why.since) / 1000 - postponement.seconds < timers.vmsDown;
 }

@@ -10,8 +10,8 @@ import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
 const maxUnalertedSeconds = 300;
-/** The all-clear of a group waits five minutes for its hosts. */
-const maxOutdatedSeconds = 480;
+/** Some all-clears come only when the alert's cause has been gone for ten minutes. */
+const maxOutdatedSeconds = 720;
 
 const excusesOfAlerts = ({ history }: World, host: string): Excuses => ({
 	'no-quorum': () => !history('quorum').isTrue,

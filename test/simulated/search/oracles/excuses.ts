@@ -35,12 +35,10 @@ export const excuses = {
 	'heartbeats-not-readable': oneHost,
 	'nova-still-hears-it': oneHost,
 	'forgotten-by-consul': controllerFails,
-	'stopped-vms-need-nova': vmLimits,
 	'reboot-of-a-server-in-maintenance': vmLimits,
 
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
-	'joins-a-paged-outage': 'docs/events.md#hosts-that-fail-together',
 	'hold-has-timed-out': 'docs/rack-failure.md#what-it-can-do-wrong',
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,

@@ -13,8 +13,6 @@ import type { Excuses, Verdicts } from './verdicts.ts';
 /** How long a page may take: at all, and once the host's agents or Nova show the trouble. */
 const [maxSilenceSeconds, maxEvidentSeconds] = [600, 450];
 
-const neverEnds = { from: 0, to: Infinity };
-
 /** These say that the host runs, and that only Consul has lost it. They do not cover its death. */
 const codesOfLiveHosts: readonly (string | null)[] = ['held-by-heartbeat', 'agent-dead'];
 
@@ -35,22 +33,13 @@ function isPaged({ events, history }: World, host: string, isOnlyStopped = false
 	);
 }
 
-/** Whether the VM's host has been back since, and has not started it. */
-function isOnlyStopped({ history, nova, now }: World, { vm, host, since }: Outage): boolean {
-	const stop = history('stopped', host).periods.find(({ to }) => to >= since) ?? neverEnds;
-	// A loss of storage that is too short to be recovered changes nothing about that.
-	const cut = history('without-disks', host);
-	const hasDisks = nova.canWrite(host) || (cut.beganAt > stop.to && cut.age < 60);
-	const isRunning = history('running', host).isTrue;
-	return stop.to < now && (vm.status === 'SHUTOFF' || (isRunning && hasDisks));
-}
-
 export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): void {
 	const { history, nova, now } = world;
 	const { vm, host, since } = outage;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
 	const hosts = [host, vm.host, ...(vm.status === 'ERROR' ? sources : [])];
-	const isStoppedInNova = vm.status === 'SHUTOFF' && nova.canStartVms(vm.host);
+	const isNovaReadable = !history('nova-unreadable').isTrue && !history('nova-times-out').isTrue;
+	const isStoppedInNova = isNovaReadable && vm.status === 'SHUTOFF' && nova.canStartVms(vm.host);
 	const isBack = isStoppedInNova && history('reachable', vm.host).isTrue;
 	const [key, evidentKey] = [`silent ${host} ${since}`, `evident ${host} ${since}`];
 	if (hosts.some((one) => isPaged(world, one, isBack))) {
@@ -74,7 +63,7 @@ const hasOnlyLostStorage = (world: World, host: string): boolean =>
 	world.history('reachable', host).isTrue && !world.hasLink(host, 'storage');
 
 function silenceExcuses(world: World, outage: Outage): Excuses {
-	const { history, nova, controllers, now } = world;
+	const { history, controllers, now } = world;
 	const { host, since } = outage;
 	const age = now - since;
 	const isOurs = history('power-off', host).was(age + 1) || history('block', host).was(age + 1);
@@ -87,21 +76,6 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		acknowledged: () => history('acknowledged', host).was(age),
 		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),
-		'stopped-vms-need-nova': () =>
-			isOnlyStopped(world, outage) &&
-			(history('nova-unreadable').isTrue ||
-				history('nova-times-out').isTrue ||
-				history('cell-down', host).isTrue),
-		'joins-a-paged-outage': () =>
-			history('running', host).isTrue &&
-			!nova.canWrite(host) &&
-			world.events.some(
-				({ at, kind, hosts }) =>
-					kind === 'host-waits' &&
-					hosts.length > 1 &&
-					at > since - 600 &&
-					hosts.some((other) => isPaged(world, other) && !nova.canWrite(other)),
-			),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) &&
 			// That of its shutdown lasts until its own check has run again.
