@@ -31,7 +31,6 @@ export function readRecommended(storage: Storage) {
 	const waitSeconds = masakari.get('wait_period_after_service_update') ?? Number.NaN;
 	return {
 		yaml: blockOf('hostmonitor.yaml'),
-		variables: blockOf('hostmonitor.yml'),
 		masakari,
 		waitSeconds,
 	};

@@ -70,13 +70,14 @@ async function writeManifests(folder: string, version: string): Promise<void> {
 }
 
 /**
- * In a checkout, Ansible finds the role's filters in its own folder. In a collection it finds them
- * only in `plugins/filter`, and only by their full names.
+ * In a checkout, Ansible finds the role's plugins in its own folder. In a collection it finds them
+ * only in `plugins`, and filters only by their full names.
  */
-async function moveFilters(folder: string): Promise<void> {
+async function movePlugins(folder: string): Promise<void> {
 	const role = join(folder, 'roles/hostmonitor');
 	await mkdir(join(folder, 'plugins'));
-	await rename(join(role, 'filter_plugins'), join(folder, 'plugins/filter'));
+	for (const kind of ['action', 'filter'])
+		await rename(join(role, `${kind}_plugins`), join(folder, 'plugins', kind));
 	for (const path of await readdir(role, { recursive: true })) {
 		if (!/\.(yml|j2)$/.test(path)) continue;
 		const text = await readFile(join(role, path), 'utf8');
@@ -101,7 +102,7 @@ export async function packCollection(options: CollectionOptions): Promise<string
 	const filter = (path: string) => basename(path) !== '__pycache__';
 	for (const [path, source] of Object.entries(sources))
 		await cp(join(root, source), join(workDir, path), { recursive: true, filter });
-	await moveFilters(workDir);
+	await movePlugins(workDir);
 	for (const file of packages)
 		await cp(file, join(workDir, 'roles/hostmonitor/files', basename(file)));
 	await writeManifests(workDir, version);

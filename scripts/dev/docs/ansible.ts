@@ -32,6 +32,7 @@ export const variableRows = (text: string): string[][] =>
 const specDetails: Readonly<Record<string, object>> = {
 	hostmonitor_state: { choices: ['present', 'absent'] },
 	hostmonitor_mode: { choices: ['act', 'observe'] },
+	hostmonitor_recommended: { choices: ['', 'ceph', 'block', 'nfs'] },
 	hostmonitor_rotate: { choices: ['', 'keys', 'certificates', 'ca'] },
 	hostmonitor_controllers: { type: 'list' },
 	hostmonitor_computes: { type: 'list' },

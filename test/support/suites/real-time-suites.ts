@@ -58,7 +58,10 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'ci',
 		setup: ['consul', 'build', 'ansible', 'openstack', 'fencing', 'hosts'],
 		command: nodeTest('test/system/hosts/*.test.ts'),
-		part: { wholeIn: 'weekly', command: quick(nodeTest(filesOf('hosts', 'ansible'))) },
+		part: {
+			wholeIn: 'weekly',
+			command: quick(nodeTest(filesOf('hosts', 'ansible', 'ansible-storage'))),
+		},
 		covers: [
 			...hosts,
 			'scripts/ansible/',
@@ -290,7 +293,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	tutorial: {
 		proves: "The tutorial's commands, in order, lead from bare Debian hosts to a failover",
 		tier: 'release',
-		setup: ['consul', 'build', 'newConsul', 'ansible', 'fencing', 'hosts'],
+		setup: ['consul', 'build', 'newConsul', 'ansible', 'fencing', 'ceph', 'hosts'],
 		command: nodeTest('test/system/tutorial/*.test.ts'),
 		covers: [...hosts, 'scripts/ansible/', 'scripts/setup-consul'],
 		// Ansible on six hosts takes all cores, and would starve any cluster beside it.

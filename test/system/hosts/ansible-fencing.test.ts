@@ -43,7 +43,6 @@ function writeExamples(page: string, names: readonly string[]): void {
 		const text = (examples[i] ?? assert.fail(`${page} has no example for ${name}`))
 			.replace('bmc_username: hostmonitor', 'bmc_username: admin')
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
-			.replace(/# (hostmonitor_bmc_defaults: .* cipher:) 17/, '$1 3')
 			.replace('quote it', bmcPassword);
 		writeFileSync(pathOf(name), text);
 	}
@@ -129,7 +128,7 @@ describe('fencing with the playbook', slow, () => {
 			await setHardware(hosts, `h${n}`, { ...identityOf(n), channels: { 1: `10.9.0.${n - 1}` } });
 		const examples = ['vault.yml', 'login.yml', 'plain.yml', 'multinode', 'kolla.yml'];
 		writeExamples('ansible-fencing.md', examples);
-		writeExamples('kolla.md', ['vault.yml', 'globals.yml']);
+		writeExamples('kolla.md', ['globals.yml']);
 		writeInventory();
 		writeFileSync(pathOf('vault-password'), 'vault');
 		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
@@ -242,17 +241,19 @@ describe('fencing with the playbook', slow, () => {
 	test("with the variables of kolla-ansible's page, the cloud is ready to act", async () => {
 		for (const file of ['masakari-engine/masakari.conf', 'nova-api/nova.conf'])
 			await hosts.sh('h1', `echo '[DEFAULT]' | install -D -m 644 /dev/stdin /etc/kolla/${file}`);
-		// These hosts have one interface, and no Keystone.
 		const ownVariables = {
 			hostmonitor_deployment_dir: workDir,
-			hostmonitor_consul: consulBinary(),
-			hostmonitor_keys: pathOf('hostmonitor.keys'),
-			hostmonitor_storage_interface: 'host0',
+			hostmonitor_mode: 'observe',
+			hostmonitor_bmc_defaults: { options: { cipher: 3 } },
 			network_interface: 'host0',
-			hostmonitor_clouds: '',
-			hostmonitor_admin: '',
 		};
-		const { output } = await runPlaybook(0, '-e', JSON.stringify(ownVariables));
+		const { output } = await runPlaybook(
+			0,
+			'-i',
+			pathOf('login.yml'),
+			'-e',
+			JSON.stringify(ownVariables),
+		);
 		assert.match(
 			output.slice(output.lastIndexOf('- checklist')),
 			/ok bmcs 2 of 2 .* ok wait 3m.* - 'ready to act\. Next: .* set mode: act/,

@@ -1,4 +1,4 @@
-/** Tests which files the role makes of the variables in docs/recommended.md, and for each kind of cabling. */
+/** Tests which files the role makes of `hostmonitor_recommended`, and for each kind of cabling. */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -39,6 +39,7 @@ async function render(variables: object) {
 	};
 	const postTasks = Object.entries({
 		'hostmonitor.yaml': '{{ _hostmonitor_settings | to_nice_yaml }}',
+		'masakari.conf': "{{ lookup('template', 'masakari.conf.j2') or '' }}",
 		'matrix.yaml': '{{ _hostmonitor_derived_matrix }}',
 		'fencing.yaml': "{{ lookup('template', 'fencing.yaml.j2') }}",
 	}).map(([name, content]) => ({ copy: { content, dest: join(workDir, name), mode: '0600' } }));
@@ -46,16 +47,38 @@ async function render(variables: object) {
 	const read = (name: string) => readFileSync(join(workDir, name), 'utf8');
 	return {
 		config: await loadConfig(join(workDir, 'hostmonitor.yaml')),
+		masakariConf: read('masakari.conf'),
 		keys: parse(read('hostmonitor.yaml')),
 		readFencing: () =>
 			parseFencingFile(parseYaml('fencing.yaml', read('fencing.yaml'), fencingYamlOptions)),
 	};
 }
 
+const login = {
+	hostmonitor_bmc_username: 'a',
+	hostmonitor_bmc_password: '{{ vault_bmc_password }}',
+};
+const [pdus = ''] =
+	/^hostmonitor_bmc_defaults:\n +fallback[^`]+/m.exec(
+		readFileSync('docs/ansible-fencing.md', 'utf8'),
+	) ?? [];
+const secondProofs = {
+	ceph: { hostmonitor_block: { key: '{{ vault_ceph_key }}', mon_host: '10.2.0.1' } },
+	block: parse(pdus),
+	nfs: {},
+};
+
 for (const storage of storages) {
-	test(`the variables for ${storage} give the settings of its hostmonitor.yaml`, slow, async () => {
-		const { yaml, variables } = readRecommended(storage);
-		const { config, readFencing } = await render(parse(variables, { version: '1.1' }));
+	test(`the variable for ${storage} gives the manual's settings`, slow, async () => {
+		const { yaml, masakari } = readRecommended(storage);
+		const { config, readFencing, masakariConf } = await render({
+			...login,
+			...secondProofs[storage],
+			hostmonitor_recommended: storage,
+			hostmonitor_kdump: true,
+		});
+		for (const [key, value] of masakari)
+			assert.ok(masakariConf.includes(`\n${key} = ${value}\n`), key);
 		const decisive = ({ settings }: typeof config) => {
 			const { fencing, storm, gracePeriodMs, startsVms, holdsForDisks } = settings;
 			return { fencing, storm, gracePeriodMs, startsVms, holdsForDisks };
@@ -64,6 +87,19 @@ for (const storage of storages) {
 		assert.equal(readFencing().get('h2')?.fallback.length, storage === 'block' ? 1 : 0);
 	});
 }
+
+test("the operator's variables are merged over the recommended ones", slow, async () => {
+	const { keys } = await render({
+		...login,
+		hostmonitor_recommended: 'nfs',
+		hostmonitor_grace_period: '99s',
+		hostmonitor_config: { storm: { per_hour: 5 } },
+	});
+	assert.deepEqual(
+		[keys.grace_period, keys.storm, keys.fencing],
+		['99s', { recover_after: '10m', per_hour: 5 }, { mode: 'power-off' }],
+	);
+});
 
 const cablings = [
 	['two fabrics', { hostmonitor_storage2_interface: 'eth3' }, 'storage/storage2', 4],

@@ -18,8 +18,10 @@ export const controllers = membersOf('control', 0);
 export const computes = membersOf('compute', controllers.length);
 
 export const bridgeAddress = '10.77.0.1';
+/** On the storage network. */
+export const cephAddress = '10.80.0.100';
 export const keystonePort = 5000;
-/** The port of the webhook, and of the server behind the imitated `openstack` command. */
+/** The port of the server behind the imitated `openstack` command. */
 export const httpPort = 8080;
 export const admin = { name: 'admin', password: 'open-sesame', role: 'admin' } as const;
 
@@ -59,21 +61,39 @@ async function prepareHost(hosts: Hosts, member: Member): Promise<void> {
 	await startUnit(hosts, member, 'interfaces', lines.join('\n'));
 }
 
-/** Masakari has its defaults, so the engines of all controllers retry. */
+const cephConf = `[global]\n\tmon_host = [v2:${cephAddress}:3300/0] [v2:${cephAddress}:3301/0]\n`;
+const apiConf = (type: string) => `[keystone_authtoken]\nservice_type = ${type}\n`;
+
+/** Below /etc/kolla, as kolla-ansible 22 places them. Masakari has its defaults, so all engines retry. */
+const controllerFiles = {
+	'masakari-api/masakari.conf': apiConf('instance-ha'),
+	'masakari-engine/masakari.conf': '[DEFAULT]\n',
+	'nova-api/nova.conf': apiConf('compute'),
+	'cinder-volume/ceph/ceph.conf': cephConf,
+	'cinder-volume/cinder.conf': `[DEFAULT]\nenabled_backends = rbd-1
+[rbd-1]\nvolume_driver = cinder.volume.drivers.rbd.RBDDriver\nrbd_user = cinder\n`,
+};
+const computeFiles = {
+	'nova-compute/ceph.conf': cephConf,
+	'nova-compute/nova.conf': '[libvirt]\nimages_type = rbd\nrbd_user = nova\n',
+};
+
+/** The host reaches the BMCs, and has a unit with the name of Masakari's own monitor. */
 export async function prepareController(hosts: Hosts, member: Member): Promise<void> {
 	await prepareHost(hosts, member);
 	await hosts.sh(member.host, `ip addr add 10.9.0.${100 + member.number}/24 dev host0`);
-	for (const [project, type] of Object.entries({ masakari: 'instance-ha', nova: 'compute' })) {
-		const text = `[DEFAULT]\n[keystone_authtoken]\nservice_type = ${type}\n`;
-		await writeFile(hosts, member, `/etc/${project}/${project}.conf`, text);
-	}
+	for (const [path, text] of Object.entries(controllerFiles))
+		await writeFile(hosts, member, `/etc/kolla/${path}`, text);
+	const monitor = 'kolla-masakari_hostmonitor-container';
+	await startUnit(hosts, member, monitor, '[Service]\nExecStart=sleep infinity');
+	await hosts.sh(member.host, 'ln -s /usr/bin/true /usr/local/bin/docker');
 }
 
-/** The host has a BMC, its VMs' disks in Ceph, and a unit with the name of Masakari's own monitor. */
+/** The host has a BMC, and its VMs' disks in Ceph. */
 export async function prepareCompute(hosts: Hosts, member: Member): Promise<void> {
 	await prepareHost(hosts, member);
 	const hardware = { ...identityOf(member.number), channels: { 1: bmcAddressOf(member) } };
 	await setHardware(hosts, member.host, hardware);
-	await writeFile(hosts, member, '/etc/nova/nova.conf', '[libvirt]\nimages_type = rbd\n');
-	await startUnit(hosts, member, 'masakari-host-monitor', '[Service]\nExecStart=sleep infinity');
+	for (const [path, text] of Object.entries(computeFiles))
+		await writeFile(hosts, member, `/etc/kolla/${path}`, text);
 }

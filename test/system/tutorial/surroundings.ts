@@ -1,13 +1,13 @@
 /**
  * Runs all that surrounds the tutorial's hosts, on their bridge: the stand-in for OpenStack, the BMCs,
- * which really switch the hosts, the webhook, and the server behind the imitated `openstack` command.
- * It prints `listens`, and then a line for each event at the webhook and for each notification.
+ * which really switch the hosts, a real Ceph, the mail server, and the server behind the imitated `openstack`.
+ * Its argument is a folder for Ceph. It prints `listens`, and then a line for each mail and for each notification.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
+import { startCeph } from '#test/support/ceph/ceph.ts';
 import { type Bmc, startBmc } from '#test/support/fence/bmc.ts';
-import { valueAt } from '#test/support/servers/raw-request.ts';
 import { startHttpServer } from '#test/support/stand-in/http.ts';
 import { hostOf, newServer, type Server } from '#test/support/stand-in/nova/state.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
@@ -17,11 +17,13 @@ import {
 	admin,
 	bmcAddressOf,
 	bridgeAddress,
+	cephAddress,
 	computes,
 	httpPort,
 	keystonePort,
 	type Member,
 } from './cloud.ts';
+import { startMailServer } from './mail-server.ts';
 
 const ipmiPort = 623;
 // This process has inherited the variables that name its set of hosts.
@@ -79,7 +81,7 @@ const commands: readonly (readonly [RegExp, (first: string, second: string) => s
 		},
 	],
 	[
-		/^server create --host (\S+) .* (\S+)$/,
+		/^--os-compute-api-version 2.74 server create --host (\S+) .* (\S+)$/,
 		(host, name) => {
 			if (nova.service(host).disabledReason !== null) throw new Error(`${host} is disabled.`);
 			nova.servers.push(newServer(1, host, 512, { name, updatedAt: Date.now() }));
@@ -114,9 +116,12 @@ function runOpenstack(line: string): string {
 	throw new Error(`This test does not imitate: openstack ${line}`);
 }
 
-await startHttpServer(bridgeAddress, httpPort, ({ path, body }) => {
-	if (path === '/openstack') return { raw: `${runOpenstack(String(body))}\n` };
-	console.log(`event ${valueAt(body, 'kind')}`);
-	return { json: {} };
-});
+await startHttpServer(bridgeAddress, httpPort, ({ body }) => ({
+	raw: `${runOpenstack(String(body))}\n`,
+}));
+await startMailServer(bridgeAddress, (lines) => console.log(`mail ${lines.join(' ')}`));
+await execa('ip', ['addr', 'add', `${cephAddress}/24`, 'dev', 'br0']);
+const ceph = await startCeph(process.argv[2] ?? '', cephAddress);
+// The tutorial creates it.
+await ceph.run('ceph', 'auth', 'rm', 'client.hostmonitor');
 console.log('listens');

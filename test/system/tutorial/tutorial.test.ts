@@ -1,13 +1,13 @@
 /**
  * Follows docs/tutorial.md on six Debian hosts, and takes each of its code blocks in turn. Consul, Ansible,
- * ssh, the fence agent and ipmitool are real. OpenStack and its client are imitated, and the BMCs are
- * simulated. Each test continues from the previous one.
+ * ssh, Ceph, the fence agent and ipmitool are real. kolla-ansible, OpenStack and its client are imitated, and
+ * the BMCs are simulated. Each test continues from the previous one.
  */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
@@ -20,7 +20,6 @@ import {
 	bridgeAddress,
 	computes,
 	controllers,
-	httpPort,
 	prepareCompute,
 	prepareController,
 } from './cloud.ts';
@@ -36,16 +35,20 @@ const logged = (start: string) => log.filter((line) => line.startsWith(start));
 /** All that differs from the tutorial's text. */
 const replacements = [
 	['/root/', `${home}/`],
+	[`${home}/hostmonitor/`, `${root}/`],
+	['/etc/kolla/', `${home}/kolla/`],
 	// The checkout may have the packages of earlier builds. `--fast` only compresses less.
 	['.cache/packages/', `${home}/packages/`],
 	['npm run package', `npm run package -- --fast --out ${home}/packages`],
-	['https://alerts.example.org', `http://${bridgeAddress}:${httpPort}`],
+	// This mail server has no TLS, and so must get no login.
+	['smtps://mail.example.org', `smtp://${bridgeAddress}`],
+	['  user = ', '  # user = '],
 	// A simulated BMC has one user, and needs to be told the cipher suite.
 	['quote it', bmcPassword],
 	['-U hostmonitor', '-U admin -C 3'],
 	[
 		'hostmonitor_bmc_username: hostmonitor',
-		'hostmonitor_bmc_username: admin\n    hostmonitor_bmc_defaults: { options: { cipher: 3 } }',
+		'hostmonitor_bmc_username: admin\nhostmonitor_bmc_defaults: { options: { cipher: 3 } }',
 	],
 ] as const;
 
@@ -93,13 +96,15 @@ before(async () => {
 		...controllers.map((member) => prepareController(hosts, member)),
 		...computes.map((member) => prepareCompute(hosts, member)),
 	]);
-	await provideFencePackages(hosts, ['h1', 'h2', 'h3'], home, ['fence-agents', 'ipmitool', 'curl']);
+	const packages = ['fence-agents', 'ipmitool', 'curl', 'ceph-common', 'sudo'];
+	await provideFencePackages(hosts, ['h1', 'h2', 'h3'], home, packages);
+	await hosts.sh('h1', 'apt-get -qq update && apt-get -qq install sudo');
 	const command = [process.execPath, '--import', 'tsx', 'test/system/tutorial/surroundings.ts'];
-	const [file = '', ...args] = hosts.commandOnBridge(...command);
+	const [file = '', ...args] = hosts.commandOnBridge(...command, join(home, 'ceph'));
 	const running = execa(file, args, { cwd: root, reject: false, stderr: 'inherit' });
 	stopSurroundings = () => running.kill();
 	createInterface(running.stdout).on('line', (line) => log.push(line));
-	await eventually(() => log.includes('listens'), { what: 'OpenStack and the BMCs' });
+	await eventually(() => log.includes('listens'), { what: 'OpenStack, Ceph and the BMCs' });
 });
 after(async () => {
 	stopSurroundings();
@@ -111,63 +116,73 @@ step('step 1 builds Consul and the collection, and installs the collection', asy
 	assert.match(await runInShell(home, takeBlock(1), {}), /hostmonitor\.deploy.* was installed/);
 });
 
-step('steps 4 and 5 store the secrets and the inventory', async () => {
-	await runBlock(4);
-	writeFileSync(join(home, 'bmc-vault.yml'), takeBlock(4));
-	await runBlock(4);
-	writeFileSync(join(home, 'inventory.yml'), takeBlock(5));
+/** Saves a block in the file that its first line names. */
+function save(block: string): void {
+	const path = block.slice('# '.length, block.indexOf('\n'));
+	assert.ok(path.startsWith(home), path);
+	mkdirSync(dirname(path), { recursive: true });
+	writeFileSync(path, block);
+}
+
+step('steps 2 and 3 store the secrets and the variables', async () => {
+	const [key] = /\S+==/.exec(await runBlock(2)) ?? assert.fail('Ceph has printed no key');
+	save(takeBlock(2).replace('AQ...==', key));
+	await runBlock(2);
+	save(takeBlock(3));
+	save(takeBlock(3));
+	const plainHosts = await run(`ansible -i ${home}/inventory.yml control,compute --list-hosts`);
+	assert.match(plainHosts, /hosts \(6\)/);
 });
 
-step('steps 6 and 7 install a cloud that is ready to act once one engine retries', async () => {
-	const playbook = takeBlock(6);
-	const output = await run(playbook);
-	assert.match(output, /compute-3: BMC 10\.9\.0\.3/);
-	assert.match(checklistIn(output), /open retries .*not ready to act/);
-	const option = 'process_unfinished_notifications_interval = -1';
-	for (const { host } of controllers.slice(1))
-		await hosts.sh(host, `sed -i '/DEFAULT/a ${option}' /etc/masakari/masakari.conf`);
-	const checklist = checklistIn(await run(playbook));
-	assert.match(checklist, /ok disks .* bmcs 3 of 3 proven to be their host's.*ok retries /);
-	assert.match(checklist, /(?<!not )ready to act\. Next/);
-	assert.match(await runBlock(7), /In mode act, 3 of 3 would be/);
-});
+let masakariFiles: readonly string[] = [];
 
-step('step 8 sends a test alert from each controller', async () => {
-	await runBlock(8);
-	await eventually(() => logged('event test').length >= 3, { what: 'three test alerts' });
-});
+step(
+	'step 4 installs with what it reads from the hosts, and each controller sends a mail',
+	async () => {
+		const output = await runBlock(4);
+		assert.match(output, /compute-3: BMC 10\.9\.0\.3/);
+		assert.match(output, /Ceph's monitors: \[v2:10\.80\.0\.100:3300/);
+		assert.match(output, /Addresses of cinder-volume: 10\.80\.0\.1, 10\.80\.0\.2, 10\.80\.0\.3 /);
+		assert.match(output, /In mode act, 3 of 3 would be/);
+		assert.match(
+			checklistIn(output),
+			/ok disks .* bmcs 3 of 3 proven to be their host's.*To fix: retries\W*PLAY/,
+		);
+		masakariFiles = output.match(/^# \S+masakari\.conf\n\[DEFAULT]\n(\w+ = .*\n)+/gm) ?? [];
+		await eventually(() => logged('mail').filter((mail) => /\btest\b/i.test(mail)).length >= 3, {
+			what: 'three test mails',
+		});
+	},
+);
 
-step('step 9 powers compute-3 off and on, and does not notify Masakari', async () => {
-	assert.match(await runBlock(9), /The fencing test of compute-3 has passed/);
+step('step 5 powers compute-3 off and on, and does not notify Masakari', async () => {
+	assert.match(await runBlock(5), /The fencing test of compute-3 has passed/);
 	assert.deepEqual(logged('notification'), []);
 });
 
-step('step 10 protects all hosts', async () => {
-	const stopMonitor = takeBlock(10);
-	for (const { host } of computes) await hosts.sh(host, stopMonitor);
-	await run(`sed -i 's/hostmonitor_mode: observe/hostmonitor_mode: act/' ${home}/inventory.yml`);
-	const output = await runBlock(10);
+step('step 6 protects all hosts, with every recommended line but kdump', async () => {
+	assert.equal(masakariFiles[1], takeBlock(6));
+	for (const file of masakariFiles) save(file);
+	const variables = readFileSync(join(home, 'kolla/globals.d/hostmonitor.yml'), 'utf8');
+	save(variables.replace(/^hostmonitor_mode: observe.*\n/m, takeBlock(6)));
+	const output = await runBlock(6);
 	assert.match(output, /3 of 3 hosts are protected/);
-	assert.doesNotMatch(output, /WARNING: Masakari's own host monitor/);
+	assert.doesNotMatch(output, /"WARNING: |\[DEFAULT]/);
+	assert.doesNotMatch(checklistIn(output), /" open /);
+	assert.match(checklistIn(output), /ok retries .*recommended\.md: fencing\.kdump: true"/);
 });
 
-step('step 11 moves the VM off the host that has lost its power, and sends an event', async () => {
-	assert.match(await runBlock(11), /^fire-drill$/m);
-	await runBlockWithPassword(11);
-	const explain = takeBlock(11);
-	const assertFinished = async () => {
-		assert.match(await run(explain), /Status of the recovery: finished/);
-		return true;
-	};
-	await eventually(assertFinished, { everyMs: 3000, what: 'the end of the recovery' });
-	assert.match(await runBlock(11), /ACTIVE compute-[12]/);
+step('step 7 moves the VM off the host that has lost its power, and sends a mail', async () => {
+	assert.match(await runBlock(7), /^fire-drill$/m);
+	await runBlockWithPassword(7);
+	const hasMail = () => logged('mail').some((mail) => /1 of 1 VM is ACTIVE/.test(mail));
+	await eventually(hasMail, { timeoutMs: 400_000, what: 'the mail about the recovery' });
+	assert.match(await runBlock(7), /ACTIVE compute-[12]/);
 	assert.deepEqual(logged('notification'), ['notification STOPPED compute-3']);
-	await eventually(() => log.includes('event host-recovered'), { what: 'the event' });
 });
 
-step('step 12 returns the host to service, and is the last with a block', async () => {
-	const output = await runBlockWithPassword(12);
-	assert.match(output, /is in service.*(3 of 3 hosts are protected|as a duplicate)/s);
+step('step 8 returns the host to service, and is the last with a block', async () => {
+	assert.match(await runBlock(8), /compute-3 is in service/);
 	const isProtected = async () =>
 		(await run('ssh control-1 hostmonitor status')).includes('3 of 3 hosts are protected');
 	await eventually(isProtected, {

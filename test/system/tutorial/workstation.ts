@@ -1,4 +1,4 @@
-/** The operator's workstation in docs/tutorial.md: a shell, with a folder in place of `/root`. */
+/** The deployment host in docs/tutorial.md: a shell, with folders in place of `/root` and `/etc/kolla`. */
 
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -17,12 +17,25 @@ import {
 	sshAddressOf,
 } from './cloud.ts';
 
-/** Writes what the tutorial expects to find: `clouds.yaml`, ssh access to the hosts, and `openstack`. */
+const inventory = `[control]\ncontrol-[1:3]\n[compute]\ncompute-[1:3]\n[all:vars]\nansible_user=root
+[nova-api:children]\ncontrol\n[cinder-volume:children]\ncontrol\n[masakari-engine:children]\ncontrol\n`;
+const globals = {
+	network_interface: 'br-mgmt',
+	tunnel_interface: 'br-tenant',
+	nova_backend_ceph: 'yes',
+	cinder_backend_ceph: 'yes',
+};
+
+/** Writes what the tutorial expects to find: kolla-ansible's files, ssh access to the hosts, and the commands. */
 export function prepareWorkstation(home: string): void {
 	const user = { username: admin.name, password: admin.password, user_domain_name: 'Default' };
 	const project = { project_name: 'admin', project_domain_name: 'Default' };
 	const auth = { auth_url: `http://${bridgeAddress}:${keystonePort}/v3`, ...user, ...project };
-	writeFileSync(join(home, 'clouds.yaml'), JSON.stringify({ clouds: { admin: { auth } } }));
+	const clouds = { 'kolla-admin-internal': { auth } };
+	for (const folder of ['kolla', 'ceph']) mkdirSync(join(home, folder));
+	writeFileSync(join(home, 'kolla/clouds.yaml'), JSON.stringify({ clouds }));
+	writeFileSync(join(home, 'kolla/globals.yml'), JSON.stringify(globals));
+	writeFileSync(join(home, 'kolla/multinode'), inventory);
 
 	const sshConfig = [
 		...['User root', `IdentityFile ${sshKey}`, 'LogLevel ERROR'],
@@ -39,6 +52,12 @@ export function prepareWorkstation(home: string): void {
 		writeProgram(name, `/usr/bin/${name} -F ${join(home, 'ssh_config')} "$@"`);
 	const url = `http://${bridgeAddress}:${httpPort}/openstack`;
 	writeProgram('openstack', `curl -q -sS --fail-with-body --noproxy '*' --data-raw "$*" ${url}`);
+	writeProgram('ceph', `${home}/ceph/ceph --conf ${home}/ceph/ceph.conf "$@"`);
+	const source = `${home}/kolla/config/masakari/{{inventory_hostname}}/masakari.conf`;
+	writeProgram(
+		'kolla-ansible',
+		`ansible masakari-engine -m copy -a 'src=${source} dest=/etc/kolla/masakari-engine/'`,
+	);
 	writeFileSync(join(home, 'exports'), '');
 }
 

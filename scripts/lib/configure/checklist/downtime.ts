@@ -5,16 +5,16 @@ import { hasDisksOnNfs, nfsWaitMs } from './wait.ts';
 
 /** Only the playbook's `disk_stores` show the kind of storage, and they leave out Cinder's volumes. */
 function missingLines({ config, hasFallbacks }: ChecklistFacts): string[] {
-	const { settings, declared, capacity } = config;
+	const { settings, capacity } = config;
 	const { fencing, storm } = settings;
 	const isOnNfs = hasDisksOnNfs(config, 4);
-	const isInCeph = declared.nova.diskStores?.some((store) => store.startsWith('the pool '));
 	const needsSecondProof = !fencing.block && !hasFallbacks && !isOnNfs;
 	const waitMs = settings.masakariWaitMs ?? Infinity;
 	return [
 		fencing.mode !== 'power-off' && 'fencing.mode: power-off',
 		!fencing.kdump && 'fencing.kdump: true',
-		needsSecondProof && `fencing.block${isInCeph ? '' : ' with Ceph, or else a PDU as fallback'}`,
+		needsSecondProof &&
+			'fencing.block if all disks and volumes are in one Ceph, or else a PDU as fallback',
 		!storm.recoverAfterMs && `storm.recover_after: ${isOnNfs ? '10m' : '5m'}`,
 		!settings.gracePeriodMs && 'grace_period: 80s',
 		!settings.startsVms && 'start_vms: auto',

@@ -79,8 +79,12 @@ hostmonitor_masakari: { cloud: monitor }
 # With `act`, hostmonitor has failed hosts evacuated as soon as the playbook has finished. With
 # `observe`, it powers no host off, and notifies neither Masakari nor Nova.
 hostmonitor_mode: act
+# Selects the recommended configuration for the VMs' storage: `ceph`, `block` or `nfs`. It enables
+# fencing, so the BMCs need a login, and `ceph` also needs the `key` in `hostmonitor_block`. All other
+# variables take precedence. The playbook stops if the choice cannot protect every disk.
+hostmonitor_recommended: ""
 # The fencing mode: `none`, `verify` or `power-off`.
-hostmonitor_fencing: none
+hostmonitor_fencing: "{{ 'power-off' if hostmonitor_recommended else 'none' }}"
 # The user on all BMCs. If it is set, every compute host gets an entry in fencing.yaml, with the address
 # that its own BMC reports.
 hostmonitor_bmc_username: ""
@@ -97,13 +101,16 @@ hostmonitor_bmc_defaults: {}
 # on compute hosts with Debian or Ubuntu. The playbook does not install kdump itself.
 hostmonitor_kdump: false
 # The section `block` of fencing.yaml, with the key from a vault. If it is set, a host whose BMC
-# fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`.
+# fails is blocked in Ceph on the storage network, and the controllers get `ceph-common`. Only `key`
+# is required: `username` is `hostmonitor`, and the playbook reads `mon_host`, `vm_users` and
+# `other_addresses` from the hosts, unless they are here.
 hostmonitor_block: {}
 # With `hostmonitor_block`: the time after which hosts that have failed together with their BMCs are
-# blocked and evacuated, such as `10m`. If it is empty, they wait for an operator.
+# blocked and evacuated, such as `10m`. If it is empty, they wait for an operator, or for
+# `storm.recover_after`.
 hostmonitor_block_after: ""
 # How long a host must stay down on all networks before hostmonitor acts, such as `110s`. If it is
-# empty, that is 45 s.
+# empty, that is 45 s, or 80 s with `hostmonitor_recommended`.
 hostmonitor_grace_period: ""
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC.
 # By default they are those of the agents in use, such as `fence-agents-ipmilan`, without recommended packages.
@@ -118,7 +125,8 @@ hostmonitor_events_curl: ""
 # The URLs for the event program `apprise`, one on each line. If it is set, the controllers get
 # Apprise, and this text as /etc/hostmonitor/events.apprise.
 hostmonitor_events_apprise: ""
-# Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
+# Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives,
+# and over `hostmonitor_recommended`. Set it in only one file, because Ansible does not merge it.
 hostmonitor_config: {}
 # How many compute hosts are changed at the same time. If one fails, the playbook stops after that
 # batch.

@@ -3,7 +3,7 @@
 The playbook sends this file to the host's Python on stdin. It changes nothing, and prints no other
 option and no line of a file, because those contain passwords.
 
-For nova-compute it also prints where the disks of VMs are.
+For nova-compute and cinder-volume it also prints where the disks of VMs are.
 
 Arguments: ETC KOLLA_DIR ROLE..., where a role is `controller` or `compute`.
 """
@@ -15,10 +15,12 @@ import re
 import sys
 
 PROC = os.environ.get("HOSTMONITOR_PROC", "/proc")
+SYS = os.environ.get("HOSTMONITOR_SYS", "/sys")
 SERVICE_TYPE = ("keystone_authtoken", "service_type", "")
 
 # By kolla-ansible's name of a service: its project, the role of its hosts, and its options with their defaults.
 SERVICES = {
+    "cinder-volume": ("cinder", "any", []),
     "masakari-api": ("masakari", "controller", [SERVICE_TYPE]),
     "masakari-engine": (
         "masakari",
@@ -44,6 +46,7 @@ SERVICES = {
             ("DEFAULT", "sync_power_state_interval", 600),
             ("DEFAULT", "vif_plugging_timeout", 300),
             ("service_user", "send_service_user_token", False),
+            ("libvirt", "volume_use_multipath", False),
             ("DEFAULT", "report_interval", 10),
         ],
     ),
@@ -61,6 +64,12 @@ LOCAL_LOCK_OPTIONS = {"nolock", "local_lock=all", "local_lock=posix"}
 # These have another device name on each host.
 CLUSTER_FILE_SYSTEMS = {"gfs2", "ocfs2", "gpfs"}
 LOCAL_FILE_SYSTEMS = {"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "overlay", "tmpfs"}
+
+RBD_DRIVER = "cinder.volume.drivers.rbd.RBDDriver"
+# The options of a backend that name where its data flow. `san_ip` is the array's management port.
+SERVER_OPTIONS = ["target_ip_address", "iscsi_ip_address", "target_secondary_ip_addresses", "nas_host"]
+# Nova still accepts these earlier names.
+OLD_NAMES = {("libvirt", "iscsi_use_multipath"): ("libvirt", "volume_use_multipath")}
 
 
 class Unreadable(Exception):
@@ -207,20 +216,95 @@ def read_disks(values, is_kolla):
     return {"kind": "files", "path": path}
 
 
-def read_options(files, options, has_disks, is_kolla):
+def read_first(*paths: str) -> str:
+    """Returns the text of the first file that can be read."""
+    for path in paths:
+        try:
+            with open(path, encoding="utf-8", errors="replace") as file:
+                return file.read()
+        except OSError:
+            continue
+    return ""
+
+
+def read_named_file(path: str, directory: str) -> str:
+    """Reads a file that a service's option names. kolla-ansible copies it into the container from `directory`."""
+    name = os.path.basename(path)
+    return read_first(os.path.join(directory, name), os.path.join(directory, "ceph", name), path)
+
+
+def plain_options(values: dict, *sections: str) -> dict:
+    """Merges these sections, without the values that may be a password: see `parse_value`."""
+    merged = {key: text for section in sections for (own, key), text in values.items() if own == section}
+    return {key: text for key, text in merged.items() if text and not re.search(r"[$\n]", text)}
+
+
+def read_ceph(options: dict, conf_option: str, directory: str) -> dict:
+    """Returns a service's Ceph user, and its cluster. In ceph.conf, lines may be indented, and keys have spaces."""
+    path = options.get(conf_option, f"/etc/ceph/{options.get('rbd_cluster_name', 'ceph')}.conf")
+    text = read_named_file(path, directory).replace("\\\n", "")
+    lines = re.findall(r"^\s*(fsid|mon[ _-]host)[ \t]*=([^#;\n]*)", text, re.MULTILINE)
+    found = {re.sub("[ -]", "_", key): value.strip().strip("\"'") for key, value in lines}
+    return {"driver": RBD_DRIVER, "ceph_conf": path, "user": options.get("rbd_user", ""), **found}
+
+
+def read_nova_stores(values: dict, disks: dict, directory: str) -> list:
+    if disks["kind"] != "shared":
+        return []
+    if disks["store"].startswith("the pool "):
+        found = read_ceph(plain_options(values, "libvirt"), "images_rbd_ceph_conf", directory)
+    else:
+        found = {"driver": "nfs", "servers": disks["store"] if ":/" in disks["store"] else ""}
+    return [{"name": "Nova's disks", **found}]
+
+
+def read_backend(values: dict, name: str, directory: str) -> dict:
+    options = plain_options(values, "backend_defaults", section_name(name))
+    driver = options.get("volume_driver", "")
+    if driver == RBD_DRIVER:
+        return read_ceph(options, "rbd_ceph_conf", directory)
+    # Some drivers serve several protocols, such as NetApp's.
+    protocols = [text for key, text in options.items() if key.endswith("_protocol")]
+    shares = read_named_file(options.get("nfs_shares_config", ""), directory)
+    exports = re.findall(r"^[^#\s]+:/", shares, re.MULTILINE)
+    servers = [options[key] for key in SERVER_OPTIONS if key in options] + exports
+    return {"driver": " ".join([driver, *protocols]), "servers": " ".join(servers)}
+
+
+def read_cinder_stores(values: dict, directory: str) -> list:
+    text = follow_references(values, "DEFAULT", values.get(("DEFAULT", "enabled_backends"), ""))
+    names = [name.strip() for name in text.split(",") if name.strip()]
+    if any(re.search(r"[$=\n]", name) for name in names):
+        raise Unreadable(f"{directory}: the value of enabled_backends is not understood")
+    return [{"name": f"Cinder's backend {name}", **read_backend(values, name, directory)} for name in names]
+
+
+def read_portals() -> str:
+    """Returns the addresses of this host's sessions of iSCSI and NVMe. Most arrays' are in no file of Cinder."""
+    iscsi = [read_first(path).strip() for path in glob.glob(f"{SYS}/class/iscsi_connection/*/persistent_address")]
+    nvme = "".join(read_first(path) for path in glob.glob(f"{SYS}/class/nvme/*/address"))
+    return " ".join(sorted({*iscsi, *re.findall(r"\btraddr=([\da-f.:]+),", nvme)}))
+
+
+def read_options(service, directory, files, is_kolla):
     """Yields each option with the file that sets it. For a default, that is the first file."""
     values, origins = {}, {}
     for path in files:
         assignments = read_assignments(path)
         values.update(assignments)
         origins.update(dict.fromkeys(assignments, path))
-    if has_disks:
+    values = {**{new: values[old] for old, new in OLD_NAMES.items() if old in values}, **values}
+    if service == "cinder-volume":
+        yield {"key": "stores", "value": read_cinder_stores(values, directory)}
+    if service == "nova-compute":
         try:
             disks = read_disks(values, is_kolla)
         except (OSError, ValueError):
             disks = {"kind": "unknown"}
         yield {"key": "disks", "value": disks, "file": origins.get(("libvirt", "images_type"), files[0])}
-    for section, key, default in options:
+        yield {"key": "stores", "value": read_nova_stores(values, disks, directory)}
+        yield {"key": "portals", "value": read_portals()}
+    for section, key, default in SERVICES[service][2]:
         file = origins.get((section, key), files[0])
         try:
             value = parse_value(values, section, key, default) if values.get((section, key)) else default
@@ -232,13 +316,13 @@ def read_options(files, options, has_disks, is_kolla):
 def read_services(etc, kolla_dir, roles):
     # Where kolla-ansible runs the services, files in /etc are left over from something else.
     is_kolla = any(os.path.isdir(os.path.join(kolla_dir, service)) for service in SERVICES)
-    for service, (project, role, options) in SERVICES.items():
+    for service, (project, role, _) in SERVICES.items():
         directory = os.path.join(kolla_dir, service) if is_kolla else os.path.join(etc, project)
         files = list_files(directory, project, service)
-        if role not in roles or not files:
+        if role not in [*roles, "any"] or not files:
             continue
         try:
-            results = list(read_options(files, options, service == "nova-compute", is_kolla))
+            results = list(read_options(service, directory, files, is_kolla))
         except Unreadable as error:
             results = [{"error": str(error)}]
         yield from ({"service": service, **result} for result in results)

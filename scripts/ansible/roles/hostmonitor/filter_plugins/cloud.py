@@ -53,6 +53,11 @@ def unreported_hosts(status_text):
     return sorted(failed - planned)
 
 
+def without_empty_ceph(findings: list[dict]) -> list[dict]:
+    """Leaves out the warning that no VM is among Ceph's clients, which is normal in a new cloud."""
+    return [each for each in findings if each["code"] != "block-unsafe" or each["why"]["addresses"]]
+
+
 def left_hosts(status_text):
     """Returns the hosts that have left a network, and that no other lists as up or down."""
     networks = json.loads(status_text)["networks"].values()
@@ -91,6 +96,7 @@ class FilterModule:
             "hostmonitor_failure": failure,
             "hostmonitor_failed_installs": failed_installs,
             "hostmonitor_unreported_hosts": unreported_hosts,
+            "hostmonitor_without_empty_ceph": without_empty_ceph,
             "hostmonitor_left_hosts": left_hosts,
             "hostmonitor_old_names": old_names,
             "hostmonitor_retired_hosts": retired_hosts,

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 
 from ansible.release import __version__ as ansible_version
 from jinja2 import Undefined, pass_context
+from jinja2.runtime import Context
 
 # There, `hostvars` returns a template unchanged if it uses an undefined variable.
 KEEPS_BROKEN_TEMPLATES = tuple(map(int, ansible_version.split(".")[:2])) < (2, 19)
@@ -101,6 +102,13 @@ def own_values(context, names):
 
 
 @pass_context
+def whole_values(context: Context, names: list[str]) -> dict[str, object]:
+    """Returns those of this host's variables of which every part can be evaluated, by name."""
+    values, faults = read(context, names)
+    return {name: value for name, value in values.items() if name not in faults}
+
+
+@pass_context
 def host_values(context, hosts, names):
     """Returns, for each host, its `inventory_hostname` and those of the variables that can be evaluated."""
     return [{"inventory_hostname": host, **read(context, names, host)[0]} for host in hosts]
@@ -134,6 +142,7 @@ class FilterModule:
     def filters(self):
         return {
             "hostmonitor_own_values": own_values,
+            "hostmonitor_whole_values": whole_values,
             "hostmonitor_host_values": host_values,
             "hostmonitor_unevaluable": unevaluable,
         }

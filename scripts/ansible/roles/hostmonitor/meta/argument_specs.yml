@@ -118,10 +118,19 @@ argument_specs:
         choices:
           - act
           - observe
+      hostmonitor_recommended:
+        description: "Selects the recommended configuration for the VMs' storage: C(ceph), C(block) or C(nfs). It enables
+          fencing, so the BMCs need a login, and C(ceph) also needs the C(key) in C(hostmonitor_block). All other
+          variables take precedence. The playbook stops if the choice cannot protect every disk."
+        type: str
+        choices:
+          - ""
+          - ceph
+          - block
+          - nfs
       hostmonitor_fencing:
         description: "The fencing mode: C(none), C(verify) or C(power-off)."
         type: raw
-        default: none
       hostmonitor_kdump:
         description: Sets C(fencing.kdump). If C(true), hostmonitor shortens the grace period of a host whose crash kernel
           announces itself, and leaves its power on. The playbook installs the program that sends this message on
@@ -130,11 +139,12 @@ argument_specs:
         default: false
       hostmonitor_block_after:
         description: "With C(hostmonitor_block): the time after which hosts that have failed together with their BMCs are
-          blocked and evacuated, such as C(10m). If it is empty, they wait for an operator."
+          blocked and evacuated, such as C(10m). If it is empty, they wait for an operator, or for
+          C(storm.recover_after)."
         type: str
       hostmonitor_grace_period:
         description: How long a host must stay down on all networks before hostmonitor acts, such as C(110s). If it is empty,
-          that is 45 s.
+          that is 45 s, or 80 s with C(hostmonitor_recommended).
         type: str
       hostmonitor_fence_packages:
         description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC. By
@@ -155,7 +165,8 @@ argument_specs:
           this text as /etc/hostmonitor/events.apprise.
         type: str
       hostmonitor_config:
-        description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
+        description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives, and over
+          C(hostmonitor_recommended). Set it in only one file, because Ansible does not merge it.
         type: dict
       hostmonitor_batch:
         description: How many compute hosts are changed at the same time. If one fails, the playbook stops after that batch.
@@ -191,6 +202,8 @@ argument_specs:
           passwords from a vault. Without an agent, it is C(fence_ipmilan) with C(lanplus)."
         type: dict
       hostmonitor_block:
-        description: The section C(block) of fencing.yaml, with the key from a vault. If it is set, a host whose BMC fails is
-          blocked in Ceph on the storage network, and the controllers get C(ceph-common).
+        description: "The section C(block) of fencing.yaml, with the key from a vault. If it is set, a host whose BMC fails is
+          blocked in Ceph on the storage network, and the controllers get C(ceph-common). Only C(key) is required:
+          C(username) is C(hostmonitor), and the playbook reads C(mon_host), C(vm_users) and C(other_addresses) from the
+          hosts, unless they are here."
         type: dict

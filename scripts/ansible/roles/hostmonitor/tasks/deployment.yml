@@ -12,6 +12,8 @@
 - name: Find the deployment's variable files
   ansible.builtin.set_fact:
     _hostmonitor_read_paths: "{{ _hostmonitor_deployment_files }}"
+    # Those files may replace it.
+    _hostmonitor_inventory_config: "{{ ['hostmonitor_config'] | hostmonitor_own_values }}"
   run_once: true
 
 # The files may have passwords, which Ansible would print with -v, or in a syntax error. The result is

@@ -13,6 +13,16 @@
         install_recommends: "{{ omit if _hostmonitor_recommends | bool or not _hostmonitor_is_apt | bool else false }}"
         install_weak_deps: "{{ omit if _hostmonitor_recommends | bool or _hostmonitor_is_apt | bool else false }}"
       when: _hostmonitor_required | length > 0
+      register: _hostmonitor_programs_result
+      ignore_errors: true
+
+    - name: Say which repositories have those packages
+      ansible.builtin.fail:
+        msg: >-
+          Cannot install {{ _hostmonitor_required | join(', ') }}: see the error above.
+          {{ '' if _hostmonitor_is_apt | bool else 'On Rocky Linux and RHEL, the fence agents are in the repository highavailability, '
+          ~ 'ceph-common is in a repository of Ceph, and Apprise is in EPEL. See docs/requirements.md#package-repositories.' }}
+      when: _hostmonitor_programs_result is failed
 
     # RHEL has it only in EPEL. Evacuations work without it, and `validate --online` has a note.
     - name: Install fping, if the distribution has it

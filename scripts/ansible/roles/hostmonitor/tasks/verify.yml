@@ -16,6 +16,7 @@
     - >-
       (_hostmonitor_waited.stdout | from_json).findings | default([])
       | selectattr('host', 'in', _hostmonitor_in_play | difference(_hostmonitor_out_of_service) + [none])
+      | hostmonitor_without_empty_ceph
       | rejectattr('code', 'in', _hostmonitor_leftover_codes + _hostmonitor_wanted_codes) | list | length == 0
   vars:
     _hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower') | list }}"
@@ -28,6 +29,9 @@
   no_log: true
   ignore_errors: true
   changed_when: false
+
+- name: Print the lines for masakari.conf
+  ansible.builtin.import_tasks: masakari-lines.yml
 
 - name: Run hostmonitor status
   ansible.builtin.command: hostmonitor status

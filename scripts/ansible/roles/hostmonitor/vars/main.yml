@@ -47,8 +47,38 @@ _hostmonitor_has_matrix: "{{ hostmonitor_matrix | default('', true) | length > 0
 _hostmonitor_bridges: "{{ ['provider_networks'] | hostmonitor_own_values | hostmonitor_bridges(group_names) }}"
 _hostmonitor_max_instances: "{{ _hostmonitor_scheduler_variables | hostmonitor_own_values | hostmonitor_max_instances }}"
 _hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
+# What `hostmonitor_recommended` selects, beside fencing. docs/recommended.md explains each line.
+_hostmonitor_recommendations:
+  ceph:
+    settings: { storm: { recover_after: 5m }, grace_period: 80s, start_vms: auto }
+    masakari:
+      {
+        wait_period_after_service_update: 0,
+        wait_period_after_evacuation: 360,
+        host_failure_recovery_threads: 8,
+      }
+  block:
+    settings: { storm: { recover_after: 5m }, grace_period: 80s, start_vms: auto, vm_disks: ask }
+    masakari:
+      {
+        wait_period_after_service_update: 0,
+        wait_period_after_evacuation: 360,
+        host_failure_recovery_threads: 8,
+      }
+  nfs:
+    settings: { storm: { recover_after: 10m }, grace_period: 80s, start_vms: auto }
+    masakari:
+      {
+        wait_period_after_service_update: 120,
+        wait_period_after_evacuation: 360,
+        host_failure_recovery_threads: 8,
+      }
+_hostmonitor_recommendation: "{{ _hostmonitor_recommendations.get(hostmonitor_recommended, {'settings': {}, 'masakari': {}}) }}"
 _hostmonitor_settings: >-
-  {{ lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) }}
+  {{ _hostmonitor_recommendation.settings
+  | combine(lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml, hostmonitor_config, recursive=True) }}
+# The groups of kolla-ansible and of openstack-ansible.
+_hostmonitor_volume_hosts: "{{ groups | select('match', 'cinder[-_]volume(-lvm|-multiple)?$') | map('extract', groups) | flatten | unique }}"
 # The operator's paths, relative to the working directory. Ansible itself would look beside the
 # playbook, and so write the keys into the collection, which an upgrade deletes.
 _hostmonitor_path:
@@ -109,6 +139,9 @@ _hostmonitor_is_encrypted: >-
 # Printed before the first change, and again at the end.
 _hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | default('', true) | split('\n') | select | list }}"
 _hostmonitor_has_block: "{{ hostmonitor_block | length > 0 }}"
+# It lacks a key that cannot be evaluated, for which machines.yml has the message.
+_hostmonitor_own_block: "{{ (['hostmonitor_block'] | hostmonitor_own_values).values() | select('mapping') | first | default({}) }}"
+_hostmonitor_block: "{{ {'username': 'hostmonitor'} | combine(_hostmonitor_found_access | default({}), _hostmonitor_own_block) }}"
 _hostmonitor_keeps_block: >-
   {{ _hostmonitor_settings.fencing.block | default('', true) | length > 0 and _hostmonitor_settings.fencing.mode | default('') in ['power-off', 'off'] }}
 # These three map a package to the programs that it is needed for. A host that has them does not get it.
