@@ -29,6 +29,7 @@ async function render(variables: object) {
 		_hostmonitor_python: 'python3',
 		_hostmonitor_etc: workDir,
 		_hostmonitor_earlier_names: {},
+		_hostmonitor_read_paths: [],
 		_hostmonitor_bmc_hosts: ['h2'],
 		_hostmonitor_machines: { h2: { address: '10.9.0.2' } },
 		...variables,
