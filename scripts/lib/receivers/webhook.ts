@@ -1,5 +1,6 @@
 /** The event program `webhook`: posts the event's JSON. */
 
+import { chatText } from './chat-text.ts';
 import { postJson, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 import { parseEvent } from './schemas.ts';
@@ -7,10 +8,16 @@ import { parseEvent } from './schemas.ts';
 /** What servers answer to a body that is too large. ntfy's answer is 400. */
 const tooLargeStatuses = [400, 413];
 
+/** Slack and Mattermost display the field `text`. All others are for programs, and stay as they are. */
+export function withChatText(json: string): string {
+	const event = parseEvent(json);
+	return `${JSON.stringify({ ...event, text: chatText(event.text, event.fix) })}\n`;
+}
+
 export const webhook: Receiver = {
 	usage: 'FILE',
 	async deliver({ file, readStdin, warn }) {
-		const json = await readStdin();
+		const json = withChatText(await readStdin());
 		const result = await postJson(file, json);
 		const refusal = result.answers.find(({ status }) => tooLargeStatuses.includes(status));
 		const event = refusal && parseEvent(json);
