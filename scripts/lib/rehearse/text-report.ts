@@ -20,7 +20,7 @@ import { roughDurationText } from './phrases.ts';
 import type { FailureRow, Report } from './report.ts';
 
 const withToneOf = (kind: string, text: string): Text =>
-	kind === 'waits' || kind === 'needless' ? toned('critical', text) : text;
+	['waits', 'needless', 'down', 'twice'].includes(kind) ? toned('critical', text) : text;
 
 const resultText = ({ result }: FailureReport): Text =>
 	joinTexts(
@@ -44,7 +44,7 @@ export function resultTable({ failures, set }: Pick<Report, 'failures' | 'set'>)
 		const shown = changed && !isSame ? [now, changed] : [now];
 		return [
 			[name, ...shown.map(resultText), ...(isSame ? ['same result'] : [])],
-			['', ...shown.map(({ vms }) => `  ${vms.text}`)],
+			['', ...shown.map(({ vms }) => withToneOf(vms.kind, `  ${vms.text}`))],
 		];
 	});
 	return table(
@@ -70,6 +70,18 @@ function operatorSteps({ why, alarm, comes: operatorArrivesAt, attempts }: Failu
 const timelineTable = ({ lines }: FailureReport): Output =>
 	table(lines.map(({ at, text }) => [`${at} s`.padStart(6), text]));
 
+const adviceSection = ({ advice }: Report): Output =>
+	section('Recommendations', bullets(advice.map(({ what, why }) => `${what} ${why}`)));
+
+/** For the terminal, if a page has the details. */
+export const shortOutput = (report: Report): Output =>
+	spaced([
+		[...report.summary, ...report.today],
+		resultTable(report),
+		section('Notes', bullets(report.notes.map(({ text }) => text))),
+		adviceSection(report),
+	]);
+
 export function reportOutput(report: Report): Output {
 	const {
 		summary,
@@ -79,7 +91,6 @@ export function reportOutput(report: Report): Output {
 		set,
 		legend,
 		words: glossary,
-		advice,
 		not_played,
 		assumed,
 	} = report;
@@ -107,7 +118,6 @@ export function reportOutput(report: Report): Output {
 		table(legend.map(({ kind, word, meaning }) => [withToneOf(kind, word), meaning])),
 		table(glossary.map(({ word, meaning }) => [word, meaning])),
 		section('Notes', bullets(notes.map(({ text }) => text))),
-		section('Recommendations', bullets(advice.map(({ what, why }) => `${what} ${why}`))),
 		...details,
 		section('Other failures that make the health check critical', table(alarms)),
 		section('Not simulated', bullets(not_played)),
@@ -115,6 +125,7 @@ export function reportOutput(report: Report): Output {
 			'Assumed times',
 			table(assumed.map(({ what, seconds, source }) => [what, `${seconds} s`.padStart(5), source])),
 		),
+		adviceSection(report),
 		folded(
 			'To compare other settings, add --set KEY=VALUE. For the timeline of one failure, add --failure WORDS. For an interactive report, add --html FILE.',
 			'',

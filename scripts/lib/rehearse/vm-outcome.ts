@@ -16,11 +16,13 @@ export const assumedVmsPerHost = 20;
 
 /** Times are seconds since the failure of the VM's host. The keys are part of the `--json` output. */
 export interface VmOutcome {
+	/** The worst that happens to any of them. */
+	readonly kind: 'running' | 'interrupted' | 'down' | 'twice';
 	/** Null if no VM runs again. */
 	readonly first_after: number | null;
 	/** Null if any stays down. */
 	readonly last_after: number | null;
-	/** They were evacuated without a proof, as they would be if their host were only cut off. */
+	/** They were evacuated without a proof, from a host that still had power. */
 	readonly can_run_twice: boolean;
 	readonly text: string;
 }
@@ -38,7 +40,10 @@ export function vmOutcomeOf(testbed: Testbed, { vmOutages }: Recorder): VmOutcom
 	const { incidents } = parseStored(entries, index);
 	const can_run_twice =
 		testbed.input.settings.fencing.mode === 'none' &&
-		outages.some(([host, { isMoved }]) => isMoved && !incidents[host]?.value.fencing?.proven_at);
+		outages.some(
+			([host, { isMoved, wasHostOff }]) =>
+				isMoved && !wasHostOff && !incidents[host]?.value.fencing?.proven_at,
+		);
 	const downCount = outages.filter(([, { seconds }]) => seconds === null).length;
 	const whose = times.length > 0 ? `those of ${countText(downCount, 'host')}` : 'VMs';
 	const parts = [
@@ -46,7 +51,10 @@ export function vmOutcomeOf(testbed: Testbed, { vmOutages }: Recorder): VmOutcom
 		can_run_twice && 'CAN RUN TWICE',
 		downCount > 0 && `${whose} stay down`,
 	];
+	const kindIfAllRun = times.length > 0 ? 'interrupted' : 'running';
+	const kindIfOnce = downCount > 0 ? 'down' : kindIfAllRun;
 	return {
+		kind: can_run_twice ? 'twice' : kindIfOnce,
 		first_after: times.length > 0 ? Math.min(...times) : null,
 		last_after: times.length > 0 && downCount === 0 ? Math.max(...times) : null,
 		can_run_twice,

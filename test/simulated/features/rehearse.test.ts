@@ -116,7 +116,7 @@ describe('rehearse', () => {
 		assert.match(advice[0]?.why ?? '', /^7 of these failures need an operator/);
 		assert.deepEqual(
 			advice.map(({ code }) => code),
-			['pager', 'fallback', 'per-hour', 'observe'],
+			['pager', 'fallback', 'per-hour', 'recommended', 'observe'],
 		);
 	});
 
@@ -142,6 +142,8 @@ describe('rehearse', () => {
 		};
 		const [unfenced, fenced] = await compare('none', 'crash', 'fencing.mode=power-off');
 		assert.deepEqual([unfenced.can_run_twice, fenced.can_run_twice], [true, false]);
+		const [dark, held] = await compare('none', 'power', 'fencing.mode=power-off');
+		assert.deepEqual([unfenced.kind, dark.kind, held.kind], ['twice', 'interrupted', 'down']);
 		const [slow, fast] = await compare('power-off', 'crash', 'masakari.wait=0s');
 		assert.equal(Number(slow.first_after) - Number(fast.first_after), 180);
 		assert.ok(Number(fast.last_after) > Number(fast.first_after));

@@ -66,6 +66,13 @@ test('clicking a failure shows its outcome, and the slider shows its start and i
 	assert.deepEqual([await countHosts(page, 'held'), await countHosts(page, 'reported')], [0, 1]);
 });
 
+test('no result in which VMs stay down has a tick, even if a host was reported', async (t) => {
+	const page = await openPage(t, 'whole');
+	const results = await failureButton(page, 'stay down').allInnerTexts();
+	assert.match(results.join(), /reported/);
+	assert.doesNotMatch(results.join(), /✓/);
+});
+
 test('the keyboard alone can select a failure and step through its events', async (t) => {
 	const page = await openPage(t, 'whole');
 	const press = async (...keys: string[]) => {

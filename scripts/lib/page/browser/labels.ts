@@ -5,6 +5,11 @@ import { element } from './dom.ts';
 /** The symbol of each outcome and each kind of tile. The keys are also CSS classes. */
 const symbols: Readonly<Record<string, string>> = {
 	reported: '✓',
+	notified: '→',
+	'vms-running': '✓',
+	'vms-interrupted': '✓',
+	'vms-down': '!',
+	'vms-twice': '!!',
 	needless: '!!',
 	waits: '!',
 	repair: '‖',

@@ -4,6 +4,7 @@ import { button, buttonsIn, element, fill, listItems } from '../../../page/brows
 import { badge, durationText } from '../../../page/browser/labels.ts';
 import type { FailureReport } from '../../failure-report.ts';
 import type { FailureRow } from '../../report.ts';
+import { hostBadge, vmBadge } from './badges.ts';
 import { sourceTexts, tileTexts } from './labels.ts';
 import { drawSliderMarks, outcomeTime, seek } from './player.ts';
 import { excludedHosts } from './racks.ts';
@@ -25,9 +26,9 @@ function markSelectedButtons(): void {
 function drawResult({ result, vms, why, alarm }: FailureReport): void {
 	const paragraphs = result.map((part) => {
 		const meaning = report.legend.find(({ kind }) => kind === part.kind)?.meaning ?? '';
-		return element('p', {}, badge(part), ` ${meaning}`);
+		return element('p', {}, hostBadge(part), ` ${meaning}`);
 	});
-	fill('result', paragraphs, element('p', {}, `${vms.text}.`));
+	fill('result', element('p', {}, vmBadge(vms)), paragraphs);
 	fill('why', why.join(' '), alarm ? ` The health check is critical ${alarm.text}.` : '');
 }
 

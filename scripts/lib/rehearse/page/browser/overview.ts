@@ -9,8 +9,8 @@ import {
 	jumpTo,
 	listItems,
 } from '../../../page/browser/dom.ts';
-import { badge } from '../../../page/browser/labels.ts';
 import type { FailureRow } from '../../report.ts';
+import { hostBadge, vmBadge } from './badges.ts';
 import { selectFailure } from './failure-panel.ts';
 import { report, selection, type Variant } from './selection.ts';
 
@@ -43,10 +43,7 @@ function failureButton(row: FailureRow): HTMLButtonElement {
 		else byId('name').scrollIntoView({ block: 'nearest' });
 	};
 	const textOf = ({ result, vms }: typeof now) => JSON.stringify([result, vms.text]);
-	const shown = ({ result, vms }: typeof now) => [
-		...result.map(badge),
-		element('small', {}, ` ${vms.text}`),
-	];
+	const shown = ({ result, vms }: typeof now) => [vmBadge(vms), ...result.map(hostBadge)];
 	const changedResult =
 		changed && textOf(changed) !== textOf(now)
 			? element('div', {}, element('small', {}, 'with --set: '), shown(changed))
@@ -78,7 +75,7 @@ function drawFooter(): void {
 	byId('advice-box').hidden = advice.length === 0;
 	fill(
 		'legend',
-		legend.map(({ kind, word, meaning }) => definition(badge({ kind, text: word }), meaning)),
+		legend.map(({ kind, word, meaning }) => definition(hostBadge({ kind, text: word }), meaning)),
 		glossary.map(({ word, meaning }) => definition(word, meaning)),
 	);
 	fill('not-played', listItems(notSimulated));
