@@ -13,6 +13,7 @@ import {
 	UsageError,
 	WriteError,
 } from '../base/errors.ts';
+import { closestWord } from '../base/spelling.ts';
 import type { Log } from '../context.ts';
 import { allowManyListeners } from '../io/clock.ts';
 import { type Journal, openJournal } from '../io/journal.ts';
@@ -204,6 +205,9 @@ export function parseOptions<const T extends Options>(argv: readonly string[], o
 		if (/argument is ambiguous/.test(text)) {
 			throw new UsageError(`${option} needs a value (if it begins with a dash: ${option}='-…')`);
 		}
+		const closest =
+			option && text.startsWith('Unknown option') && closestWord(option, Object.keys(allOptions));
+		if (closest) throw new UsageError(`Unknown option '${option}': did you mean --${closest}?`);
 		// Node's second sentence is cut off: it is only about arguments that begin with a dash.
 		const isWithoutValue = /argument missing/.test(text);
 		throw new UsageError(isWithoutValue ? `${option} needs a value` : text.replace(/[.;] .*/s, ''));

@@ -3,6 +3,8 @@
  * helpers for JSON pointers and for quoting text in messages.
  */
 
+import { closestWord } from '../base/spelling.ts';
+
 /** A problem with a value or with an operator's file. Its message never shows the value. */
 export interface Problem {
 	/**
@@ -132,16 +134,20 @@ function formatChoices(values: readonly unknown[]): string {
 	return values.length === 1 ? joined : `one of: ${joined}`;
 }
 
-const allowedKeysText = ({ properties = {} }: SchemaNode): string =>
-	formatChoices(
-		Object.entries(properties).flatMap(([key, { deprecated }]) => (deprecated ? [] : [key])),
+/** Follows "unknown key". It names only keys of the schema, because the typed one may be a secret. */
+function allowedKeysText(typed: unknown, { properties = {} }: SchemaNode): string {
+	const keys = Object.entries(properties).flatMap(([key, { deprecated }]) =>
+		deprecated ? [] : [key],
 	);
+	const closest = closestWord(String(typed), keys);
+	return closest ? `: did you mean ${closest}?` : `, expected ${formatChoices(keys)}`;
+}
 
 function messageFor(raw: AjvError, node: SchemaNode, value: unknown): string {
 	const { params } = raw;
 	switch (raw.keyword) {
 		case 'additionalProperties':
-			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${allowedKeysText(node)}`;
+			return `unknown key ${quote(String(params['additionalProperty']))}${allowedKeysText(params['additionalProperty'], node)}`;
 		case 'required': {
 			const missing = String(params['missingProperty']);
 			const expectation = expectationOf(node.properties?.[missing]);
@@ -182,7 +188,7 @@ function describeError(raw: AjvError, schema: object, root: unknown): Problem {
 		message: truncate(message, 300),
 		...(typeof key === 'string' ? { key } : {}),
 		...(additionalProperty !== undefined && {
-			messageWithoutKey: `unknown key, expected ${allowedKeysText(node)}`,
+			messageWithoutKey: `unknown key${allowedKeysText(additionalProperty, node)}`,
 		}),
 	};
 }

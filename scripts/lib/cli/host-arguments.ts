@@ -2,6 +2,7 @@
 
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { maxExpandedNames } from '#core/base/limits.ts';
+import { editDistance } from '#core/base/spelling.ts';
 import { hostsOfConsul } from '#core/decide/network/masakari-names.ts';
 import { nameListText } from '#core/messages/text.ts';
 import {
@@ -36,20 +37,6 @@ export function knownHosts({
 	);
 	const namesakes = [...hostsOfConsul({ stored, reads })].filter((name) => search(name).length > 0);
 	return new Set([...kvHosts, ...namesakes, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
-}
-
-/** Returns the Levenshtein distance: how many letters must be replaced, inserted or deleted. */
-function editDistance(a: string, b: string): number {
-	let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-	for (const [i, letter] of [...a].entries()) {
-		const next = [i + 1];
-		for (let j = 0; j < b.length; j++) {
-			const substitutionCost = (row[j] ?? 0) + (b[j] === letter ? 0 : 1);
-			next.push(Math.min(substitutionCost, (row[j + 1] ?? 0) + 1, (next[j] ?? 0) + 1));
-		}
-		row = next;
-	}
-	return row[b.length] ?? 0;
 }
 
 /** Returns up to five known names that resemble `typedName`, the most similar first. */

@@ -27,6 +27,8 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['installer --role compute --keys k root@n1', /leave out the user/],
 	['tokens --role compute --keys k n[0:99999]', /more than 10000 hosts/],
 	['constructor', /no command "constructor"/],
+	['return n1 --poweron', /^Unknown option '--poweron': did you mean --power-on\?/],
+	['status --jsno', /did you mean --json\?/],
 	['status --yaml', /^Unknown option '--yaml'\nusage: hostmonitor status \[--all\]/],
 	['status n1', /unexpected argument "n1"/],
 	['status --config', /--config needs a value/],

@@ -24,7 +24,7 @@ for (const [value, expected] of [
 	[
 		{ color: 'red', sizes: secret, size: 1 },
 		[
-			[' unknown key "size", expected one of: color, sizes', 'size'],
+			[' unknown key "size": did you mean sizes?', 'size'],
 			['/sizes is text, expected a list of sizes'],
 		],
 	],
