@@ -38,9 +38,11 @@ async function buildNfpmIfMissing(): Promise<string> {
 			throw new Error(
 				'Go 1.23 or later is needed to build nfpm. Install golang-go on Debian 13, or get it from https://go.dev/dl',
 			);
-		console.error('package: building nfpm, once');
+		console.error(
+			'package: downloading and compiling the packaging tool nfpm, which takes some minutes (first run only)',
+		);
 		const module = `github.com/goreleaser/nfpm/v2/cmd/nfpm@v${nfpmVersion}`;
-		await execa('go', ['install', module], { env: { GOBIN } });
+		await execa('go', ['install', module], { env: { GOBIN }, stderr: 'inherit' });
 	});
 	return join(folder, 'nfpm');
 }

@@ -15,7 +15,7 @@ import { openBindingsReader } from './vm-bindings.ts';
 export function loadOperatorCloud(env: Run['env']) {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
 		throw new UsageError(
-			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file. With sudo, use sudo -E',
+			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file. sudo drops those variables, so open a root shell with sudo -i, and set them there',
 		);
 	}
 	return loadCloud(undefined, env, undefined, 'operator').cloud;

@@ -107,6 +107,8 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 			'# Only in a new cluster, run on each host: consul acl set-agent-token default SECRET',
 			"# In an existing cluster, add the policy to the default token of the controllers' agents instead:",
 			`#   consul acl token update -id ACCESSOR -policy-name hostmonitor-read ${keepExistingRights}`,
+			'# Compare `consul acl token read -id ACCESSOR` before and after that. Consul 1.15 and later warn that these',
+			'# options are deprecated, and from 1.17 the update may drop templated policies, which you must then add again.',
 			'',
 			'# For each host, with NODE set to its node name. Skip this block in an existing cluster.',
 			...perNodeCommands('agent', agentRules('$NODE')),

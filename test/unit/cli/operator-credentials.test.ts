@@ -83,7 +83,7 @@ test("variables change neither the monitor's cloud nor a complete one from which
 });
 
 test('missing credentials and another method of login each name the step that helps', () => {
-	assert.throws(() => loadOperatorCloud({}), /sudo -E/);
+	assert.throws(() => loadOperatorCloud({}), /root shell/);
 	assert.throws(
 		() => loadOperatorCloud(shellWith({ OS_AUTH_TYPE: 'v3oidcpassword' })),
 		/OS_AUTH_TYPE: .*in front of the hostmonitor command: OS_TOKEN=\$\(openstack token issue/,

@@ -99,6 +99,7 @@ for (const [stderr, cause] of [
 	['ERROR: Failed: You have to set login name', /option is missing/],
 	['SSLError(certificate verify failed: certificate has expired)', /has expired/],
 	['SSLError(certificate verify failed: IP address mismatch)', /another name/],
+	["Parse error: Ignoring unknown option 'lanplus=1'\ncertificate verify failed", /not trusted/],
 	['SSLError([SSL: WRONG_VERSION_NUMBER])', /handshake/],
 	['[Errno -2] Name or service not known', /DNS/],
 	['[Errno 111] Connection refused', /refused the connection/],

@@ -72,5 +72,8 @@ const causesByText: readonly (readonly [text: RegExp, cause: string])[] = [
 ];
 
 /** Returns the cause that an agent's stderr shows, with what to do, or undefined if it is not known. */
-export const causeInAgentOutput = (stderr: string): string | undefined =>
-	causesByText.find(([text]) => text.test(stderr))?.[1];
+export function causeInAgentOutput(stderr: string): string | undefined {
+	// An agent only warns of an option that it does not know: "Parse error: Ignoring unknown option".
+	const errors = stderr.replace(/Parser? error: Ignoring .*/g, '');
+	return causesByText.find(([text]) => text.test(errors))?.[1];
+}
