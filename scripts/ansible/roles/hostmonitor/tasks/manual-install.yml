@@ -20,10 +20,10 @@
   ansible.builtin.shell:
     cmd: |
       {{ _hostmonitor_preflight_script }}
-      # Without the settings that name further files, which a removal does not send. The default
-      # matrix then needs a network named storage.
+      # Only the settings that the agents need. Others name files that a removal does not send, or
+      # depend on such a setting. The default matrix then needs a network named storage.
       cat >hostmonitor.yaml <<'END'
-      {{ _hostmonitor_settings | dict2items | rejectattr('key', 'in', ['fencing', 'matrix_file']) | items2dict
+      {{ _hostmonitor_settings | dict2items | selectattr('key', 'in', ['agents', 'hub', 'masakari', 'networks']) | items2dict
       | combine({} if 'storage' in _hostmonitor_settings.networks else {'networks': {'storage': {'same_as': 'management'} } }, recursive=True)
       | to_nice_yaml }}
       END
