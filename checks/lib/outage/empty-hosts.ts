@@ -34,12 +34,13 @@ export function isEmptyHost(facts: HostFacts, world: World): boolean {
 	return !!list && showsEmptyHost(list) && !mayHaveNewVms(facts, list, world);
 }
 
-/** Counts the VMs of a host that is still down, if it had any and all of them run elsewhere. */
+/** Counts the VMs of a host that is still down, if it had any and all of them were evacuated and run. */
 export function countIfAllMoved(host: string, stored: Stored): VmCount | null {
 	const list = vmListOf(host, stored);
 	const { length } = movedVmsOf(list);
 	const isDown = list?.back_at === undefined && !list?.is_doubtful;
-	const isEmptied = length > 0 && isDown && showsEmptyHost(list);
+	// A live migration leaves no record of an evacuation (`moves`), and no old copy.
+	const isEmptied = length > 0 && !!list?.moves?.count && isDown && showsEmptyHost(list);
 	return isEmptied ? { total: length, running: length, failed: 0, why: [] } : null;
 }
 

@@ -79,6 +79,8 @@ export function openNovaApi(
 		readServices: () => read(() => hosts.filter(isListed).map((host) => describeService(host))),
 		readService: (host) => read(() => (isListed(host) ? describeService(host) : null)),
 		readVms: (host) => read(() => (isListed(host) ? nova.vmsOn(host).map(describeVm) : [])),
+		readEvacuatedHosts: () =>
+			read(() => hosts.filter((host) => isListed(host) && nova.awaitsCleanUp(host))),
 		readEvacuations: (host) =>
 			read(() => {
 				const own = nova.evacuations.filter(({ from }) => from === host && isListed(host));

@@ -23,7 +23,7 @@ export function postponementOf(facts: HostFacts, state: HostState | undefined, w
 		incident?.state === 'notified'
 			? incident.masakari_status === 'error'
 			: incident?.attempt.error !== undefined;
-	if (isHeld || hasError || (stageOf(facts, world)?.reason ?? 'under-way') !== 'under-way')
-		return null;
+	const { kind, reason = 'under-way' } = stageOf(facts, world) ?? {};
+	if (isHeld || hasError || (reason !== 'under-way' && kind !== 'evacuated')) return null;
 	return { seconds: postponed.to - postponed.from, secondsAgo };
 }

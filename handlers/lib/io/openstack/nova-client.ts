@@ -16,6 +16,7 @@ import {
 	parseActions,
 	parseEvacuations,
 	parseServices,
+	parseSourceHosts,
 	parseVms,
 } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
@@ -67,6 +68,8 @@ export interface Nova {
 	readVms(host: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Lists the evacuations from this host, including failed ones, newest first. */
 	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
+	/** Lists the hosts from which a VM was evacuated, and whose nova-compute has not started since. */
+	readEvacuatedHosts(): Promise<NovaResult<readonly string[]>>;
 	/** Reads a VM on any host; null if it is deleted, or its cell is unreachable. */
 	readVm(id: string): Promise<NovaResult<Vm | null>>;
 	/**
@@ -237,6 +240,8 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
 		evacuateVm: (id) => actOn(id, { evacuate: {} }),
+		readEvacuatedHosts: () =>
+			read('/os-migrations', { migration_type: 'evacuation', status: 'done' }, parseSourceHosts),
 		readEvacuations: (host) =>
 			read(
 				'/os-migrations',

@@ -59,6 +59,7 @@ const migration = shape.object({
 	id: shape.integer,
 	instance_uuid: shape.orNull(uuid),
 	status: shape.orNull(shape.text),
+	source_compute: shape.optional(shape.orNull(shape.string)),
 	dest_compute: shape.orNull(shape.text),
 	created_at: shape.optional(anything),
 	updated_at: shape.optional(anything),
@@ -157,3 +158,8 @@ export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>
 			if (vm === null) return [];
 			return [{ id, vm, status: status ?? 'unknown', to, ...dates }];
 		});
+
+/** `GET /os-migrations`: each host that a VM has left, once. */
+export const parseSourceHosts: Parse<string[]> = (value, key) => [
+	...new Set(parseMigrationList(value, key).migrations.flatMap((row) => row.source_compute ?? [])),
+];

@@ -81,7 +81,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/if it comes back instead|once it is back/, waitFor(240, onlyIf(isRunning))],
 	[/only if no operator objects/, () => 'stop'],
 	[/if (its|the) VMs stay down/, ifVmsStayDown],
-	[/(?:if virsh lists a VM on \S+|if \S+ stays on,) ([^.]*)\.(.*)/, lookForGuests],
+	[
+		/(?:if virsh lists a VM on \S+(?: that Nova has elsewhere,)?|if \S+ stays on,) ([^.]*)\.(.*)/,
+		lookForGuests,
+	],
 	[/once that has ended|until its evacuation has ended/, waitForEvacuation],
 
 	// Hosts

@@ -48,7 +48,8 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 		return;
 	}
 	const excuses = silenceExcuses(world, outage);
-	const isEvident = isBack || hasOnlyLostStorage(world, vm.host);
+	const isEvident =
+		isBack || (hasOnlyLostStorage(world, vm.host) && !joinsPagedOutage(world, since));
 	const isLate =
 		verdicts.countTick(key, excuses) > maxSilenceSeconds ||
 		(isEvident && verdicts.countTick(evidentKey, excuses) > maxEvidentSeconds);
@@ -61,6 +62,16 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 
 const hasOnlyLostStorage = (world: World, host: string): boolean =>
 	world.history('reachable', host).isTrue && !world.hasLink(host, 'storage');
+
+/** Whether a group that has lost its storage was just paged. Only the deadline names a host that joins it. */
+const joinsPagedOutage = (world: World, since: number): boolean =>
+	world.events.some(
+		({ at, kind, hosts }) =>
+			kind === 'host-waits' &&
+			hosts.length > 1 &&
+			at > since - 600 &&
+			hosts.some((other) => isPaged(world, other) && !world.nova.canWrite(other)),
+	);
 
 function silenceExcuses(world: World, outage: Outage): Excuses {
 	const { history, controllers, now } = world;

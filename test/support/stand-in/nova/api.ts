@@ -111,8 +111,10 @@ function listServices({ nova, query }: NovaRequest): ApiResponse {
 }
 
 function listMigrations({ nova, query }: NovaRequest): ApiResponse {
-	const found = nova.evacuations.filter(({ from }) =>
-		matchesFilter(query.get('source_compute'), from),
+	const found = nova.evacuations.filter(
+		({ from, status }) =>
+			matchesFilter(query.get('source_compute'), from) &&
+			matchesFilter(query.get('status'), status),
 	);
 	return { json: { migrations: found.reverse().map(migrationFields) } };
 }
