@@ -227,17 +227,22 @@ function isRelapseOfEmptyHost(
 	pair: Pair,
 	{ outages }: Candidate,
 	neighbour: string,
-	{ ledger, stored, uptime }: PlanContext,
+	context: PlanContext,
 ): boolean {
-	const own = ledger.get(neighbour)?.outages.filter((one) => one !== pair[1] && isConfirmed(one));
-	if (!own?.length || !showsEmptyHost(vmListOf(neighbour, stored))) return false;
+	const { ledger, stored, uptime } = context;
+	const isOwn = (one: Outage) => one !== pair[1] && isConfirmed(one) && one.kind !== 'shutdown';
+	const own = ledger.get(neighbour)?.outages.filter(isOwn) ?? [];
+	const list = own.length > 0 ? vmListOf(neighbour, stored) : undefined;
+	if (!list || !showsEmptyHost(list)) return false;
 	const starts = outages.map(({ start }) => start);
 	const [first, last] = [Math.min(...starts), Math.max(...starts)];
+	// A neighbour that has failed with its VMs stays a witness, also if somebody has moved them since.
+	if (list.vms?.length && sinceBoot(list.running_at ?? Infinity, context) > first) return false;
 	// One outage can have several dates, which share their end.
 	const earlier = own.filter(({ start }) => start < first - timers.stormWindow);
 	if (new Set(earlier.map(({ end }) => end)).size >= (areSimultaneous(pair) ? 2 : 1)) return true;
 	const hasFailedSince = own.some(({ start }) => start > last + timers.stormWindow);
-	return hasFailedSince && uptime - last >= timers.stormCooldown;
+	return pair[1].kind === 'planned' && hasFailedSince && uptime - last >= timers.stormCooldown;
 }
 
 /**

@@ -62,6 +62,8 @@ export function missingRepairAnnotation(
  * segment after that, it counts as lost again.
  */
 const forgottenRetentionMs = 30 * 86_400_000;
+/** `forget` also sets that mark if it refuses a blocked host, for an operator who then removes the block. */
+const refusedForgetMs = 3_600_000;
 
 /**
  * Returns the annotations that can be deleted. Each callback below says whether an annotation is
@@ -119,8 +121,10 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 		...outdatedOfKind(
 			'forgotten',
 			({ at }, host) =>
-				now - at < forgottenRetentionMs &&
-				world.snapshots[world.settings.hub]?.up[host] === undefined,
+				now - at <
+					(stored.annotations.blocked[host]?.value.listed
+						? refusedForgetMs
+						: forgottenRetentionMs) && world.snapshots[world.settings.hub]?.up[host] === undefined,
 		),
 		// The list of a failed host's VMs that must run, and its older form.
 		...outdatedOfKind('must-run', needsVmList),
