@@ -6,6 +6,7 @@
 import { liveViews } from '#core/decide/host/state.ts';
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
+import { isUpNowhere } from '#core/model/health.ts';
 import { dependsOn } from '#core/model/matrix.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
@@ -115,7 +116,12 @@ function ofChecks({ world, hosts }: Plan): Impairment[] {
 		const isHidden =
 			sourceOf(code) === 'check' && all.some(({ controller }) => silent.includes(controller));
 		if (!worst) return isHidden ? undecided(code) : [];
-		const hasFailed = (host: string) => hosts.get(host)?.verdict === 'recovery';
+		// No agent can be started on a host that is up nowhere, also if its verdict is undecided.
+		const hasFailed = (host: string) => {
+			const facts = hosts.get(host);
+			const isLost = code === 'segment-host-unseen' && !!facts && isUpNowhere(facts.vector);
+			return facts?.verdict === 'recovery' || isLost;
+		};
 		if (worst.hosts.length > 0 && worst.hosts.every(hasFailed)) return undecided(code);
 		const finders = foundByText(current.map(({ controller }) => controller));
 		const parts = { ...worst.parts, evidence: sentences(finders, worst.parts.evidence) };

@@ -11,7 +11,7 @@ const lagSeconds = 150;
 /** Returns the host's own `host-recovered`, if that is its last event, and it has stayed down since. */
 function standingRecovery(world: World, host: string): SentEvent | undefined {
 	const event = world.lastEventOf(host);
-	if (event?.kind !== 'host-recovered' || event.hosts.length > 1) return undefined;
+	if (event?.kind !== 'host-recovered' || event.code === null) return undefined;
 	const age = world.now - event.at;
 	return age > 60 && world.history('without-disks', host).age > age ? event : undefined;
 }
