@@ -182,6 +182,19 @@ export function healthText(vector: Vector, upDespiteConsul: readonly string[] = 
 }
 
 /**
+ * Joins entries of the form `NAME (CAUSE)`, which is how KV stores them, and gives a shared cause once:
+ * `db-1 and db-2 (No valid host was found.)`
+ */
+export function failedVmsText(entries: readonly string[]): string {
+	const namesByCause = new Map<string, string[]>();
+	for (const entry of entries) {
+		const [, name = entry, cause = ''] = /^(.*?)( \(.*)$/s.exec(entry) ?? [];
+		namesByCause.set(cause, [...(namesByCause.get(cause) ?? []), name]);
+	}
+	return [...namesByCause].map(([cause, names]) => andListText(names) + cause).join(', ');
+}
+
+/**
  * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`
  * A VM is ACTIVE also if it does not boot, or if each of its writes fails.
  */
@@ -189,6 +202,8 @@ export function vmRecoveryText({ total, running, failed, why: failureReasons }: 
 	if (total === 0) return 'it had no running VMs';
 	const more = failed > failureReasons.length ? ' and others' : '';
 	const failures =
-		failed > 0 ? `, ${failed} failed: ${failureReasons.slice(0, failed).join(', ')}${more}` : '';
+		failed > 0
+			? `, ${failed} failed: ${failedVmsText(failureReasons.slice(0, failed))}${more}`
+			: '';
 	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
 }

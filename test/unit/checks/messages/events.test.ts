@@ -164,3 +164,11 @@ test('no character of a stored text or of a VM changes the direction of an event
 	assert.deepEqual([text, vms[0].name], ['switch \\u202eabc', 'web\\u2067']);
 	assert.match(env['HOSTMONITOR_MESSAGE'] ?? '', /^switch \\u202eabc.*VM web\\u2067 /s);
 });
+
+test('VMs that have failed for one cause share it', () => {
+	const why = ['a (No host.)', 'b (No port (x).)', 'c (No host.)'];
+	assert.match(
+		vmRecoveryText({ total: 3, running: 0, failed: 3, why }),
+		/3 failed: a and c \(No host\.\), b \(No port \(x\)\.\)$/,
+	);
+});
