@@ -68,6 +68,8 @@ interface Declaration<O extends Options> extends Syntax<O> {
 	readonly printsData?: true | ((values: Values<O>) => boolean | undefined);
 	/** For a command that holds or releases hosts: the journal gets each call that succeeds. */
 	readonly isAudited?: true;
+	/** The first line of a dry run that prints a plan, and not the output of a real run. */
+	readonly dryRunNotice?: string;
 	run(call: Call, args: Arguments<NoInfer<O>>): Promise<Result>;
 }
 
@@ -113,14 +115,14 @@ function deadlineSecondsOf<O extends Options>(
 	}
 }
 
-const dryRunNotice = 'Dry run: nothing was changed. A real run would print:';
+const defaultDryRunNotice = 'Dry run: nothing was changed. A real run would print:';
 
 async function run<O extends Options>(
 	declaration: Declaration<O>,
 	call: Call,
 	audit?: () => void,
 ): Promise<CommandResult> {
-	const { printsData, isAudited } = declaration;
+	const { printsData, isAudited, dryRunNotice = defaultDryRunNotice } = declaration;
 	const args = parseArguments(call.argv, declaration);
 	const isDryRun = Object.hasOwn(args.values, 'dry-run');
 	const open: Call['open'] = isDryRun ? (...from) => call.open(...from).then(forDryRun) : call.open;

@@ -22,7 +22,7 @@ import { lostEvacuationRefusal } from './return-lost.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
- * - `switched`: it was switched on just now.
+ * - `switched`: it was switched on just now, or would be in a dry run.
  * - `is-on`: its BMC reports on, so it may be booting.
  * - `outlet-is-on`: its PDU gives it power, but the host may stay off until its BMC has started.
  * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
@@ -139,7 +139,12 @@ export async function takePowerStep(
 	{
 		mayPowerCycle,
 		starting,
-	}: { readonly mayPowerCycle: boolean; readonly starting: StartingHosts },
+		isDryRun = false,
+	}: {
+		readonly mayPowerCycle: boolean;
+		readonly isDryRun?: boolean;
+		readonly starting: StartingHosts;
+	},
 ): Promise<PowerStep> {
 	const { vector, verdict } = evaluateHost(host, world);
 	const needsPowerCycle = await isBlockedWithOldCopies(host, world, operator);
@@ -169,11 +174,13 @@ export async function takePowerStep(
 		// Hosts are worked on side by side, so nothing may be awaited until this one is in `starting`.
 		const obstacle = quorumObstacle(host, world, starting);
 		if (obstacle !== null) return obstacle;
+		if (isDryRun) return { kind: 'needs-consent' };
 		if (!mayPowerCycle) return { kind: 'needs-consent' };
 		starting.set(host, 'going-off');
 		const off = await powerOff(host, world, operator);
 		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);
 	}
+	if (isDryRun) return { kind: 'switched' };
 	starting.set(host, 'was-off');
 	operator.log('info', 'return --power-on switches a host on', { host });
 	const on = await operator.fence.powerOn(host);

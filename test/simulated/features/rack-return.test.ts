@@ -122,6 +122,23 @@ test('return --power-on starts hosts that stay off when their outlets are on, an
 		assert.match(line, /: switched on|(is|are) in service/);
 });
 
+for (const [change, plan] of [
+	[undefined, 'would be switched on'],
+	[silenceBmcs, 'would be power-cycled'],
+] as const) {
+	test(`return --dry-run says that a rack ${plan}, and changes nothing even with --yes`, async () => {
+		const cloud = await afterRecovery(change);
+		const before = statesOf(cloud);
+		const { text } = await run(
+			cloud,
+			returnHost,
+			'n0[1:3] --power-on --yes --dry-run --reason repaired',
+		);
+		assert.equal(text.split(plan).length - 1, rack.length, text);
+		assert.deepEqual([statesOf(cloud), inService(cloud)], [before, []]);
+	});
+}
+
 test('return --power-on goes on where an interrupted run has stopped', async () => {
 	const cloud = await afterRecovery();
 	const interruption = new AbortController();

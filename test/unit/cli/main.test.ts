@@ -45,7 +45,7 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['recover n1 --reason x --for 1h', /Unknown option '--for'/],
 	['fence n1 --yes', /--test is missing.* hostmonitor recover/],
 	['return', /HOST is missing/],
-	['return n1 --dry-run', /Unknown option '--dry-run'/],
+	['status --dry-run', /Unknown option '--dry-run'/],
 	['pause', /--reason "TEXT" is missing/],
 	['pause --reason x --for 0s', /--for 0s: expected a duration/],
 	['pause --reason x --name a/b', /--name a\/b: expected/],

@@ -96,6 +96,34 @@ test('only a recovery that needs an operator can be acknowledged', async () => {
 	}
 });
 
+test('several hosts are acknowledged at once, beside one that is refused, and by a pattern only with --yes', async () => {
+	const sandbox = createSandbox(healthyHosts);
+	for (const host of ['n1', 'n3'])
+		putInKv(sandbox, `hosts/${host}`, notifiedIncidentOf(host, -60, { masakari_status: 'failed' }));
+	const areAcknowledged = () =>
+		['n1', 'n3'].map((host) => !!incidentIn(sandbox, host)?.acknowledged);
+	await assert.rejects(runOperatorCommand(sandbox, 'acknowledge', 'n*'), /n1, n3, add --yes/);
+	assert.deepEqual(areAcknowledged(), [false, false]);
+	assert.match(
+		await runOperatorCommand(sandbox, 'acknowledge', 'n[1:3]').catch(String),
+		/not acknowledged: n2$/,
+	);
+	assert.deepEqual(areAcknowledged(), [true, true]);
+});
+
+test('a stray guest is never acknowledged together with other hosts', async () => {
+	const sandbox = createSandbox(healthyHosts);
+	for (const host of ['n1', 'n2'])
+		putInKv(sandbox, `hosts/${host}`, notifiedIncidentOf(host, -60, { masakari_status: 'failed' }));
+	const overlaps = [{ id: 'a', name: 'a', hosts: ['n3'] }];
+	putInKv(sandbox, 'must-run/n1/', { version: 1, name: 'n1', at: now, overlaps });
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'acknowledge', 'n1', 'n2', '--yes'),
+		/not acknowledged: n1$/,
+	);
+	assert.match(await runOperatorCommand(sandbox, 'acknowledge', 'n1'), /evacuated-twice ends/);
+});
+
 test('a host that is forgotten on one network keeps its maintenance, and its incident is closed', async () => {
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/absent' });
 	putInKv(sandbox, 'networks/storage', {

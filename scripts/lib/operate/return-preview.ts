@@ -1,0 +1,50 @@
+/** `hostmonitor return --dry-run`: says what the command would do first with each host. It only reads. */
+
+import { InputError } from '#core/base/errors.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { nameListText } from '#core/messages/text.ts';
+import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
+import type { World } from '#core/model/world.ts';
+import type { Result } from '../cli/command.ts';
+import type { OperatorContext } from '../cli/operator.ts';
+import { type PowerStep, takePowerStep } from './return-power.ts';
+
+const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
+	needless: 'is up, and would be returned to service if Nova and Masakari allow that.',
+	switched: 'would be switched on.',
+	'is-on': 'has power, so the command would wait for its boot.',
+	'outlet-is-on': 'has power at its outlet, so the command would wait for its BMC.',
+	'needs-consent': 'is blocked in Ceph, and would be power-cycled without a shutdown.',
+	wait: 'would have to wait:',
+	refuse: 'would be refused:',
+};
+
+export async function previewReturn(
+	hosts: readonly string[],
+	world: World,
+	operator: OperatorContext,
+	powersOn: boolean,
+): Promise<Result> {
+	const readStep = async (host: string): Promise<PowerStep> => {
+		if (powersOn)
+			return takePowerStep(host, world, operator, {
+				mayPowerCycle: false,
+				isDryRun: true,
+				starting: new Map(),
+			});
+		return evaluateHost(host, world).verdict === 'none'
+			? { kind: 'needless' }
+			: { kind: 'refuse', why: 'it is not back.' };
+	};
+	const steps = await mapWithLimit(hosts, maxParallelRequests, async (host) => ({
+		host,
+		...(await readStep(host)),
+	}));
+	const output = steps.map(
+		(step) => `${step.host} ${stepTexts[step.kind]}${'why' in step ? ` ${step.why}` : ''}`,
+	);
+	const refused = steps.filter(({ kind }) => kind === 'refuse').map(({ host }) => host);
+	return refused.length === 0
+		? { output }
+		: { output, error: new InputError(`would be refused: ${nameListText(refused)}`) };
+}
