@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { startObjections } from '#core/decide/vms/auto-start.ts';
 import type { Annotations, EarlyReturn } from '#core/model/annotations.ts';
-import type { ClosedIncident } from '#core/model/incident.ts';
+import type { ClosedIncident, Incident } from '#core/model/incident.ts';
 import type { StartObjection, VmList } from '#core/model/vm-list.ts';
 import {
 	kvEntries,
@@ -28,6 +28,7 @@ const stoppedList: VmList = {
 interface Situation {
 	readonly list?: Partial<VmList>;
 	readonly recovery?: ClosedIncident;
+	readonly incidents?: Record<string, Incident>;
 	readonly annotations?: Partial<Annotations>;
 }
 
@@ -71,11 +72,20 @@ const rows: readonly (readonly [string, Situation, StartObjection | null])[] = [
 		{ ...earlyReturnOfN2(), recovery: recoveryOf('n2', { served_at: now }) },
 		null,
 	],
+	[
+		'that other host has then failed again',
+		{
+			...earlyReturnOfN2(),
+			recovery: recoveryOf('n2', { served_at: now }),
+			incidents: { n2: notifiedIncidentOf('n2', 0) },
+		},
+		null,
+	],
 ];
 
-for (const [what, { list, recovery, annotations }, objection] of rows) {
+for (const [what, { list, recovery, incidents = {}, annotations }, objection] of rows) {
 	test(`a stopped VM ${objection ? `is left as ${objection}` : 'may be started'} if ${what}`, () => {
-		const world = worldOf({ kv: { history: recovery ? { recovery } : {} } });
+		const world = worldOf({ kv: { incidents, history: recovery ? { recovery } : {} } });
 		const stored = {
 			...world.stored,
 			annotations: { ...world.stored.annotations, ...annotations },
