@@ -1,5 +1,5 @@
 /**
- * `npm test -- coverage` prints the branches of `decide/` and `act/` that neither a unit test nor a
+ * `npm test -- coverage` prints the branches of the kernel and of `evacuate_vms` that neither a unit test nor a
  * simulation of CI takes, and then the branch coverage of both folders. It fails only if a suite does.
  *
  * Istanbul adds its counters to the TypeScript sources, in a copy of the tree. V8's own coverage
@@ -17,7 +17,12 @@ import { asRunIn, suitesUpTo } from '#test/support/suites/select.ts';
 import type { ChosenSuite } from '#test/support/suites/suite.ts';
 import { branchId } from './record.ts';
 
-const folders = ['handlers/lib/decide/', 'handlers/lib/act/'];
+const folders = [
+	'handlers/lib/decide/',
+	'handlers/lib/act/',
+	'checks/lib/outage/',
+	'checks/lib/restart/',
+];
 
 /** These suites do not run the product's code. */
 const linters = ['lint', 'lint/typescript', 'unit/alerts'];
