@@ -68,6 +68,8 @@ export interface EventGroup {
 	readonly grown_at: number;
 	/** The lists are incomplete, because they did not fit into KV. */
 	readonly is_cut?: boolean;
+	/** In a further alarm about one outage: the id of the first, whose all-clear ends this one too. */
+	readonly follows?: string;
 	/** In an all-clear: the id of the event that it ends. */
 	readonly ends?: string;
 }

@@ -23,6 +23,7 @@ const powerShape = shape.object({
 	since: shape.uptimeSeconds,
 	read: shape.uptimeSeconds,
 	source: shape.optional(shape.oneOf('primary', 'fallback')),
+	follows_loss: shape.optional(shape.boolean),
 });
 
 type StoredState = shape.TypeOf<typeof stateShape>;
@@ -107,6 +108,7 @@ function decodeState(stored: StoredState): HostState {
 				answer: power.says,
 				firstAt: power.since,
 				lastAt: power.read,
+				...(power.follows_loss !== undefined && { followsPowerLoss: power.follows_loss }),
 				...(power.source && { source: power.source }),
 			}),
 		outages: mapValues(stored.outage, decodeOutage),
@@ -137,6 +139,7 @@ function encodeState(state: HostState): StoredState {
 				says: power.answer,
 				since: power.firstAt,
 				read: power.lastAt,
+				...(power.followsPowerLoss !== undefined && { follows_loss: power.followsPowerLoss }),
 				...(power.source && { source: power.source }),
 			}),
 		outage: mapValues(state.outages, encodeOutage),

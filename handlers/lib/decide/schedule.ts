@@ -98,6 +98,21 @@ const isWaitingForRack = ({ kind, host }: RecoveryStep, context: PlanContext): b
 	Object.values(context.stormHoldEnds.failedDestinations).some(({ length }) => length > 0) &&
 	isRecoveredByTime(host, context);
 
+/**
+ * Whether a notification must wait until Nova has marked another host down that has just died. That
+ * is needless if Masakari itself waits long enough, as it has to without fencing. The wait is limited,
+ * because a rolling reboot takes one host down after the other.
+ */
+function isWaitingForDeadHost({ kind, host: facts }: RecoveryStep, context: PlanContext): boolean {
+	const { settings, shared, now } = context;
+	const { masakariWaitMs = settings.fencing.mode === 'none' ? Infinity : 0 } = settings;
+	const { nova, fencing } = facts.incident ?? {};
+	const waitedMs = now - (nova?.down_at ?? fencing?.proven_at ?? now);
+	if (kind !== 'notify' || Math.max(masakariWaitMs, waitedMs) >= timersMs.forceDownTimeout)
+		return false;
+	return shared.deadDestinations().some((other) => other !== facts.host);
+}
+
 export const gracePeriodEnd = (facts: HostFacts, state: HostState, world: World): UptimeSeconds =>
 	(graceStartOf(state) ?? world.uptime) + hostGracePeriodMs(facts, world) / 1000;
 
@@ -107,8 +122,8 @@ export const gracePeriodEnd = (facts: HostFacts, state: HostState, world: World)
  *
  * - the end of the grace period, which is shorter if the host has stopped by itself;
  * - the end of the back-off after an earlier notification, force-down or attempt at fencing;
- * - the next poll, if the step still needs votes, Masakari's lists, a missed heartbeat, or the
- *   fencing of other hosts that failed together with this host;
+ * - the next poll, if the step still needs votes, Masakari's lists, a missed heartbeat, or for
+ *   Nova to stop sending VMs to other failed hosts;
  * - the end of the time for which this controller leaves recoveries to the other controllers, after
  *   it has failed to act.
  */
@@ -137,6 +152,7 @@ export function scheduleRecovery(
 		isOutvoted ||
 		masakari === null ||
 		isWaitingForSilence(step, context) ||
+		isWaitingForDeadHost(step, context) ||
 		isWaitingForRack(step, context);
 	const pollAt = needsPoll ? uptime + timers.votePoll : 0;
 

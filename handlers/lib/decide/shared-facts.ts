@@ -16,6 +16,7 @@ import { listedHashes } from './host/listed-by-nova.ts';
 import { foreignBmcOwners } from './host/vote.ts';
 import { unpairedNames } from './network/masakari-names.ts';
 import { recordedReturns } from './recovery/closing.ts';
+import { deadDestinations } from './recovery/destinations.ts';
 
 function once<T>(compute: () => T): () => T {
 	let result: { readonly value: T } | undefined;
@@ -35,6 +36,7 @@ export function withSharedFacts(world: World): SharedWorld {
 	const shared = {
 		nova,
 		controllersWithoutNova: once(() => controllersWithoutNova(world, nova())),
+		deadDestinations: once(() => deadDestinations(world)),
 		listedHashes: once(() => listedHashes(stored)),
 		rateLimitedHosts: once(() => hostsCountedInRateLimit(world)),
 		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),

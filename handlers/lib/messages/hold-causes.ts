@@ -42,6 +42,7 @@ const causeTexts: { readonly [Kind in keyof Causes]: (facts: Causes[Kind]) => st
 		`it left Consul gracefully (${networks.join(', ')}), as in a shutdown, and has not returned`,
 	'bmc-foreign': ({ owner }) => reasons.bmcForeign(owner),
 	'fell-together': (storm) => `Consul lost it ${stormText(storm)}`,
+	'may-be-booting': () => 'it failed together with other hosts, and may still be booting',
 	'fell-in-gap': ({ network }) =>
 		`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 	'after-total-outage': () =>

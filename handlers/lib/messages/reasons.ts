@@ -72,6 +72,7 @@ export const reasons = {
 	cephQuorumYoung:
 		"Ceph's monitors have just formed their quorum, and may not list all clients yet",
 	cephNotQueried: 'the answer of Ceph is awaited',
+	mayBeBooting: 'its power seems to have returned, so it may be booting',
 	bmcNotRead: 'its BMC has not been tried lately',
 	bmcSilent: 'its BMC does not answer',
 	mayReachItsDisks: 'it still runs, and nothing confirms that its VMs have stopped writing',

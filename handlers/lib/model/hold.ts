@@ -64,6 +64,8 @@ export interface Causes {
 	 * the last reading of the held host's BMC.
 	 */
 	'fell-together': { others: readonly string[]; power: 'on' | 'off' | 'nothing' | null };
+	/** The other hosts of its storm are back, and its own power has returned only lately. */
+	'may-be-booting': unknown;
 	/** The host lost this network during or near an observation gap. */
 	'fell-in-gap': { network: string };
 	/** The host became unreachable during or near an observation gap on all networks. */

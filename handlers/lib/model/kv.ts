@@ -57,6 +57,8 @@ export const snapshotShape = shape.kvValue({
 	left: addressesByHost,
 	/** Hosts that disappeared without leaving, as dead members do when the servers restart. */
 	vanished: addressesByHost,
+	/** Those of `vanished` that were `down` when they disappeared. */
+	vanished_down: shape.optional(shape.listOf(shape.name)),
 	/** Hosts on which catalog and gossip have disagreed ever since they appeared. */
 	unknown: addressesByHost,
 	/** For hosts that gossip lists at a new address: since when the old one has not answered. */

@@ -19,6 +19,8 @@ export interface SharedFacts {
 	readonly nova: () => NovaSummary;
 	/** The controllers that last found Nova unable to move any VM. */
 	readonly controllersWithoutNova: () => readonly string[];
+	/** The hosts that have just become unreachable, and to which Nova would still send VMs. */
+	readonly deadDestinations: () => readonly string[];
 	/** The hashes of the hosts that Nova has ever listed. */
 	readonly listedHashes: () => ReadonlySet<string>;
 	/** The hosts whose recoveries count towards `storm.per_hour`. */

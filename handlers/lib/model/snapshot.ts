@@ -34,3 +34,7 @@ export function addressIn(snapshot: Snapshot | undefined, host: string): string 
 /** Returns all hosts that a snapshot lists. */
 export const hostsIn = (snapshot: Snapshot | undefined): string[] =>
 	snapshotLists.flatMap((list) => Object.keys(snapshot?.[list] ?? {}));
+
+/** Whether Consul has forgotten the host on this network, and last had it down there. */
+export const hasVanishedWhileDown = (snapshot: Snapshot | undefined, host: string): boolean =>
+	snapshot?.vanished[host] !== undefined && snapshot.vanished_down?.includes(host) === true;

@@ -109,8 +109,10 @@ export interface PowerSeries {
 	readonly answer: BmcAnswer;
 	readonly firstAt: UptimeSeconds;
 	readonly lastAt: UptimeSeconds;
-	/** Which device gave the last reading, if it was taken in a storm. */
+	/** Which device gave the last reading, if it was taken in a storm. A series of `on` stays `primary`. */
 	readonly source?: PowerSource;
+	/** This series of `on` began after signs of a power loss, so the host may be booting. */
+	readonly followsPowerLoss?: boolean;
 }
 
 /** After a failure, a controller yields: for a while it leaves recoveries to the others. */

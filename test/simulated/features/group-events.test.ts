@@ -259,7 +259,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[100, rackDead],
 			[20, rackDead, { kv: { incidents: evacuated } }],
 		],
-		[page, ...rack.map((host) => `info host-recovered ${host}`), 'info host-recovered 10'],
+		[page, 'info host-recovered 10'],
 	],
 	[
 		'the evacuations of a rack fail one after the other',

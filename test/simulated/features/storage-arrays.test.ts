@@ -147,7 +147,7 @@ describe('storage arrays', () => {
 			cloud.power.pdus.set(host, 'pdu');
 			cloud.networks.cut(host, 30);
 		}
-		await cloud.time.runUntil(30 + 9 * 60);
+		await cloud.time.runUntil(30 + 9.5 * 60);
 		assert.deepEqual(cloud.bugs, []);
 		assert.deepEqual(cloud.masakari.stoppedNotifications.map(({ host }) => host).sort(), rack);
 	});

@@ -14,7 +14,7 @@ export interface Case {
 export type KnownCase = Case & Signature;
 
 /** These only change when things happen. */
-const timingFeatures = ['fast-boot', 'no-wait', 'slow-evacuations'];
+const timingFeatures = ['fast-boot', 'slow-boot', 'no-wait', 'slow-evacuations'];
 
 const verbsOf = ({ steps }: Story) => steps.map((step) => step.do);
 

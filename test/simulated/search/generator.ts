@@ -37,6 +37,7 @@ const basicFeatures: readonly Feature[] = [
 	'converged',
 	'no-wait',
 	'fast-boot',
+	'slow-boot',
 ];
 
 /** Returns the story with a fault of a service made worse: it lasts, or it recurs. */

@@ -41,6 +41,8 @@ export const features = {
 	'masakari-finishes-at-once': 0.08,
 	/** A host boots in 45 s instead of 150 s. */
 	'fast-boot': 0.6,
+	/** Each compute host has its own time for a boot, from one to eight minutes. It overrides `fast-boot`. */
+	'slow-boot': 0.3,
 	/** Each host of the first rack has four VMs, which is more than Masakari moves at once. */
 	'several-vms': 0.4,
 	/** `start_vms: auto` */

@@ -53,6 +53,7 @@ const eventShape = shape.object({
 			unreachable: shape.boolean,
 			grown_at: shape.epochMs,
 			is_cut: shape.optional(shape.boolean),
+			follows: shape.optional(shape.text),
 			ends: shape.optional(shape.text),
 		}),
 	),

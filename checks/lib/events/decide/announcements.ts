@@ -9,14 +9,11 @@ import { timersMs } from '#core/model/timers.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { stormRecoveryMs } from '../../report/findings/host-levels.ts';
 import type { EventObservation } from './event-triggers.ts';
-import { hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
+import { hostsOfEvent, hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
 import type { EventTrigger } from './trigger.ts';
 
 /** A receiver that fails puts the fencing off for at most this long: it may run on those very hosts. */
 const maxDeliveryWaitMs = 300_000;
-
-const hostsOfEvent = ({ host, group }: QueuedEvent): readonly string[] =>
-	group ? [...group.hosts, ...group.ended] : host === null ? [] : [host];
 
 /** Compat 0.7.0 (peer): that release stores only the time of an announcement. */
 const announcedHostsOf = (event: QueuedEvent): readonly string[] =>

@@ -7,7 +7,8 @@
  */
 
 import { groupEndMessage } from '../../messages/groups.ts';
-import type { EventGroup, QueuedEvent } from '../../model/event.ts';
+import { withReturnStep } from '../../messages/rack-news.ts';
+import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
 import type { EventObservation } from './event-triggers.ts';
 import type { HostProgress } from './host-progress.ts';
 import { type EventTrigger, followUpDelayMs } from './trigger.ts';
@@ -23,6 +24,40 @@ export const isOpenGroupEvent = (event: QueuedEvent): event is GroupEvent =>
 
 export const hostsOfTrigger = ({ host, group }: EventTrigger): readonly string[] =>
 	group?.hosts ?? (host === null ? [] : [host]);
+
+export const hostsOfEvent = ({ host, group }: QueuedEvent): readonly string[] =>
+	group ? [...group.hosts, ...group.ended] : host === null ? [] : [host];
+
+/** Returns the id that all alarms about one outage of a group share with their all-clear. */
+export const outageIdOf = ({ id, group }: QueuedEvent): string => group?.follows ?? id;
+
+export const isOpenOutage = (event: QueuedEvent): boolean =>
+	isOpenGroupEvent(event) && event.kind === 'host-waits';
+
+/** Returns the open `host-waits` events of the outage that has this id. */
+const openAlarmsOf = (outageId: string, queue: EventQueue): EventQueue =>
+	queue.filter((event) => isOpenOutage(event) && outageIdOf(event) === outageId);
+
+/**
+ * Ties each new alarm of a group to the open outage of its hosts, so that one all-clear ends both. In
+ * Alertmanager an alarm of another kind replaces the `host-waits`, so it has to name the same hosts.
+ */
+export function withAlarmsTiedToOutages(queue: EventQueue): EventQueue {
+	const outages = queue.filter(isOpenOutage);
+	return queue.map((event) => {
+		const { kind, level, code, state, tries, group, at } = event;
+		if (!group || group.follows || level === 'info' || state !== 'due' || tries > 0) return event;
+		const earlier = outages.find((other) => {
+			if (other.at >= at || (other.code === 'left-alone') !== (code === 'left-alone')) return false;
+			const named = new Set(hostsOfEvent(other));
+			const shared = group.hosts.filter((host) => named.has(host)).length;
+			return kind === 'host-waits'
+				? shared > 0
+				: shared === Math.max(named.size, group.hosts.length);
+		});
+		return earlier ? { ...event, group: { ...group, follows: outageIdOf(earlier) } } : event;
+	});
+}
 
 /**
  * Whether the event already says what the trigger would say about the same hosts. An event about
@@ -111,9 +146,13 @@ interface Progress {
  * Moves the hosts whose outage is over to `ended`, and closes the event after the last one. Returns
  * null if that is up to another controller, or if the event simply expires without its trigger.
  */
-export function progressOfGroup(event: GroupEvent, observation: EventObservation): Progress | null {
+export function progressOfGroup(
+	event: GroupEvent,
+	queue: EventQueue,
+	observation: EventObservation,
+): Progress | null {
 	const { triggers } = observation;
-	const { id, kind, group, seen_by } = event;
+	const { kind, group, seen_by } = event;
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
 		if (!observation.progressFor || event.code === 'host-blocked') return null;
@@ -136,9 +175,15 @@ export function progressOfGroup(event: GroupEvent, observation: EventObservation
 	const isCauseRepaired =
 		2 * back.length >= progress.size && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
-	const isOver = hostsThatAre(...unfinished).length === 0;
-	const next = withEnded(event, (host) => !down.has(host), { mayClose: isOver });
-	return { event: next, allClear: groupAllClear(id, event.code, progress, observation) };
+	const id = outageIdOf(event);
+	const ofOutage = new Map(progress);
+	for (const host of openAlarmsOf(id, queue).flatMap(hostsOfEvent))
+		ofOutage.set(host, ofOutage.get(host) ?? progressOf(host));
+	const allClear = groupAllClear(id, event.code, ofOutage, observation);
+	return {
+		event: withEnded(event, (host) => !down.has(host), { mayClose: allClear !== null }),
+		allClear,
+	};
 }
 
 const hostsThatAreIn =
@@ -153,7 +198,7 @@ export function groupAllClear(
 	id: string,
 	code: string | null,
 	progress: ReadonlyMap<string, HostProgress>,
-	{ needsReturn }: EventObservation,
+	{ returnFactsOf }: EventObservation,
 ): EventTrigger | null {
 	const hostsThatAre = hostsThatAreIn(progress);
 	if (hostsThatAre(...unfinished).length > 0) return null;
@@ -165,11 +210,7 @@ export function groupAllClear(
 		level: 'info',
 		code: null,
 		host: null,
-		...groupEndMessage(
-			ending,
-			code,
-			back.filter((host) => needsReturn?.(host)),
-		),
+		...withReturnStep(groupEndMessage(ending, code).text, returnFactsOf?.([...back, ...evacuated])),
 		group: { hosts: [...progress.keys()], ends: id },
 	};
 }

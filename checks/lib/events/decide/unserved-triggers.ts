@@ -21,5 +21,5 @@ export function withUnservedVms(
 		...trigger.parts,
 		evidence: sentences(unservedVmsText(own), trigger.parts.evidence),
 	};
-	return [{ ...trigger, parts, text: lineOf(parts) }];
+	return [{ ...trigger, parts, text: lineOf(parts), failedWith: undefined }];
 }

@@ -44,5 +44,10 @@ const isHeldOnlyByStorm = ({ code, why: facts }: Finding): boolean =>
 export function withHoldEnd(found: Finding, plan: Plan): Finding {
 	const [holdEnd] = holdEndsOf([found], plan);
 	const isShown = holdEnd && (holdEnd.announced || isHeldOnlyByStorm(found));
-	return isShown ? reworded(found, withHoldEndOutlook(found, [holdEnd])) : found;
+	return isShown
+		? reworded(
+				found,
+				withHoldEndOutlook(found, [holdEnd], { keepsStep: !isHeldOnlyByStorm(found) }),
+			)
+		: found;
 }

@@ -34,12 +34,14 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
+import { bootEndOf } from '../host/boot.ts';
 import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
 import { graceStartOf, isLastKnownFailed, lastOutageStart, liveViews } from '../host/state.ts';
 import { mayBeFenced } from '../recovery/block.ts';
 import { addressObjection, isDownForBlock } from '../recovery/block-address.ts';
 import { isFailedDestination, isIdleDestination, nameInNova } from '../recovery/destinations.ts';
 import { evaluateGates, gates } from './gates.ts';
+import { holdDuringBoot } from './storm.ts';
 import { noticeEnd, standingNotice } from './storm-notice.ts';
 import { isInStorm } from './witnesses.ts';
 
@@ -71,7 +73,7 @@ function bmcAnsweredAt(host: string, world: World): UptimeSeconds {
 
 /** Returns when and how a host would be fenced, or null if neither setting applies to it. */
 function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
-	const { host, verdict, vector, incident } = facts;
+	const { host, verdict, incident } = facts;
 	const { fencing, storm } = context.settings;
 	const state = context.states.get(host);
 	if (verdict !== 'recovery' || !state || !isLastKnownFailed(state) || state.isPlanned) return null;
@@ -82,8 +84,9 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 	const since = Math.max(graceStartOf(state) ?? 0, lastOutageStart(state) ?? 0);
 	// `recover_after` applies only in a storm. It must not end the hourly limit for a host that
 	// failed alone, because a VM may be crashing one host after the other.
+	const hasFailedWithOthers = isInStorm(host, context) || holdDuringBoot(facts, context) !== null;
 	const recoverAfterMs =
-		storm.recoverAfterMs && isInStorm(host, context) ? storm.recoverAfterMs : Infinity;
+		storm.recoverAfterMs && hasFailedWithOthers ? storm.recoverAfterMs : Infinity;
 
 	const { block, blockAfterMs = Infinity } = fencing;
 	// `block` is the name of Ceph's network. A block needs a host that is up on no network, and that
@@ -99,12 +102,8 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 	}
 	// The BMC says "off" although we have sent no power-off, so the host may boot as soon as the rack
 	// has power again. Leave it alone: if it stays off for five minutes, that proves the failure.
-	const hasGotNoPowerOff = !wasPowerOffSent(incident);
-	if (hasGotNoPowerOff && bmcAnswers(host, context).includes('off')) return null;
-	// If the BMC has only just begun to say "on", the power may have returned and the host may be
-	// booting. It gets `timers.stormBoot` to come back.
-	const mayBoot = isUpNowhere(vector) && hasGotNoPowerOff && state.power?.answer === 'on';
-	const bootEnd = mayBoot ? state.power.firstAt + timers.stormBoot : 0;
+	if (!wasPowerOffSent(incident) && bmcAnswers(host, context).includes('off')) return null;
+	const bootEnd = bootEndOf(facts, context);
 	return { setting, action: 'power-off', at: Math.max(since + holdMs / 1000, bootEnd) };
 }
 
@@ -124,7 +123,7 @@ export function tooManyHostsDown({ settings, snapshots }: World): string | null 
 }
 
 /** Returns an objection that can be known before the hold's time is over, or null. */
-function earlyObjection(facts: HostFacts, { action }: Schedule, world: SharedWorld): string | null {
+function earlyObjection(facts: HostFacts, { action }: Schedule, world: PlanContext): string | null {
 	const { host, vector } = facts;
 	const { block } = world.settings.fencing;
 	const tooMany = world.shared.tooManyHostsDown();
@@ -133,8 +132,10 @@ function earlyObjection(facts: HostFacts, { action }: Schedule, world: SharedWor
 	// not know which network has the disks, so the host must be up on none.
 	const mayHaveDisks = block === undefined ? !isUpNowhere(vector) : vector[block] !== 'down';
 	if (mayHaveDisks) return reasons.mayReachItsDisks;
-	if (action === 'power-off' && bmcAnswers(host, world).length > 0 && !hasAnsweringBmc(host, world))
-		return reasons.bmcSilent;
+	// Failed readings expire, so the lack of a reading must not count as a BMC that works.
+	if (action === 'power-off' && !hasAnsweringBmc(host, world)) return reasons.bmcSilent;
+	// Most boots end well, so the power-off is announced only when its notice has to begin.
+	if (bootEndOf(facts, world) - world.uptime > timers.stormNotice) return reasons.mayBeBooting;
 	// The survey takes the lack of a session in Ceph as a sign that the VMs have lost their disks.
 	// That is valid only if Ceph has seen this host's VMs at this address before.
 	// An idle host has no session, and no VM to protect.

@@ -28,7 +28,9 @@ import {
 import { timers, timersMs } from '../../model/timers.ts';
 import { type BmcAnswer, includesBoot } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { bootEndOf } from '../host/boot.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
+import { graceStartOf, isHeldBy } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import { hasConfirmedBlock } from '../recovery/block.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
@@ -39,23 +41,42 @@ export const namedHostCount = 4;
 
 // The gate `together`
 
-export function stormHold({ host }: HostFacts, context: PlanContext): Cause | null {
+/**
+ * Keeps a host of a storm held for as long as it may be booting. Its neighbours may have
+ * booted much faster, and it would then be powered off as a single failure.
+ */
+export function holdDuringBoot(facts: HostFacts, context: PlanContext): Cause | null {
+	const wasHeld = isHeldBy(facts.last, 'together');
+	return wasHeld && context.uptime < bootEndOf(facts, context) ? { kind: 'may-be-booting' } : null;
+}
+
+export function stormHold(facts: HostFacts, context: PlanContext): Cause | null {
+	const { host } = facts;
 	const { atOnce } = context.settings.storm;
 	const others = correlatedHosts(host, Math.max(atOnce, namedHostCount), context);
+	if (others.length < atOnce) return holdDuringBoot(facts, context);
 	// A host that is proven off runs no VMs.
-	if (others.length < atOnce || isProvenOffInStorm(host, context)) return null;
+	if (isProvenOffInStorm(host, context)) return null;
 	return { kind: 'fell-together', others, power: lastBmcAnswer(host, context) };
 }
 
 /**
  * Returns what the message about a held host says of its BMC. The controllers take turns at a BMC
  * that does not answer, and one controller's reading can expire before its next turn. Another's
- * then stands in, so that the message does not keep changing.
+ * then stands in, so that the message does not keep changing. Behind a dead PDU all readings can
+ * expire, so a BMC of which no controller has a reading counts as silent, too.
  */
 function lastBmcAnswer(host: string, context: PlanContext): BmcAnswer | null {
-	const isSilent = () =>
-		otherViews(context).some(([, { hosts }]) => hosts.get(host)?.power?.answer === 'nothing');
-	return context.states.get(host)?.power?.answer ?? (isSilent() ? 'nothing' : null);
+	const { states, settings, uptime } = context;
+	const own = states.get(host);
+	if (own?.power) return own.power.answer;
+	const answers = otherViews(context).flatMap(
+		([, { hosts }]) => hosts.get(host)?.power?.answer ?? [],
+	);
+	const isPolled = settings.fencing.mode !== 'none' && settings.mode === 'act';
+	const isOverdue =
+		isPolled && uptime - (graceStartOf(own) ?? uptime) > timers.powerReadingLifetime;
+	return answers.includes('nothing') || (answers.length === 0 && isOverdue) ? 'nothing' : null;
 }
 
 // The gate `gap`

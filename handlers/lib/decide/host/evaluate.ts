@@ -16,8 +16,9 @@
 import { type Health, isUpNowhere } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
-import { addressIn } from '../../model/snapshot.ts';
+import { addressIn, hasVanishedWhileDown } from '../../model/snapshot.ts';
 import { type HostFacts, isInForce, isUnprobed, type World } from '../../model/world.ts';
+import { hasVanished } from '../network/snapshot.ts';
 import { addressChanges, isAddressTaken } from './address.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { hasLongBeenOff, unexpiredPowerSeries } from './power.ts';
@@ -32,6 +33,7 @@ import {
 	liveViews,
 } from './state.ts';
 import { mostUrgentFirst } from './urgency.ts';
+import { otherViews } from './vote.ts';
 
 /** A host with what KV holds about it: its open incident and this controller's last state. */
 type StoredHost = Pick<HostFacts, 'host' | 'incident' | 'last'>;
@@ -144,8 +146,11 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	if (isUnprobed(probes[network]?.get(host))) return 'unknown';
 	if (node?.health === 'down') return 'down';
 
-	const isMissingFromCatalog =
-		reading?.ok && !reading.registered.has(host) && (!node || node.isFailureDisputed);
+	// A host without power is down on every network, also on one whose cluster cannot be read.
+	const isOff = hasLongBeenOff(unexpiredPowerSeries(last, uptime));
+	if (!reading?.ok) return isOff && isKnownOnlyByBmc(host, world) ? 'down' : 'unknown';
+
+	const isMissingFromCatalog = !reading.registered.has(host) && (!node || node.isFailureDisputed);
 	if (!isMissingFromCatalog) return 'unknown';
 	// If a clone registers with this host's node id, the catalog drops the host, and only gossip can
 	// report its failure. That is enough if the host can be probed, because an answer would correct a
@@ -155,8 +160,45 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	// Consul servers that restart forget their dead members, and never learn of a host that does not
 	// boot again. Such a host counts as down if its BMC has long reported "off", or if it was down
 	// when it was last seen.
-	const isOff = hasLongBeenOff(unexpiredPowerSeries(last, uptime));
-	return isOff || wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
+	const wasDown =
+		wasLastSeenDown(storedHost, network, world) || isForgottenDeadLink(host, network, world);
+	return isOff || wasDown ? 'down' : 'unknown';
+}
+
+/**
+ * Whether the host's link to this network was down when Consul forgot it, and still counts as down.
+ * Such links count only if the host can run without all of them. So a failure always needs a further
+ * loss, and a forgotten host that is booting does not look failed.
+ */
+function isForgottenDeadLink(
+	host: string,
+	network: string,
+	{ settings, snapshots }: World,
+): boolean {
+	if (!hasVanishedWhileDown(snapshots[network], host)) return false;
+	const withOnlyThoseDown = Object.fromEntries(
+		settings.networks.map(
+			(n) => [n, hasVanishedWhileDown(snapshots[n], host) ? 'down' : 'up'] as const,
+		),
+	);
+	return decideVerdict(settings.matrix, withOnlyThoseDown) === 'none';
+}
+
+/**
+ * Whether only the host's BMC can show that it has failed. That is so if some cluster has forgotten
+ * the host, or can be read by no controller, and all other clusters have lost the host.
+ */
+export function isKnownOnlyByBmc(host: string, world: World): boolean {
+	const { settings, reads, snapshots } = world;
+	const isReadable = (n: string) =>
+		reads[n]?.ok || otherViews(world).some(([, { networkErrors }]) => networkErrors[n] === null);
+	const readable = settings.networks.filter(isReadable);
+	const isPartlyReadable = readable.length > 0 && readable.length < settings.networks.length;
+	return (
+		(isPartlyReadable || hasVanished(host, world)) &&
+		readable.every((n) => snapshots[n]?.up[host] === undefined) &&
+		settings.networks.every((n) => snapshots[n]?.left[host] === undefined)
+	);
 }
 
 /**

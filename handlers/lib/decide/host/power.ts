@@ -102,8 +102,8 @@ export function unexpiredPowerSeries(last: HostState | undefined, uptime: Uptime
 
 /**
  * Returns the series that the host's updated state keeps. In a storm, an expired series stays for
- * up to `timers.maxPowerReadingGap`, because a slow BMC or PDU may still continue it. The series is
- * then shortened to just below `timers.stormPowerOffProof`, so that it is no proof until a new
+ * up to `timers.maxPowerReadingGap`, because a slow BMC or PDU may still continue it. A series of
+ * `off` is then shortened to just below `timers.stormPowerOffProof`, so that it is no proof until a new
  * reading extends it. A series in which the BMC did not answer (`nothing`) is not kept that way.
  *
  * The host counts as in a storm if a gate against mass evacuations held it in the previous cycle,
@@ -123,5 +123,6 @@ export function keptPowerSeries(
 	const isInStorm = isHeldByStormGates(last) || hasLongBeenOff(last.power) || awaitsPowerOff;
 	if (!isInStorm || answer === 'nothing' || uptime - lastAt > timers.maxPowerReadingGap)
 		return null;
+	if (answer === 'on') return last.power;
 	return { ...last.power, firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1) };
 }

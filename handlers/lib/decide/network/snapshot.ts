@@ -10,6 +10,7 @@ import type { Settings } from '../../model/settings.ts';
 import {
 	addressIn,
 	emptySnapshot,
+	hasVanishedWhileDown,
 	type SnapshotList,
 	snapshotLists,
 } from '../../model/snapshot.ts';
@@ -117,9 +118,14 @@ export function decideSnapshot(
 	}
 	// Only a host that is in the catalog can show that its `consul maint` has ended.
 	const stillInMaintenance = previous.maintenance.filter((host) => !reading.registered.has(host));
+	const { vanished_down: _, ...kept } = previous;
+	const vanishedDown = Object.keys(hosts.vanished).filter(
+		(host) => before.get(host) === 'down' || hasVanishedWhileDown(previous, host),
+	);
 	return {
-		...previous,
+		...kept,
 		...hosts,
+		...(vanishedDown.length > 0 && { vanished_down: vanishedDown }),
 		moving,
 		maintenance: [...new Set([...stillInMaintenance, ...reading.maintenance])].sort(),
 		servers: [...reading.servers].sort(),

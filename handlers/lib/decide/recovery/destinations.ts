@@ -7,13 +7,20 @@
 import { isUpNowhere } from '../../model/health.ts';
 import { losesDisks } from '../../model/storage-paths.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
-import { timersMs } from '../../model/timers.ts';
+import { timers, timersMs } from '../../model/timers.ts';
 import { awaitsListing, mustRun } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
+import { evaluateHost, hostsToEvaluate } from '../host/evaluate.ts';
+import { hasRecentHeartbeat } from '../host/heartbeats.ts';
+import { graceStartOf, phaseOf } from '../host/state.ts';
 
 /** Returns Nova's spelling of the host's name, or Consul's if Nova's is not known. */
 export const nameInNova = ({ host, name }: HostFacts, { services }: World): string =>
 	(services?.ok && services.byHost.get(host)?.host) || name;
+
+/** Whether we have forced the host down, or have notified Masakari, which disables it. */
+const isTakenOutOfNova = (incident: HostFacts['incident']): boolean =>
+	incident?.nova?.down_at !== undefined || incident?.state === 'notified';
 
 /** Whether Nova may send VMs to this host, although they could not run there. */
 export function isFailedDestination(facts: HostFacts, { settings, services, now }: World): boolean {
@@ -26,10 +33,9 @@ export function isFailedDestination(facts: HostFacts, { settings, services, now 
 	if (verdict !== 'recovery' && !lacksStorage) return false;
 	// A host that Consul has up on no network is either dead, so that Nova will mark it down by
 	// itself, or only its Consul agents have failed, so that it can run VMs. It counts only once we
-	// have begun to recover it.
+	// have begun to recover it. Until then, `deadDestinations` has it.
 	if (isUpNowhere(vector) && !incident) return false;
-	// We have forced the host down, or have notified Masakari, which disables it.
-	if (incident?.nova?.down_at !== undefined || incident?.state === 'notified') return false;
+	if (isTakenOutOfNova(incident)) return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (services?.ok) return !!service?.isUp && service.isEnabled;
 	// Without Nova's list, we assume that Nova has the host up unless its heartbeats must have timed
@@ -46,4 +52,24 @@ export function isIdleDestination(facts: HostFacts, world: World): boolean {
 	const list = vmListOf(facts.host, world.stored);
 	if (!list || list.back_at !== undefined || awaitsListing(list)) return false;
 	return !list.vms?.some(mustRun) && !list.paused?.length && isFailedDestination(facts, world);
+}
+
+/**
+ * Returns the hosts that have just become unreachable, and that Nova still takes for up. Nova marks
+ * such a host down about a minute after its last heartbeat. Until then it evacuates VMs to that
+ * host, where their rebuilds hang.
+ */
+export function deadDestinations(world: World): string[] {
+	const { services, uptime } = world;
+	return [...hostsToEvaluate(world)].filter((host) => {
+		const service = services?.ok ? services.byHost.get(host) : undefined;
+		const mayGetVms = services?.ok
+			? service?.isUp && service.isEnabled
+			: services?.reason === 'slow';
+		if (!mayGetVms || hasRecentHeartbeat(host, world)) return false;
+		const { verdict, vector, incident, last } = evaluateHost(host, world);
+		if (verdict === 'none' || !isUpNowhere(vector) || isTakenOutOfNova(incident)) return false;
+		const since = phaseOf(last) === 'failed' ? graceStartOf(last) : last?.undecidedSince;
+		return uptime - (since ?? uptime) < timers.forceDownTimeout;
+	});
 }

@@ -17,6 +17,7 @@ import type { PowerReading } from '../../model/power.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { suggestsPowerLoss } from '../host/boot.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { acceptsConnections } from '../host/outage.ts';
 import { hasLongBeenOff, offReadingsInView, provesPowerOff } from '../host/power.ts';
@@ -53,13 +54,15 @@ export function isMissedAnswer(reading: PowerReading, series: readonly PowerSeri
  * slow, a longer gap is allowed, up to `timers.maxPowerReadingGap`.
  *
  * Without a `reading` the BMC was not asked, for example because its device was busy, and the state
- * is unchanged. A reading that has failed gives the answer `nothing`.
+ * is unchanged. A reading that has failed gives the answer `nothing`. `mayHaveLostPower` stands in
+ * for the earlier readings of a host that has none.
  */
 export function withStormPowerReading(
 	state: HostState,
 	reading: PowerReading | null | undefined,
 	{ from, to }: { readonly from: UptimeSeconds; readonly to: UptimeSeconds },
 	hostsOnDevice = 1,
+	{ mayHaveLostPower = false } = {},
 ): HostState {
 	const passSeconds = hostsOnDevice > 1 ? hostsOnDevice * (to - from) : 0;
 	const maxGapSeconds = Math.min(
@@ -76,9 +79,22 @@ export function withStormPowerReading(
 	// safe, because it proves nothing, whereas a new series would look as if the host had just been
 	// switched on.
 	const series = answer === 'on' ? state.power : last;
-	const firstAt = series?.answer === answer ? series.firstAt : to;
-	const source = reading.kind !== 'error' && reading.source;
-	return { ...state, power: { answer, firstAt, lastAt: from, ...(source && { source }) } };
+	const continued = series?.answer === answer ? series : null;
+	const answeredBy = reading.kind !== 'error' && reading.source;
+	// An outlet can be on while its host has no power, as behind a tripped breaker. The return of the
+	// power then shows only in the first answer of the BMC, after several of the PDU.
+	const hasBmcStarted =
+		answer === 'on' &&
+		answeredBy === 'primary' &&
+		continued?.source === 'fallback' &&
+		continued.lastAt > continued.firstAt;
+	const firstAt = continued && !hasBmcStarted ? continued.firstAt : to;
+	const source = answer === 'on' && continued?.source === 'primary' ? 'primary' : answeredBy;
+	const followsPowerLoss =
+		hasBmcStarted ||
+		(answer === 'on' && (state.power ? suggestsPowerLoss(state) : mayHaveLostPower));
+	const details = { ...(source && { source }), ...(followsPowerLoss && { followsPowerLoss }) };
+	return { ...state, power: { answer, firstAt, lastAt: from, ...details } };
 }
 
 /**

@@ -9,10 +9,12 @@
 
 import type { Seconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { isKnownOnlyByBmc } from '../host/evaluate.ts';
 import { gracePeriodMs } from '../host/outage.ts';
 import { hasLongBeenOff } from '../host/power.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
@@ -30,19 +32,22 @@ import { hasConfirmedBlock } from './block.ts';
 import { isFailedOrUnknown } from './power-loss.ts';
 
 /**
- * Whether a Consul cluster no longer lists the host, as after a restart of its servers, and nothing
- * else explains that: no network has it up or gracefully left, and it has no incident and no
- * maintenance.
+ * Whether the host's verdict waits for its BMC, or rests on it, because Consul has forgotten the host
+ * or a cluster cannot be read. The readings end with the notification, or with our own power-off.
  */
-const isVanishedAndUnhandled = (host: string, world: World): boolean =>
-	hasVanished(host, world) &&
-	!world.stored.incidents[host] &&
-	!world.stored.maintenance[host] &&
-	Object.values(world.snapshots).every(({ up, left }) => !(host in up || host in left));
+function needsBmcForVerdict(host: string, state: HostState | undefined, world: World): boolean {
+	const incident = world.stored.incidents[host]?.value;
+	if (incident?.state === 'notified' || isPowerOffCommitted(incident)) return false;
+	// A dead BMC slows the cycles, which must first date the failures of the host's neighbours (I6).
+	const delay = hasVanished(host, world) ? 0 : timers.powerOffDetection;
+	const isUndecided = world.uptime - (state?.undecidedSince ?? Infinity) >= delay;
+	const dependsOnBmc = isUndecided || hasLongBeenOff(state?.power ?? null);
+	return dependsOnBmc && !world.stored.maintenance[host] && isKnownOnlyByBmc(host, world);
+}
 
 /**
  * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or
- * held until they were proven off, and those that Consul no longer lists.
+ * held until they were proven off, and those on which Consul gives no verdict.
  *
  * Hosts whose series of `off` is due for another reading come first, because a gap in the series
  * restarts the wait for `timers.stormPowerOffProof`. The other hosts follow, oldest reading first.
@@ -67,7 +72,9 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		const incident = world.stored.incidents[host]?.value;
 		if (!isFailedOrUnknown(state) || hasConfirmedBlock({ host, incident }, world.stored))
 			return false;
-		return isVanishedAndUnhandled(host, world) || (needsReading && awaitsNotification(world, host));
+		return (
+			needsBmcForVerdict(host, state, world) || (needsReading && awaitsNotification(world, host))
+		);
 	});
 	const lastReadAt = ({ power }: HostState) => power?.lastAt ?? 0;
 	const peers = otherViews(world);
@@ -151,8 +158,8 @@ export function skipsStormReading(
 	world: World,
 ): boolean {
 	const ownSeries = hosts.get(host)?.power ?? null;
-	// For a vanished host each controller needs a proof of its own.
-	if (ownSeries?.answer === 'on' || isVanishedAndUnhandled(host, world)) return false;
+	// For its verdict, each controller needs a proof of its own.
+	if (ownSeries?.answer === 'on' || needsBmcForVerdict(host, hosts.get(host), world)) return false;
 	const longerSeries = otherViews(world).flatMap(([, view]) => {
 		const seconds = secondsOff(view.hosts.get(host)?.power);
 		return seconds > secondsOff(ownSeries) ? [seconds] : [];

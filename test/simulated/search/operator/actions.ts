@@ -33,7 +33,7 @@ export type Action = (task: Task, ...groups: string[]) => unknown;
 export const agentFaults: readonly VerbName[] = ['firewall', 'agents-hang'];
 
 /** A host that is started is up after this time. */
-const bootSeconds = 240;
+const bootSeconds = (world: World) => (world.has('slow-boot') ? 570 : 240);
 
 export const repairs =
 	(...verbs: readonly VerbName[]): Action =>
@@ -79,7 +79,7 @@ export async function tryToStart(task: Task) {
 /** Waits for the hosts to come back, and powers off those that do not. */
 export async function powerOffIfStillDown(task: Task) {
 	const { world, hostsWithoutNews, command } = task;
-	await world.sleep(bootSeconds);
+	await world.sleep(bootSeconds(world));
 	const down = (command ? task.hosts : hostsWithoutNews()).filter(
 		(host) => !world.nova.canWrite(host) && world.machine(host).state !== 'booting',
 	);
@@ -101,7 +101,7 @@ export async function repairHosts(task: Task, attempts = 3): Promise<unknown> {
 	repairsOnHosts(...verbs, ...bmcFaults)(task);
 	if (hosts.flatMap(faultsOf).some((fault) => verbs.includes(fault.do))) return 'stop';
 	for (const host of hosts) world.powerOn(host);
-	await world.sleep(bootSeconds);
+	await world.sleep(bootSeconds(world));
 	if (hosts.every((host) => isRunning(world, host))) return;
 	return attempts > 1 ? repairHosts(task, attempts - 1) : 'stop';
 }

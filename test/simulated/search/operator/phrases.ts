@@ -67,7 +67,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
 		recoverIfStillCutOff,
 	],
-	[/if (it|n\d\d) is (up and )?fit to run VMs/, onlyIf(isRunning)],
+	[/if (it|n\d\d) is (up and )?fit to run VMs|if the hosts are fit to run VMs/, onlyIf(isRunning)],
 	[
 		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
 		runForHostsThatAreOff,
@@ -102,7 +102,18 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/power off ((?:n\d\d, )+)or evacuated VMs/, powerOff],
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
-	[/once it is repaired and up|repair n\d\d/, (task) => repairHosts(task)],
+	[
+		/make sure that each evacuated host is off before you repair its links/,
+		(task) =>
+			powerOff({
+				...task,
+				hosts: task.hosts.filter((host) => task.world.nova.vmsOn(host).length === 0),
+			}),
+	],
+	[
+		/once the hosts are repaired|once it is repaired and up|repair n\d\d/,
+		(task) => repairHosts(task),
+	],
 	[/reboot (it|n\d\d)/, ({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting'))],
 	[/(hard-reboot|start) its VMs/, ({ world, hosts }) => hosts.map((one) => world.startVms(one))],
 	[/check the rack's power/, repairsOnHosts(...powerFaults)],
@@ -162,10 +173,6 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
-	[
-		/still out of service: (.*?)\. For each .* run: hostmonitor (\w+) HOST/,
-		({ run }, hosts, name) => Promise.all(hosts.split(', ').map((host) => run(`${name} ${host}`))),
-	],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[

@@ -55,8 +55,11 @@ export function applySetup(cloud: Cloud, { features, bmcSeconds, storage }: Setu
 	const [first = '', second = ''] = hosts;
 	for (const name of [...hosts, ...controllers.map((controller) => controller.name)]) {
 		const machine = cloud.machine(name);
+		const random = cloud.randomOf(`machine ${name}`);
 		machine.bootSeconds =
-			(has('fast-boot') ? 45 : 150) + cloud.randomOf(`machine ${name}`).between(0, 10);
+			has('slow-boot') && hosts.includes(name)
+				? random.between(60, 480)
+				: (has('fast-boot') ? 45 : 150) + random.between(0, 10);
 		if (has('crash-kernel-on-all-networks')) machine.crashKernelNetworks = networks;
 	}
 	nova.resumesVms = has('resumes-vms');

@@ -112,7 +112,16 @@ const bmcSaysOn = withHosts(viewOf({}), {
 const schedules: readonly (readonly [string, Story, Partial<StormHoldEnd> | null])[] = [
 	['its BMC says "on"', {}, {}],
 	['its BMC says "off"', { bmc: 'off' }, null],
-	['its power came back, so that it may be booting', { bmcAnswersSince: 100 }, { at: 340 }],
+	[
+		'its power came back, so that it may be booting',
+		{ bmcAnswersSince: 121 },
+		{ at: 1021, objection: reasons.mayBeBooting },
+	],
+	[
+		'no controller has a reading of its BMC',
+		{ bmc: null, at: 100 },
+		{ objection: reasons.bmcSilent },
+	],
 	['it has failed alone', { hosts: { n2: 'up/up/up' } }, null],
 	['it failed during its maintenance', { kv: { maintenance: { n1: overrideOf() } } }, null],
 	[
@@ -185,7 +194,12 @@ const objections: readonly (readonly [string, Story, objection: string | null])[
 		reasons.mayReachItsDisks,
 	],
 	['its BMC is silent', { bmc: 'nothing' }, reasons.bmcSilent],
-	['its BMC was not read', { bmc: null }, reasons.bmcNotRead],
+	['its BMC was not read', { bmc: null }, reasons.bmcSilent],
+	[
+		'it could be blocked, but its BMC was not read',
+		{ settings: block, bmc: null },
+		reasons.bmcNotRead,
+	],
 	['Ceph has never seen it', { settings: block, isUnknownToCeph: true }, reasons.noCephClient],
 	['Nova has it up', { services: novaWithUp(['n1', ...others]) }, reasons.notDownInNova],
 	['it has sent a heartbeat', { heartbeats: { n1: { received: 1 } } }, reasons.notDownInNova],

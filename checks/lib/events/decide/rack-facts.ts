@@ -1,0 +1,44 @@
+/** Takes from the incidents what the common events of a rack need (`rack-news.ts`). */
+
+import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { failureTimeMs, hostOfRecord, type Incident, proofSourceOf } from '#core/model/incident.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
+import { timersMs } from '#core/model/timers.ts';
+import type { World } from '#core/model/world.ts';
+import type { ReturnFacts } from '../../messages/rack-news.ts';
+import { otherDamageText } from '../../messages/vms.ts';
+import type { EventTrigger } from './trigger.ts';
+
+/** Returns the hosts that have an incident from the time of this one, including its own host. */
+function hostsFailedWith(incident: Incident, { stored }: World): string[] {
+	const isOfThatTime = (other: Incident) =>
+		Math.abs(failureTimeMs(other) - failureTimeMs(incident)) <= timersMs.stormWindow;
+	const open = Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+		isOfThatTime(value) ? host : [],
+	);
+	const closed = Object.entries(stored.history).flatMap(([key, { value }]) =>
+		isOfThatTime(value) ? hostOfRecord(key, value) : [],
+	);
+	return [...new Set([...open, ...closed])].sort();
+}
+
+/** Marks the good news of an incident as fit for a common event, unless it has to name harmed VMs. */
+export const sharedWithRack = (
+	host: string,
+	incident: Incident,
+	world: World,
+): Pick<EventTrigger, 'failedWith'> =>
+	otherDamageText([vmListOf(host, world.stored)])
+		? {}
+		: { failedWith: () => hostsFailedWith(incident, world) };
+
+export function returnFactsOf(hosts: readonly string[], { stored, settings }: World): ReturnFacts {
+	const incidents = hosts.flatMap((host) => unreturnedIncident(host, stored) ?? []);
+	const down = incidents.filter((incident) => !('closed_at' in incident));
+	return {
+		names: incidents.map(({ name }) => name).sort(),
+		isAnyDown: down.length > 0,
+		isAnyUnfenced: down.some((incident) => !proofSourceOf(incident)),
+		hasFencing: settings.fencing.mode !== 'none',
+	};
+}

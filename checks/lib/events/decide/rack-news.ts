@@ -1,0 +1,162 @@
+/**
+ * Gives hosts that failed together one event for their evacuation, and one for their return. Each
+ * host's own event waits in the queue for the others. Once a common event has replaced it, it stays
+ * there as `sent`, so that its trigger causes no other.
+ */
+
+import { timersMs } from '#core/model/timers.ts';
+import { rackBackMessage, rackEvacuatedMessage } from '../../messages/rack-news.ts';
+import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
+import { eventAfterTry } from './delivery.ts';
+import type { EventObservation } from './event-triggers.ts';
+import {
+	coversAny,
+	hostsOfEvent,
+	isOpenGroupEvent,
+	isOpenOutage,
+	outageIdOf,
+} from './group-events.ts';
+import type { HostProgress } from './host-progress.ts';
+import {
+	type EventTrigger,
+	followUpDelayMs,
+	keyOfTrigger,
+	maxHostsWithOwnVmEvents,
+} from './trigger.ts';
+
+/** The queue has room for an event of each host of a rack, but not of a whole cloud. */
+const maxWaitingHosts = 48;
+
+/** The hosts whose good news of one kind share an event. */
+interface Rack {
+	readonly id: string;
+	readonly hosts: readonly string[];
+	/** The all-clear of their alarm has just named the hosts that were evacuated. */
+	readonly hasAllClear?: boolean;
+}
+
+/** Returns the rack whose common event replaces that of this trigger, or null if it needs its own. */
+export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): Rack | null {
+	const { kind, host, level, failedWith, commonMessage } = trigger;
+	if (!(failedWith || commonMessage) || host === null || level !== 'info') return null;
+	if (queue.some(({ id, state }) => state !== 'young' && id === keyOfTrigger(trigger))) return null;
+	// Receivers end the alarm about one host only on an event about that host.
+	if (
+		queue.some((event) => event.host === host && event.level !== 'info' && event.state !== 'young')
+	)
+		return null;
+	// The first host can be evacuated before the others have an incident, so their alarm comes first.
+	const common = queue.filter(
+		(event) => (kind === 'host-recovered' || commonMessage) && hostsOfEvent(event).includes(host),
+	);
+	const alarm = common.find((event) => isOpenOutage(event) && event.code !== 'left-alone');
+	const allClear = common.find(
+		({ level, group, at }) => level === 'info' && group?.ends && now - at < followUpDelayMs,
+	);
+	const event = alarm ?? allClear;
+	const hosts = event ? hostsOfEvent(event) : (failedWith?.() ?? []);
+	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
+	return {
+		id: `${kind}:${event ? outageIdOf(event) : hosts[0]}`,
+		hosts,
+		hasAllClear: !alarm && !!allClear,
+	};
+}
+
+/** Splits good news about some hosts of an open outage by host, so that it can wait for the others. */
+export function splitDuringOutage(
+	trigger: EventTrigger,
+	queue: EventQueue,
+	now: number,
+): EventTrigger[] {
+	const { hosts = [], narrowTo } = trigger.group ?? {};
+	if (trigger.level !== 'info' || !narrowTo || hosts.length > maxWaitingHosts) return [trigger];
+	const singles = hosts.flatMap((host) => narrowTo([host]));
+	const isKnown = queue.some(
+		(event) => event.level === 'info' && isOpenGroupEvent(event) && coversAny(event, trigger),
+	);
+	return !isKnown && singles.every((one) => rackOf(one, queue, now)) ? singles : [trigger];
+}
+
+/** A host's event that waits for the rest of its rack. */
+interface Waiting {
+	readonly event: QueuedEvent;
+	readonly trigger: EventTrigger;
+}
+
+/** Whether no further host of the rack is expected soon. No event waits for longer than a boot. */
+function isComplete(
+	{ hosts }: Rack,
+	waiting: readonly Waiting[],
+	observation: EventObservation,
+	{ self, now }: CycleStamp,
+): boolean {
+	const agesMs = waiting.map(({ event }) => Math.abs(now - event.at));
+	if (Math.max(...agesMs) >= timersMs.boot) return true;
+	const missing = hosts.filter((host) => !waiting.some(({ event }) => event.host === host));
+	const progress = missing.map((host) => observation.progressFor?.(self, null)?.(host));
+	// A host that is still down may be booting. But its evacuation may wait for an operator.
+	const awaited: readonly HostProgress[] =
+		waiting[0]?.event.kind === 'host-back'
+			? ['unsettled', 'returning', 'evacuated', 'failed']
+			: ['unsettled', 'returning'];
+	const isExpected = awaited.some((one) => progress.includes(one));
+	// This leaves time for the all-clear of their alarm, or for a `return` that is running.
+	return !isExpected && Math.min(...agesMs) >= followUpDelayMs;
+}
+
+/** Replaces the waiting events of each complete rack by one. `create` makes the event of a trigger. */
+export function withRackNewsMerged(
+	queue: EventQueue,
+	triggers: readonly EventTrigger[],
+	observation: EventObservation,
+	stamp: CycleStamp,
+	create: (trigger: EventTrigger) => QueuedEvent,
+): EventQueue {
+	const { now } = stamp;
+	const young = new Map(
+		queue.flatMap((event) => (event.state === 'young' ? [[event.id, event]] : [])),
+	);
+	const racks = new Map<string, { rack: Rack; waiting: Waiting[] }>();
+	for (const trigger of triggers) {
+		const event = young.get(keyOfTrigger(trigger));
+		const isReady = event && Math.abs(now - event.at) >= (trigger.minDurationMs ?? 0);
+		const rack = isReady && rackOf(trigger, queue, now);
+		if (rack)
+			racks.set(rack.id, {
+				rack,
+				waiting: [...(racks.get(rack.id)?.waiting ?? []), { event, trigger }],
+			});
+	}
+	const replaced = new Map<QueuedEvent, QueuedEvent>();
+	const added: QueuedEvent[] = [];
+	for (const { rack, waiting } of racks.values()) {
+		if (!rack.hasAllClear && !isComplete(rack, waiting, observation, stamp)) continue;
+		const isTold = rack.hasAllClear && !waiting[0]?.trigger.commonMessage;
+		const isAlone = waiting.length === 1 && !isTold;
+		for (const { event, trigger } of waiting)
+			replaced.set(
+				event,
+				isAlone ? { ...create(trigger), state: 'due' } : eventAfterTry(event, null, now),
+			);
+		if (!isAlone && !isTold)
+			added.push({ ...create(commonTrigger(waiting, observation)), state: 'due', ongoing: null });
+	}
+	return [...queue.map((event) => replaced.get(event) ?? event), ...added];
+}
+
+function commonTrigger(waiting: readonly Waiting[], observation: EventObservation): EventTrigger {
+	const hosts = waiting.flatMap(({ event }) => event.host ?? []).sort();
+	const { kind = 'host-back', commonMessage } = waiting[0]?.trigger ?? {};
+	const messageOf = kind === 'host-back' ? rackBackMessage : rackEvacuatedMessage;
+	const message = commonMessage?.(hosts) ?? messageOf(hosts, observation.returnFactsOf?.(hosts));
+	return {
+		kind,
+		about: ['group', hosts[0] ?? ''],
+		level: 'info',
+		code: null,
+		host: null,
+		...message,
+		group: { hosts },
+	};
+}
