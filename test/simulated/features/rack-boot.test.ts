@@ -52,3 +52,15 @@ test('the last host of a rack gets the whole time of a boot, and is recovered af
 	assert.deepEqual(hostsOf('report'), ['n03']);
 	assert.ok(all('power-off').every(({ at }) => at > failsAt + 100 + 900));
 });
+
+test('the last host of a rack keeps its power while it joins its networks one by one', async () => {
+	const { actions } = await play({
+		lost: [],
+		change: (cloud) => {
+			cutPower(cloud, 100, 'off', [60, 60, 480]);
+			cloud.networks.cut('n03', failsAt + 500, failsAt + 100 + 480 + 35, ['storage']);
+		},
+		until: failsAt + 800,
+	});
+	assert.deepEqual(actions, []);
+});

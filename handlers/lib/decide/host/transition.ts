@@ -22,7 +22,12 @@ import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '../..
 import { hasVanished } from '../network/snapshot.ts';
 import { wallTimeMs } from './ledger-sources.ts';
 import { isEvacuated } from './out-of-service.ts';
-import { isNewOutage, outageIndexes, wasReachableSinceLastCycle } from './outage.ts';
+import {
+	hasCatalogOutageOn,
+	isNewOutage,
+	outageIndexes,
+	wasReachableSinceLastCycle,
+} from './outage.ts';
 import { keptPowerSeries } from './power.ts';
 import { provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
@@ -194,8 +199,10 @@ function restartsGracePeriod(
 	// crash whose grace period is already over.
 	if (isUpNowhere(vector))
 		return wasReachableSinceLastCycle(outages, last) && !isPowerOffCommitted(incident);
-	// The host is up on some network, and was held because it had shut down or still sent heartbeats.
-	// It is probably coming back, and gets time to regain its other networks.
+	// The host is up on some network, and was held because it was booting, had shut down, or still sent
+	// heartbeats. It is probably coming back, and gets time to regain its other networks.
+	const wasUnreachable = world.settings.networks.every((n) => hasCatalogOutageOn(n, last));
+	if (wasUnreachable && isHeldBy(last, 'together') && last.power) return true;
 	return (isHeldBy(last, 'leaving') && left.length === 0) || isHeldBy(last, 'heartbeat');
 }
 
