@@ -2,7 +2,7 @@
 
 import { maxExpandedNames } from '#core/base/limits.ts';
 import { nameListText } from '#core/messages/text.ts';
-import type { ControllerFindingFacts, EntryFault } from '../model/finding-facts.ts';
+import type { ControllerFindingFacts, EntryFault } from '../model/cloud-facts.ts';
 import type { Templates } from './parts.ts';
 
 const characterNames: readonly (readonly [RegExp, string])[] = [

@@ -12,7 +12,7 @@ import {
 	shorten,
 	timeText,
 } from '#core/messages/text.ts';
-import type { OpenStackFindingFacts } from '../model/finding-facts.ts';
+import type { OpenStackFindingFacts } from '../model/cloud-facts.ts';
 import { shortageText } from './capacity.ts';
 import {
 	clearOnMaintenanceText,
