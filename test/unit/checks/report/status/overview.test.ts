@@ -91,3 +91,13 @@ for (const [what, findings, expected] of [
 		assert.deepEqual(lines, expected);
 	});
 }
+
+test('a stray guest is shown beside the failed evacuation of its host', () => {
+	const overlaps = [{ id: 'a', name: 'a', hosts: ['n2'] }];
+	const findings = [
+		finding('recovery-failed', 2, { name: 'n1', uuid: 'u', status: 'failed', vms: null }),
+		finding('evacuated-twice', 2, { name: 'n1', overlaps }),
+	];
+	const codes = groupFindings(findings).map(({ first }) => first.code);
+	assert.deepEqual(codes.sort(), ['evacuated-twice', 'recovery-failed']);
+});
