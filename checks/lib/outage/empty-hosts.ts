@@ -34,14 +34,19 @@ export function isEmptyHost(facts: HostFacts, world: World): boolean {
 	return !!list && showsEmptyHost(list) && !mayHaveNewVms(facts, list, world);
 }
 
+/** Whether a host that is still down had VMs, and all of them run elsewhere, however they got there. */
+export function isEmptied(list: VmList | undefined): list is VmList {
+	if (!list || list.back_at !== undefined || list.is_doubtful) return false;
+	return movedVmsOf(list).length > 0 && showsEmptyHost(list);
+}
+
 /** Counts the VMs of a host that is still down, if it had any and all of them were evacuated and run. */
 export function countIfAllMoved(host: string, stored: Stored): VmCount | null {
 	const list = vmListOf(host, stored);
 	const { length } = movedVmsOf(list);
-	const isDown = list?.back_at === undefined && !list?.is_doubtful;
 	// A live migration leaves no record of an evacuation (`moves`), and no old copy.
-	const isEmptied = length > 0 && !!list?.moves?.count && isDown && showsEmptyHost(list);
-	return isEmptied ? { total: length, running: length, failed: 0, why: [] } : null;
+	const isEvacuated = isEmptied(list) && !!list.moves?.count;
+	return isEvacuated ? { total: length, running: length, failed: 0, why: [] } : null;
 }
 
 /** Whether the host had no guest when this incident began, so that it can have no old copy. */

@@ -34,7 +34,7 @@ function isOldCopyAlerted(world: World, host: string): boolean {
 /** These ask for a look at the disks or for a guest, so only an operator can end them. */
 const codesOfPastHarm: readonly (string | null)[] = ['vms-run-twice', 'evacuated-twice'];
 
-function hasCause({ history, events }: World, host: string): boolean {
+function hasCause({ history, events, nova }: World, host: string): boolean {
 	// Nothing shows whether a host that has lost its block is off, until it comes back.
 	const mayBeCutOff =
 		history('block', host).was() &&
@@ -45,6 +45,8 @@ function hasCause({ history, events }: World, host: string): boolean {
 		history('has-vms', host).isTrue ||
 		history('vms-down', host, '1').isTrue ||
 		history('has-old-copies', host).isTrue ||
+		// Until nova-compute has cleaned up, nothing shows that a running host has no old copies.
+		(history('running', host).isTrue && nova.awaitsCleanUp(host)) ||
 		mayBeCutOff ||
 		events.some(({ code, hosts }) => hosts.includes(host) && codesOfPastHarm.includes(code))
 	);
