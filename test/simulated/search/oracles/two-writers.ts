@@ -122,6 +122,8 @@ function judgeCopies(world: World, verdicts: Verdicts, vm: VirtualVm): void {
 		byOthers.periods[0]?.from ?? now,
 	);
 	const isPaged = () =>
+		// The alert about a stray guest belongs to the failed host, and names the VM.
+		events.some(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`)) ||
 		events.some(
 			({ at, code, hosts, text }) =>
 				at > reportedAt &&

@@ -68,6 +68,11 @@ const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 		['info host-recovered n1', 'info host-back n1'],
 	],
 	[
+		'an outage ended so long ago that no list would show a later one',
+		{ kv: { history: { 'Z-n1': { ...closed, closed_at: now - 1_800_000 } } } },
+		['info host-back n1'],
+	],
+	[
 		'an outage ended yesterday',
 		{ kv: { history: { 'Z-n1': { ...closed, closed_at: now - 86_400_000 } } } },
 		[],
