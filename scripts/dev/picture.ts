@@ -79,7 +79,9 @@ async function pictureTimeline(page: Page, dir: string): Promise<void> {
 	failSwitch(cloud, 600);
 	const status = await statusAt(cloud, 840);
 	const html = join(dir, 'status.html');
-	await writeFile(html, statusPageOf({ ...status, refreshSeconds: 10 }));
+	// The simulated Masakari numbers its notifications, whereas a real one gives each a UUID.
+	const content = statusPageOf({ ...status, refreshSeconds: 10 });
+	await writeFile(html, content.replaceAll('row-0', '5d1c7e52-9b3a-4f60-8c27-e41a06b9d3f8'));
 	await stopClock(page, status.writtenAt + 3000);
 	await page.goto(`${pathToFileURL(html)}`);
 	await page.locator('#racks').getByRole('link', { name: 'r3-n4' }).click();

@@ -70,6 +70,13 @@ interface Alike {
 	readonly members: readonly [Finding, ...Finding[]];
 }
 
+/** Returns the step for all hosts of a card. A step that keeps the placeholder says what it stands for. */
+function sharedStep(shared: Finding): string {
+	const { next, fix } = shared;
+	if (movedVmsOf(shared) !== null && !fix) return next.replace(placeholder, 'each host');
+	return next.includes(placeholder) ? `for each ${placeholder} above, ${next}` : next;
+}
+
 /** Returns one problem for hosts that have the same message. What differs between them is left out. */
 function sharedProblem({ shared, members }: Alike, plan: Plan, cloud: Situation): FindingGroup {
 	const [first, ...others] = members;
@@ -85,7 +92,12 @@ function sharedProblem({ shared, members }: Alike, plan: Plan, cloud: Situation)
 			: capitalize(shared.summary.replace(placeholder, `each of ${hosts}`));
 	const isShared = others.every((one) => anonymous(one, plan, cloud).evidence === shared.evidence);
 	return {
-		first: { ...shared, summary, evidence: isShared ? shared.evidence : '' },
+		first: {
+			...shared,
+			summary,
+			next: sharedStep(shared),
+			evidence: isShared ? shared.evidence : '',
+		},
 		others: others.flatMap(({ host }) => host ?? []),
 	};
 }
