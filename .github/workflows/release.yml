@@ -1,10 +1,10 @@
-# For a tag such as v0.4.0: runs the release's gate. If that passes, it attaches the packages, the Ansible
-# collection and the bill of materials to the release.
+# For a tag such as v0.9.0, or v0.9.0-rc.1 for a release candidate: runs the release's gate. If that passes,
+# it attaches the packages, the Ansible collection and the bill of materials to the release.
 name: release
 
 on:
   push:
-    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+    tags: ["v[0-9]+.[0-9]+.[0-9]+", "v[0-9]+.[0-9]+.[0-9]+-rc.[0-9]+"]
 
 permissions:
   contents: read
@@ -72,8 +72,12 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
+          IS_CANDIDATE: ${{ contains(github.ref_name, '-rc.') }}
         run: |
+          # A candidate's packages have a ~ in their names. GitHub would replace it, and SHA256SUMS would not match.
+          shopt -s nullglob
+          for file in *~*; do mv "$file" "${file//\~/-}"; done
           sha256sum hostmonitor* >SHA256SUMS
           gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 ||
-            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.'
+            gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$IS_CANDIDATE" --notes 'See CHANGELOG.md.'
           gh release upload "$GITHUB_REF_NAME" --clobber ./*

@@ -26,6 +26,9 @@ const monotonicCommitTime = (times: readonly number[]): number =>
  * - `0.3.0+20261224093000.g1a2b3c4`: a commit and its time
  * - `0.3.0+20261224093000.g1a2b3c4.20261224101500`: with uncommitted changes, plus the build time
  * - `0.3.0+20261224110000`: sources without git, and the build time
+ *
+ * A release candidate begins with `0.3.0-rc.1`. nfpm writes that as `0.3.0~rc.1`, which dpkg and rpm
+ * sort before `0.3.0`.
  */
 export async function readPackageVersion(
 	root: string,

@@ -114,7 +114,7 @@ for (const [name, { forms, options }] of Object.entries(commands)) {
 test('the help lists every command, and --version prints a version', async () => {
 	const { text } = await run('--help');
 	for (const name of Object.keys(commands)) assert.match(text, new RegExp(`^  ${name} +\\w`, 'm'));
-	assert.match((await run('--version')).text, /^\d+\.\d+\.\d+$/);
+	assert.match((await run('--version')).text, /^\d+\.\d+\.\d+(-rc\.\d+)?$/);
 	assert.deepEqual(await run('version'), await run('--version'));
 	assert.equal((await run('help')).text, text);
 	assert.equal((await run('--config', 'status', '--help')).text, text);
