@@ -14,7 +14,8 @@ import { parseMatrix } from '#core/schema/files/matrix-file.ts';
 import { minimalConfig, standardNetworks } from '#dev/docs/settings.ts';
 
 const guides = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'));
-const pages = ['README.md', ...guides.map((name) => `docs/${name}`)].map((path) => ({
+const pilotForm = '.github/ISSUE_TEMPLATE/pilot.yml';
+const pages = ['README.md', pilotForm, ...guides.map((name) => `docs/${name}`)].map((path) => ({
 	path,
 	text: readRepositoryFile(path),
 }));
@@ -53,7 +54,7 @@ for (const { path, text } of pages) {
 }
 
 test('each hostmonitor command in a guide exists, with its options', () => {
-	const commandLine = /(?<=`|^\$ |OS_CLOUD=\w+ )hostmonitor ([a-z][a-z-]*)([^`#|\n]*)/gm;
+	const commandLine = /(?<=`|^\$ |OS_CLOUD=\w+ |sudo |-- )hostmonitor ([a-z][a-z-]*)([^`#|\n]*)/gm;
 	const shellLine = /^hostmonitor ([a-z][a-z-]*)([^#|\n]*)/gm;
 	const used = pages.flatMap(({ text }) => [
 		...text.matchAll(commandLine),
