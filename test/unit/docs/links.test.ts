@@ -141,3 +141,13 @@ test('each page that a message, an alert or the example configuration names is i
 		.flatMap((file) => missingPagesOf(installed, file, readText(file).replace(comment, '')));
 	assert.deepEqual(missing, []);
 });
+
+// Old mails, copied alert rules and configuration files keep naming these, so the list only grows.
+test('each page and anchor that a release has named still exists', () => {
+	const releasedLinks = readText('test/fixtures/released-links.txt').trim().split('\n');
+	const layoutOf = (link: string) => (link.startsWith('scripts/') ? repository : installed);
+	assert.deepEqual(
+		releasedLinks.filter((link) => !resolves(layoutOf(link), link)),
+		[],
+	);
+});
