@@ -5,7 +5,6 @@
 
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { reasons } from '../../messages/reasons.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import {
 	addresslessDeviceIdOf,
@@ -59,7 +58,6 @@ async function deviceIdOf(agent: FenceAgent, resolved: Map<string, Promise<strin
  * `currentHosts` returns the host names in Consul, to match them with short or fully qualified
  * names in the file. `readsAllOutlets` is for the fencing check: `readPower` then reads every outlet, also
  * those of the fallback. Without `locks`, only the calls of this process take turns at a device.
- * A host for which `ownerOfForeignBmc` names another one is neither read nor switched (I10).
  */
 export function openFence(
 	file: string | undefined,
@@ -103,8 +101,6 @@ export function openFence(
 	};
 	const outletsOf = (host: string) => {
 		if (file === undefined) return 'fencing is not configured';
-		const owner = options.ownerOfForeignBmc?.(host);
-		if (owner !== undefined) return reasons.bmcForeign(owner);
 		try {
 			agents ??= loadFencing(file, options.cacheDir && join(options.cacheDir, 'fence-agents'));
 		} catch (error) {

@@ -55,6 +55,8 @@ export interface Outlet {
 }
 
 interface Setup {
+	/** A host for which this names another one is neither read nor switched (I10). */
+	readonly ownerOfForeignBmc?: (host: string) => string | undefined;
 	readonly clock: Pick<Clock, 'uptime'>;
 	/** The timeout of one reading. */
 	readonly timeoutMs: number;
@@ -214,12 +216,16 @@ const powerOffOutlets = (
  */
 const loginsPerPowerOff = 4;
 
-/** Returns the `Fence` of one process. `outletsOf` returns an error if a host has no outlets. */
+/** Returns the `Fence` of one process. `configuredOutletsOf` returns an error if a host has no outlets. */
 export function powerControl(
-	outletsOf: (host: string) => HostFencing<Outlet> | string,
+	configuredOutletsOf: (host: string) => HostFencing<Outlet> | string,
 	setup: Setup,
 ): Fence {
 	const { clock, timeoutMs } = setup;
+	const outletsOf = (host: string) => {
+		const owner = setup.ownerOfForeignBmc?.(host);
+		return owner === undefined ? configuredOutletsOf(host) : reasons.bmcForeign(owner);
+	};
 	const unlimited: Call = {
 		...setup,
 		queue: openDeviceQueue(clock, setup.locks),
