@@ -15,10 +15,6 @@ import type { EventTrigger } from './trigger.ts';
 /** A receiver that fails puts the fencing off for at most this long: it may run on those very hosts. */
 const maxDeliveryWaitMs = 300_000;
 
-/** Compat 0.7.0 (peer): that release stores only the time of an announcement. */
-const announcedHostsOf = (event: QueuedEvent): readonly string[] =>
-	event.announced ?? (event.recovers_at === undefined ? [] : hostsOfEvent(event));
-
 /** An event that only stands in for others, for which the queue had no space, has no code. */
 const isOverflow = ({ kind, code }: QueuedEvent): boolean => kind === 'host-waits' && code === null;
 
@@ -65,7 +61,7 @@ export function withOutdatedAnnouncementsEnded(
 		const last = lastAlarms.get(host);
 		if (last?.state !== 'sent' || isOverflow(last)) return false;
 		const at = announced?.get(host);
-		if (!announcedHostsOf(last).includes(host)) return at !== undefined;
+		if (!last.announced?.includes(host)) return at !== undefined;
 		if (at !== undefined && at > (last.recovers_at ?? last.at) + stormRecoveryMs) return true;
 		const isOverdue = now >= (last.recovers_at ?? Infinity) + stormRecoveryMs;
 		return level === 'critical' && (isOverdue || !!isFencingCalledOff?.(host));
@@ -89,7 +85,7 @@ export function announcementIn(
 	event: QueuedEvent,
 	{ isDelivered, now }: { readonly isDelivered: boolean; readonly now: number },
 ): Announcement {
-	const announced = announcedHostsOf(event);
+	const { announced = [] } = event;
 	if (!isDelivered) {
 		const isAwaited = now - event.at < maxDeliveryWaitMs;
 		return { announced: isAwaited ? announced : [], takenBack: [], isDelivered };

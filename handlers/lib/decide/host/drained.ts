@@ -10,6 +10,6 @@ import type { Stored } from '../../model/world.ts';
 /** Whether the host is down, and was drained when it went down. A recovery that has begun goes on. */
 export function isDrained(host: string, stored: Stored): boolean {
 	const { is_drained, back_at, vms } = vmListOf(host, stored) ?? {};
-	// Compat 0.7.0 (peer): that release keeps the mark when it adds a VM to the list.
+	// Compat 0.7.0: a list that it has stored can have both the mark and a VM.
 	return !!is_drained && vms?.length === 0 && back_at === undefined && !stored.incidents[host];
 }
