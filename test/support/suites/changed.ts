@@ -4,10 +4,10 @@
  */
 
 import { dirname } from 'node:path';
-import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
 import { importsOf } from '../imports.ts';
 import { listFiles, readText } from '../repository.ts';
+import { openGit } from './git.ts';
 import { suitesWhere } from './select.ts';
 import { type Suite, setups } from './suite.ts';
 
@@ -21,11 +21,10 @@ const coveredByAll = [
 ];
 
 export async function readFilesChangedSince(ref: string): Promise<string[]> {
-	const git = async (...args: string[]) =>
-		(await execa('git', args, { cwd: root, timeout: 60_000 })).stdout.split('\0').filter(Boolean);
+	const { readPaths, readUntracked } = openGit(root);
 	return [
-		...(await git('diff', '-z', '--name-only', '--no-renames', '--end-of-options', ref, '--')),
-		...(await git('ls-files', '-z', '--others', '--exclude-standard')),
+		...(await readPaths('diff', '--name-only', '--no-renames', '--end-of-options', ref, '--')),
+		...(await readUntracked()),
 	];
 }
 

@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import type { Ending } from './execute.ts';
+import { openGit } from './git.ts';
 import { labelOf } from './minutes.ts';
 import type { ChosenSuite } from './suite.ts';
 
@@ -26,12 +26,9 @@ interface Result extends Ending {
 }
 
 async function readCode(checkout: string): Promise<Code> {
-	const git = async (...args: string[]) =>
-		(await execa('git', args, { cwd: checkout, timeout: 60_000 })).stdout;
+	const { git, readUntracked } = openGit(checkout);
 	const diff = await git('diff', '--binary', 'HEAD');
-	const untracked = (await git('ls-files', '-z', '--others', '--exclude-standard'))
-		.split('\0')
-		.filter(Boolean);
+	const untracked = await readUntracked();
 	const hash = createHash('sha256')
 		.update(await git('rev-parse', 'HEAD^{tree}'))
 		.update(diff);
