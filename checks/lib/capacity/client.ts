@@ -8,6 +8,7 @@ import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse, type RequestOptions } from '#core/io/openstack/api-request.ts';
 import type { KeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { readAllPages } from '#core/io/openstack/masakari-requests.ts';
+import { dedicatedRole } from '#core/model/openstack.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import type { Parse } from '#core/schema/parse.ts';
 import type { UnknownReason } from '../model/capacity.ts';
@@ -30,7 +31,7 @@ import type { Cloud, PlacedVm, Segment, ServerGroup } from './forecast/cloud.ts'
  * Roles that may list all projects. The manual has operators add the second one to Nova's
  * `context_is_admin`.
  */
-const adminRoles = ['admin', 'hostmonitor'];
+const adminRoles = ['admin', dedicatedRole];
 const [pageSize, maxPages] = [1000, 500];
 
 /** Aborts a read, because a forecast from incomplete data would be wrong. */

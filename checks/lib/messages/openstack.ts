@@ -48,6 +48,31 @@ const renewCommands = {
 };
 
 /** By finding code. */
+const cannotActOnVms =
+	'start_vms and evacuate_vms cannot act on VMs, so you must run restart-vms after a failure.';
+export const cinderRemedy =
+	"in cinder.conf, set [keystone_authtoken] service_type to Cinder's type in Keystone's catalog, and restart cinder-api.";
+
+const tokenFaultMessages = {
+	'not-admin': {
+		summary: 'the OpenStack credential lacks the role admin',
+		outlook: cannotActOnVms,
+		next: 'replace the credential, as docs/requirements.md#a-dedicated-keystone-role describes.',
+	},
+	'cinder-refuses': {
+		summary: 'Cinder refuses the OpenStack credential',
+		outlook:
+			'start_vms and evacuate_vms reboot and evacuate no VM, so you may have to run restart-vms after a failure.',
+		next: cinderRemedy,
+	},
+	'cinder-untested': {
+		summary: 'the OpenStack credential lacks the access rule for Cinder',
+		outlook:
+			'If Cinder refuses the credential, hostmonitor cannot see that, and its evacuations fail halfway.',
+		next: 'replace the credential, as docs/requirements.md#give-the-credential-a-further-right describes.',
+	},
+};
+
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'masakari-unreadable': ({ rejected, found_by_check: isFoundByCheck }) => {
 		const outlook = 'If that is so on every controller, no failed host is evacuated.';
@@ -214,15 +239,14 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'While that fails, vm_disks: ask holds every failed host.',
 		next: `check Nova's speed, and the permissions and Neutron's service_type in ${permissions}.`,
 	}),
-	'nova-refuses': ({ request, missingRole }) => ({
-		summary: missingRole
-			? `the OpenStack credential lacks the role ${missingRole}`
-			: `Nova refused ${request}`,
-		outlook: request.includes('/servers/')
-			? 'start_vms and evacuate_vms cannot act on VMs, so you must run restart-vms after a failure.'
-			: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
-		next: missingRole
-			? 'replace the credential, as docs/requirements.md#a-dedicated-keystone-role describes.'
-			: `grant the permissions in ${permissions}.`,
-	}),
+	'nova-refuses': ({ request, tokenFault }) =>
+		tokenFault
+			? tokenFaultMessages[tokenFault]
+			: {
+					summary: `Nova refused ${request}`,
+					outlook: request.includes('/servers/')
+						? cannotActOnVms
+						: `The evacuation of a fenced host would start minutes later${request.startsWith('GET') ? ', and heartbeats cannot stop a needless one' : ''}.`,
+					next: `grant the permissions in ${permissions}.`,
+				},
 };

@@ -5,7 +5,7 @@
 
 import type { LoginMethod } from '#core/base/errors.ts';
 import type { Override } from '#core/model/kv.ts';
-import type { Refusal } from '#core/model/openstack.ts';
+import type { Refusal, TokenFault } from '#core/model/openstack.ts';
 import type { Shortage } from './capacity.ts';
 
 /**
@@ -126,12 +126,8 @@ export interface OpenStackFindingFacts {
 	'no-room': AboutHost<Omit<Shortage, 'host'>>;
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
-	'nova-refuses': {
-		request: string;
-		error: string;
-		/** Set if hostmonitor does not send the request at all, because its token lacks this role. */
-		missingRole?: string;
-	};
+	/** It has either Nova's `error`, or a `tokenFault` that was found without a request to Nova. */
+	'nova-refuses': { request: string; error?: string; tokenFault?: TokenFault };
 	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
 	'vms-unlisted': { of: string; error: string };
 }

@@ -73,6 +73,7 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'ceph-caps-missing': ends('check', twoFencingChecksSeconds),
 	'block-unsafe': ends('check', twoFencingChecksSeconds),
 	'bmcs-unread': ends('check', rolloutSeconds),
+	'nova-refuses': ends('check', rolloutSeconds),
 	'segment-disabled': ends('openstack'),
 	'out-of-service': ends('openstack', installationSeconds),
 	'no-segment': ends('openstack', installationSeconds),
@@ -110,7 +111,6 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'check-late': sentAs('controller-silent', 'cycle'),
 
 	// No check looks for these, so nothing can send their event.
-	'nova-refuses': ends('command'),
 	'vms-unlisted': ends('command'),
 	'agent-names-differ': ends('command'),
 	'entry-ambiguous': ends('command'),

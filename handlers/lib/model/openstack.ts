@@ -229,3 +229,15 @@ export function isOwnNotification(
 		generated_times.includes(row.generated_time)
 	);
 }
+
+/**
+ * What is wrong with a token for actions on VMs. `cinder-untested`: its access rules do not let us ask
+ * whether Cinder accepts it, as with a credential of 0.8.0.
+ */
+export type TokenFault = 'not-admin' | 'cinder-refuses' | 'cinder-untested';
+
+/**
+ * A role that only the policies of Masakari, Nova and Placement mention. Keystone before 23.0.2 does not
+ * enforce access rules on its own API, so only such a role restricts a credential there.
+ */
+export const dedicatedRole = 'hostmonitor';

@@ -1,17 +1,14 @@
 /** Decides which application credential `hostmonitor protect` creates, and which older ones it keeps. */
 
+import { dedicatedRole } from '#core/model/openstack.ts';
 import { tokenPurposes } from '../install/secrets.ts';
 import type { CredentialKind } from './access-rules.ts';
-
-/**
- * A role that only the policies of Masakari, Nova and Placement mention. Keystone before 23.0.2 does not
- * enforce access rules on its own API, so only such a role restricts a credential there.
- */
-export const dedicatedRole = 'hostmonitor';
 
 export interface CredentialNeeds {
 	/** `start_vms` or `evacuate_vms` is `auto`. */
 	readonly actsOnVms: boolean;
+	/** The catalog has Cinder, which is asked before an action whether it accepts the credential. */
+	readonly hasCinder: boolean;
 	/** The operator has asked to replace a credential that lacks a right. */
 	readonly renews: boolean;
 }
@@ -32,7 +29,7 @@ const howToRenew = 'To replace it, add --renew, or set hostmonitor_renew_credent
 
 /** Returns the credential to create, and then those of earlier releases that are kept until a renewal. */
 export function acceptedCredentials(
-	{ actsOnVms, renews }: CredentialNeeds,
+	{ actsOnVms, hasCinder, renews }: CredentialNeeds,
 	hasDedicatedRole: boolean,
 ): readonly [AcceptedCredential, ...AcceptedCredential[]] {
 	const role = hasDedicatedRole ? dedicatedRole : 'admin';
@@ -41,7 +38,9 @@ export function acceptedCredentials(
 		const note = `Kept the credential of an earlier release. It cannot read who has stopped a VM. ${howToRenew}`;
 		return renews ? [best] : [best, { ...best, kind: '0.5.0', note }];
 	}
-	const usual = { kind: 'starts-vms', role, purpose: tokenPurposes.keystoneStartingVms } as const;
+	// The rule for Cinder gives access to nothing, so it needs neither a renewal nor another secret.
+	const kind = hasCinder ? 'starts-vms-with-cinder' : 'starts-vms';
+	const usual = { kind, role, purpose: tokenPurposes.keystoneStartingVms } as const;
 	if (!hasDedicatedRole) return [usual];
 	const asAdmin = {
 		...usual,
@@ -52,5 +51,5 @@ export function acceptedCredentials(
 	// Compat 0.8.0: that release gave such a credential the dedicated role. Its operator has chosen that
 	// restriction, so an upgrade alone does not lift it.
 	const note = `WARNING: Kept the credential with the role ${dedicatedRole}. start_vms and evacuate_vms act on no VM with it, because they need the role admin. ${howToRenew}`;
-	return renews ? [asAdmin] : [asAdmin, { ...usual, note }];
+	return renews ? [asAdmin] : [asAdmin, { ...usual, kind: 'starts-vms', note }];
 }

@@ -1,5 +1,8 @@
 /** The access rules of the application credential that `hostmonitor protect` creates. */
 
+import { cinderTestRule } from '#core/io/openstack/token-faults.ts';
+import { serviceTypes } from '#core/schema/answers/keystone-answers.ts';
+
 const readActionLog = 'GET /servers/*/os-instance-actions';
 /** No rule can tell a start from a rebuild, or from any other action. */
 const actOnVm = 'POST /servers/*/action';
@@ -35,6 +38,7 @@ const apiCalls = {
 /** The calls that each kind of credential may not make. */
 const deniedCalls = {
 	'starts-vms': [],
+	'starts-vms-with-cinder': [],
 	default: [actOnVm],
 	/** Compat 0.5.0: such a credential is kept, but never created. */
 	'0.5.0': [readActionLog, actOnVm],
@@ -43,10 +47,16 @@ const deniedCalls = {
 export type CredentialKind = keyof typeof deniedCalls;
 export type ServiceUrls = { readonly [service in keyof typeof apiCalls]: string | null };
 
+/** Cinder applies only the rules for its own `service_type`, which may be any of its names. */
+const cinderRules = serviceTypes['block-storage'].map((service) => ({
+	service,
+	...cinderTestRule,
+}));
+
 /** A service matches the whole request path, so each rule starts with the path of its endpoint. */
 export function accessRules(urls: ServiceUrls, kind: CredentialKind) {
 	const denied: readonly string[] = deniedCalls[kind];
-	return Object.entries(urls).flatMap(([service, url]) => {
+	const rules = Object.entries(urls).flatMap(([service, url]) => {
 		if (url === null) return [];
 		const base = new URL(url).pathname.replace(/\/$/, '');
 		return apiCalls[service as keyof typeof apiCalls]
@@ -56,4 +66,5 @@ export function accessRules(urls: ServiceUrls, kind: CredentialKind) {
 				return { service, method, path: `${base}${path}` };
 			});
 	});
+	return kind === 'starts-vms-with-cinder' ? [...rules, ...cinderRules] : rules;
 }

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { cinderRemedy } from '#checks/messages/openstack.ts';
 import { ConfigError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { configPath, loadConfig } from '#core/io/config/load-config.ts';
 import { orNullOnError } from '#core/io/failures.ts';
@@ -14,8 +15,9 @@ import { request } from '#core/io/http/http.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
-import { openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
+import { cinderEndpoint, openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-requests.ts';
+import { dedicatedRole } from '#core/model/openstack.ts';
 import { actsOnVms } from '#core/model/settings.ts';
 import { parseHosts, parseSegments } from '#core/schema/answers/masakari-answers.ts';
 import { parseServices } from '#core/schema/answers/nova-answers.ts';
@@ -34,7 +36,6 @@ import {
 	type AcceptedCredential,
 	acceptedCredentials,
 	type CredentialNeeds,
-	dedicatedRole,
 } from './accepted-credentials.ts';
 import { accessRules, type ServiceUrls } from './access-rules.ts';
 import { findMissingHosts } from './segment-names.ts';
@@ -48,6 +49,7 @@ interface AdminClient {
 	readonly isDryRun: boolean;
 	readonly cloud: CloudConfig;
 	readonly urls: ServiceUrls;
+	readonly hasCinder: boolean;
 	readonly read: ReturnType<typeof openGet>;
 	send(method: string, url: string, body?: object): Promise<unknown>;
 }
@@ -61,7 +63,7 @@ async function openAdmin(
 	const cloud = loadOperatorCloudPreferringFiles(env, configFile);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
-	const { token, urls } = await openKeystoneSession(cloud, requestOptions);
+	const { token, urls, catalog } = await openKeystoneSession(cloud, requestOptions);
 	// `X-Subject-Token` lets `GET /auth/tokens` return the details of this token.
 	const headers = { 'X-Auth-Token': token, 'X-Subject-Token': token };
 	// From microversion 2.11 on, Nova returns all the fields of a service that hostmonitor reads.
@@ -70,6 +72,7 @@ async function openAdmin(
 		isDryRun,
 		cloud,
 		urls: { ...urls, identity },
+		hasCinder: cinderEndpoint(cloud, { catalog }) !== null,
 		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), requestOptions),
 		send: async (method, url, body) => {
 			const response = await (method === 'GET' ? requestWithRetries : request)({
@@ -218,6 +221,16 @@ async function ensureCloudsFile(
 	];
 }
 
+/** Tries the monitor's credential on Cinder. Before a first dry run there is no such credential. */
+async function readCinderWarnings(loadMonitors: () => CloudConfig, signal: AbortSignal) {
+	const monitor = orNullOnError(loadMonitors);
+	const fault = monitor && (await openNovaOf(monitor, signal, 10_000).nova.readTokenFault?.());
+	if (fault !== 'cinder-refuses') return [];
+	return [
+		`WARNING: Cinder refuses the credential, so start_vms and evacuate_vms reboot and evacuate no VM. Next: ${cinderRemedy}`,
+	];
+}
+
 /** Deletes the credential in the keys directory's clouds.yaml, and returns what happened. */
 async function revokeCredential(call: Call, keysDirectory: string, isDryRun: boolean) {
 	const path = join(keysDirectory, 'clouds.yaml');
@@ -328,9 +341,15 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			: loadCloud(name, { OS_CLIENT_CONFIG_FILE: join(keysDirectory, 'clouds.yaml') }).cloud;
 	await requireMonitorsCloud(admin.cloud, loadMonitors, call.signal);
 	const changes = await addHostsToSegment(admin, hosts, segment);
-	const needs = { actsOnVms: actsOnVms(settings), renews: values.renew === true };
+	const needs = {
+		actsOnVms: actsOnVms(settings),
+		hasCinder: admin.hasCinder,
+		renews: values.renew === true,
+	};
 	if (keysDirectory !== undefined)
 		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, needs)));
+	if (needs.actsOnVms && needs.hasCinder)
+		changes.push(...(await readCinderWarnings(loadMonitors, call.signal)));
 	return {
 		output:
 			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',

@@ -198,7 +198,10 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 				secret === valueAt(sent, 'secret')
 					? this.#newTokenResponse(
 							user,
-							{ application_credential: { id }, ...(roles && { roles }) },
+							{
+								application_credential: { id, access_rules: accessRules },
+								...(roles && { roles }),
+							},
 							accessRules,
 						)
 					: unauthorized,

@@ -5,7 +5,6 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { openNovaOf } from '#cli/cli/operator-credentials.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
-import { notAdminFailure } from '#core/io/openstack/nova-client.ts';
 import { runBundle } from '#test/support/bundle.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { idleHosts, openTestbed } from './testbed.ts';
@@ -33,7 +32,8 @@ test('only the credential with the role admin gets an action on a VM through to 
 		return openNovaOf(cloud, t.signal).nova.startVm({ id: randomUUID(), status: 'ERROR' });
 	}
 
-	assert.deepEqual(await rebootWithCredentialFor('dedicated', {}), notAdminFailure);
+	const refusal = await rebootWithCredentialFor('dedicated', {});
+	assert.match(refusal.ok ? '' : refusal.error, /^not sent to Nova: without the role admin/);
 	const answer = await rebootWithCredentialFor('starting', { start_vms: 'auto' });
 	assert.equal(!answer.ok && answer.status, 404);
 });

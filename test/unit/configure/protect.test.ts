@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { dispatch } from '#cli/main.ts';
 import { minimalConfig } from '#test/fixtures/samples/config.ts';
+import { catalogOf } from '#test/support/stand-in/keystone.ts';
 import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
 
 /** The name that 0.5.0 gives its credential, with this secret and the stand-in's catalog. */
@@ -18,7 +19,7 @@ const auto = 'start_vms: auto\n';
 const evacuating = 'evacuate_vms: auto\nvm_disks: shared\nfencing: { mode: verify }\n';
 
 async function open(t: TestContext, { hasCredentialOf050 = false, hasDedicatedRole = false } = {}) {
-	const { keystone, env, close } = await startStandIn({ hosts: ['n1'] });
+	const { keystone, env, close, novaUrl, forcedResponses } = await startStandIn({ hosts: ['n1'] });
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-protect-'));
 	t.after(close);
 	t.after(() => rmSync(dir, { recursive: true }));
@@ -45,7 +46,22 @@ async function open(t: TestContext, { hasCredentialOf050 = false, hasDedicatedRo
 			.filter((rule) => rule.includes('/servers/*'));
 		return { ...credential, text, callsOnVm, file };
 	}
-	return { protect, addCredential, credentialIds: () => keystone.credentials.map(({ id }) => id) };
+	function addCinder(status: number) {
+		keystone.catalog = [
+			...keystone.catalog,
+			...catalogOf({ volumev3: `${new URL(novaUrl).origin}/volume/v3` }),
+		];
+		forcedResponses.set('/volume/v3/volumes/00000000-0000-4000-8000-000000000000', {
+			status,
+			json: {},
+		});
+	}
+	return {
+		protect,
+		addCinder,
+		addCredential,
+		credentialIds: () => keystone.credentials.map(({ id }) => id),
+	};
 }
 
 test('a new credential reads the action log, and acts on VMs only with start_vms: auto', async (t) => {
@@ -98,7 +114,8 @@ test('a new credential has the dedicated role only if it does not act on VMs', a
 });
 
 test("0.8.0's credential with the dedicated role gets a warning, and the role admin only with --renew", async (t) => {
-	const { protect, addCredential } = await open(t, { hasDedicatedRole: true });
+	const { protect, addCinder, addCredential } = await open(t, { hasDedicatedRole: true });
+	addCinder(404);
 	addCredential('old', dedicatedNameIn080);
 	const kept = await protect(auto);
 	assert.equal(kept.id, 'old');
@@ -111,3 +128,18 @@ test("0.8.0's credential with the dedicated role gets a warning, and the role ad
 	);
 	assert.equal((await protect(auto)).id, renewed.id);
 });
+
+for (const [status, warns] of [
+	[404, false],
+	[401, true],
+] as const) {
+	test(`only a credential that acts on VMs is replaced for Cinder, whose ${status} is ${warns ? 'a' : 'no'} warning`, async (t) => {
+		const { protect, addCinder } = await open(t);
+		const [manual, withoutRule] = [await protect(''), await protect(auto)];
+		addCinder(status);
+		const { id, text } = await protect(auto);
+		assert.notEqual(id, withoutRule.id);
+		assert.equal(/^WARNING: Cinder refuses .* service_type/m.test(text), warns);
+		assert.equal((await protect('')).id, manual.id);
+	});
+}

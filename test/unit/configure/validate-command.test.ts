@@ -272,7 +272,7 @@ for (const [what, mode, readStatus, startStatus, expected] of [
 			readActions: async () => novaError(readStatus, 'No'),
 			startVm: async () => novaError(startStatus ?? assert.fail('a POST was sent'), 'No'),
 		};
-		const { findings } = await checkStartPermission(nova, mode, { roles: ['admin'] });
+		const { findings } = await checkStartPermission(nova, mode);
 		assert.deepEqual(
 			findings.map(({ code, why }) => code === 'nova-refuses' && why.request),
 			expected,
@@ -280,13 +280,19 @@ for (const [what, mode, readStatus, startStatus, expected] of [
 	});
 }
 
-test('validate --online names the role that start_vms lacks, also in mode observe', async () => {
-	const nova = { readActions: () => assert.fail(), startVm: () => assert.fail() };
-	const { findings } = await checkStartPermission(nova, 'observe', { roles: ['hostmonitor'] });
-	assert.deepEqual(
-		findings.map(({ code, why }) => code === 'nova-refuses' && why.missingRole),
-		['admin'],
-	);
+test('validate --online names what is wrong with the token, also in mode observe', async () => {
+	for (const fault of ['not-admin', 'cinder-refuses', 'cinder-untested'] as const) {
+		const nova = {
+			readActions: async () => novaError(404, 'No'),
+			startVm: () => assert.fail(),
+			readTokenFault: async () => fault,
+		};
+		const { findings } = await checkStartPermission(nova, 'observe');
+		assert.deepEqual(
+			findings.map(({ code, why }) => code === 'nova-refuses' && why.tokenFault),
+			[fault],
+		);
+	}
 });
 
 test('validate --online lists VMs until it finds a host that has some', async () => {

@@ -5,6 +5,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { answerText } from '../../protocol/masakari.ts';
+import type { CachedToken } from '../../schema/answers/keystone-answers.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { abortCode, codeOf } from '../http/connection.ts';
@@ -20,6 +21,7 @@ export interface Authorization {
 	readonly headers: Readonly<Record<string, string>>;
 	/** The token's roles in lower case, if they are known. */
 	readonly roles?: readonly string[] | undefined;
+	readonly cinder?: CachedToken['cinder'] | undefined;
 	readonly tls?: TlsFiles;
 	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
 	readonly clockOffsetMs?: number | null;

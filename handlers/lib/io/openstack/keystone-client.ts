@@ -31,6 +31,7 @@ import {
 	openLoginBackoff,
 	type ReadLoginNeed,
 } from './login-backoff.ts';
+import { cinderTestRule } from './token-faults.ts';
 import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './token-file.ts';
 
 /**
@@ -116,6 +117,24 @@ function novaOrPlacementEndpoint(
 	return (isNova ? versionedEndpoint(found.url, 'v2.1') : parseEndpoint(found.url)) ?? null;
 }
 
+/** Returns Cinder's endpoint in Nova's region, or null if the catalog has none. */
+export function cinderEndpoint(
+	cloud: CloudConfig,
+	{ catalog = [] }: Pick<TokenDetails, 'catalog'>,
+): string | null {
+	const { endpoint: _, ...regionAndInterface } = cloud.nova ?? cloud;
+	const found = selectEndpoint(catalog, regionAndInterface, 'block-storage');
+	return (found.ok && versionedEndpoint(found.url, 'v3')) || null;
+}
+
+function cinderFieldOf(cloud: CloudConfig, issued: TokenDetails): Pick<CachedToken, 'cinder'> {
+	const [url, rules] = [cinderEndpoint(cloud, issued), issued.application_credential?.access_rules];
+	if (!url || !rules) return {};
+	return {
+		cinder: { url, is_test_allowed: rules.some(({ path }) => path === cinderTestRule.path) },
+	};
+}
+
 /** OpenStack's policies compare the names of roles without regard to case. */
 const rolesOf = ({ roles = [] }: TokenDetails): string[] =>
 	roles.flatMap(({ name }) => name?.toLowerCase() ?? []);
@@ -162,6 +181,7 @@ export async function issueToken(
 			endpoint: masakariEndpoint(cloud, issued),
 			nova: novaOrPlacementEndpoint('compute', cloud, issued),
 			roles: rolesOf(issued),
+			...cinderFieldOf(cloud, issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
@@ -316,7 +336,7 @@ export function openAuthorize(
 	return async () => {
 		const first = await currentToken();
 		// Another request may have had this token refused during the await.
-		const { token, endpoint, nova, roles, offset_ms } = refusedTokens.has(first.token)
+		const { token, endpoint, nova, roles, cinder, offset_ms } = refusedTokens.has(first.token)
 			? await currentToken()
 			: first;
 		return {
@@ -324,6 +344,7 @@ export function openAuthorize(
 			nova,
 			headers: { 'X-Auth-Token': token },
 			roles,
+			...(cinder && { cinder }),
 			tls: cloud.tls,
 			clockOffsetMs: offset_ms,
 			refreshCatalog,

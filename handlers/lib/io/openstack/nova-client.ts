@@ -9,6 +9,7 @@ import {
 	type ComputeService,
 	type Evacuation,
 	stoppedStatuses,
+	type TokenFault,
 	type Vm,
 	type VmAction,
 } from '../../model/openstack.ts';
@@ -30,6 +31,7 @@ import {
 	describeResponse,
 	type RequestOptions,
 } from './api-request.ts';
+import { isAdmin, readActionRefusal, readTokenFault } from './token-faults.ts';
 
 /**
  * The result of a call. `status` is the HTTP status of a refusal, or 0 if the catalog has no
@@ -86,6 +88,8 @@ export interface Nova {
 	 * the VM would run twice. Nova accepts it even for a VM that is being evacuated.
 	 */
 	evacuateVm(id: string): Promise<NovaResult<null>>;
+	/** Tests beforehand whether the token is fit for those two calls. A simulated Nova has no token. */
+	readTokenFault?(): Promise<TokenFault | 'unknown' | null>;
 }
 
 /** Below Nova's default `max_limit`, so that a shorter page is the last. */
@@ -98,21 +102,6 @@ export const stoppedVmsPerPage = 200;
 const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
 /** The first that detects shared storage by itself. From 2.95 on, an evacuated VM stays stopped. */
 const evacuationMicroversion = '2.14';
-
-/**
- * Whether an action on a VM may be sent with this token. Nova passes the token on to Cinder and
- * Neutron, which hide other projects' volumes and ports from anybody but an administrator. Before a
- * reboot, Nova deletes the mapping of each volume that Cinder hides. So Nova's own consent is not enough.
- */
-export const mayActOnVms = ({ roles }: Pick<Authorization, 'roles'>): boolean =>
-	roles?.includes('admin') === true;
-
-/** The client refuses such an action itself, with the status that Nova has for a missing right. */
-export const notAdminFailure: NovaFailure = {
-	ok: false,
-	status: 403,
-	error: 'not sent to Nova: without the role admin, an action can cost a VM its volumes',
-};
 
 type Method = 'GET' | 'PUT' | 'POST';
 
@@ -151,7 +140,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	 */
 	async function authorizeAction(): Promise<Authorization> {
 		const cached = await authorize();
-		if (mayActOnVms(cached)) return cached;
+		if (isAdmin(cached)) return cached;
 		await cached.refreshCatalog?.();
 		return await authorize();
 	}
@@ -166,7 +155,10 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const authorization = await (method === 'POST' ? authorizeAction() : authorize());
 			if (!authorization.nova)
 				return { ok: false, error: "Keystone's catalog has no endpoint for Nova", status: 0 };
-			if (method === 'POST' && !mayActOnVms(authorization)) return notAdminFailure;
+			const refusal =
+				method === 'POST' && (await readActionRefusal(body ?? {}, authorization, requestOptions));
+			// With the status that Nova has for a missing right.
+			if (refusal) return { ok: false, error: refusal, status: 403 };
 			let response = await awaitOrRefreshCatalog(
 				authorization,
 				send(authorization, method, path, body),
@@ -240,6 +232,10 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
 		evacuateVm: (id) => actOn(id, { evacuate: {} }),
+		readTokenFault: async () => {
+			const authorization = await authorizeAction().catch(() => null);
+			return authorization?.roles ? readTokenFault(authorization, requestOptions) : 'unknown';
+		},
 		readEvacuatedHosts: () =>
 			read('/os-migrations', { migration_type: 'evacuation', status: 'done' }, parseSourceHosts),
 		readEvacuations: (host) =>

@@ -33,7 +33,12 @@ const tokenDetailsShape = shape.object({
 	),
 	roles: shape.optional(shape.listOf(shape.object({ name: shape.optional(shape.text) }))),
 	/** Present if the token was obtained with an application credential. */
-	application_credential: shape.optional(shape.object({ id: shape.text })),
+	application_credential: shape.optional(
+		shape.object({
+			id: shape.text,
+			access_rules: shape.optional(shape.orNull(shape.listOf(shape.object({ path: shape.text })))),
+		}),
+	),
 });
 
 /** Text that can be sent in an HTTP header without escaping. */
@@ -56,6 +61,8 @@ const cachedTokenShape = shape.object({
 	nova: shape.orNull({ ...shape.text, minLength: 1 }),
 	/** In lower case. Compat 0.8.0: that release stores none, and logs in again if it finds them. */
 	roles: shape.optional(shape.listOf(shape.text)),
+	/** Set if Cinder could refuse the token: the catalog has Cinder, and the token has access rules. */
+	cinder: shape.optional(shape.object({ url: shape.text, is_test_allowed: shape.boolean })),
 });
 
 /** The last login with a password that Keystone has refused, as `cache_dir` has it. */
@@ -118,7 +125,7 @@ type EndpointResult =
 	| { readonly ok: false; readonly error: string };
 
 /** The official service types with their aliases, from os-service-types. */
-const serviceTypes = {
+export const serviceTypes = {
 	'instance-ha': ['instance-ha', 'ha'],
 	compute: ['compute'],
 	placement: ['placement'],

@@ -20,11 +20,12 @@ import { putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts'
 import { now, overrideOf, powerOffFencing } from '#test/support/memory/world.ts';
 
 async function openCloud() {
-	const { sandbox } = await openCheckedCloud({ fencing: powerOffFencing });
+	const { sandbox, operator } = await openCheckedCloud({ fencing: powerOffFencing });
 	const queue = queueInMemory();
 	let time = now;
 	return {
 		sandbox,
+		operator,
 		publish: (self: string, findings: Finding[], { isPartial = false, at = now } = {}) =>
 			publishFindings(
 				sandbox.open(self),
@@ -163,4 +164,20 @@ test('the failure of an unprotected host is no all-clear', async () => {
 	};
 	assert.deepEqual(await eventsWith('down/down/down'), []);
 	assert.deepEqual(await eventsWith('up/up/up'), ['info out-of-service']);
+});
+
+test('a token that is unfit for start_vms is one warning, which a failed test does not end', async () => {
+	const { sandbox, operator, eventsIn } = await openCloud();
+	const eventsWith = async (fault: 'cinder-refuses' | 'unknown' | null, actsOnVms = true) => {
+		const context = sandbox.open();
+		const nova = { ...(operator().nova ?? assert.fail()), readTokenFault: async () => fault };
+		const settings = { ...context.settings, ...(actsOnVms && { startsVms: true as const }) };
+		const config = { kvPrefix: 'hostmonitor', autoReturnToService: false };
+		await checkMasakari({ ...context, nova, settings }, config, () => null);
+		return (await eventsIn(32)).filter((event) => event.endsWith('nova-refuses'));
+	};
+	assert.deepEqual(await eventsWith('cinder-refuses', false), []);
+	assert.deepEqual(await eventsWith('cinder-refuses'), ['warning nova-refuses']);
+	assert.deepEqual(await eventsWith('unknown'), []);
+	assert.deepEqual(await eventsWith(null), ['info nova-refuses']);
 });

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
-import { type Nova, notAdminFailure, openNova } from '#core/io/openstack/nova-client.ts';
+import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { listenUntilEnd } from '#test/support/servers/json-server.ts';
 
 const signal = new AbortController().signal;
@@ -210,6 +210,11 @@ test('an action has its user, its time in UTC, and whether it has failed', async
 });
 
 const actionCall = `POST servers/${vm.id}/action`;
+const notAdminFailure = {
+	ok: false,
+	status: 403,
+	error: 'not sent to Nova: without the role admin, an action can cost a VM its volumes',
+};
 const start = (nova: Nova) => nova.startVm({ id: vm.id, status: 'SHUTOFF' });
 const reboot = (nova: Nova) => nova.startVm({ id: vm.id, status: 'ERROR' });
 const evacuate = (nova: Nova) => nova.evacuateVm(vm.id);
@@ -253,6 +258,30 @@ for (const [what, act, status, body] of [
 		const nova = openNova(async () => ({ ...authorization, roles: ['admin'] }), limits);
 		assert.deepEqual(await nova.readServices(), { ok: true, value: [] });
 		assert.deepEqual([(await act(nova)).ok, postCount], [false, 1]);
+	});
+}
+
+for (const [what, status, isTestAllowed, fault, sent] of [
+	['accepts the token', 404, true, null, [true, true, true]],
+	['refuses the token', 401, true, 'cinder-refuses', [true, false, false]],
+	['is down behind its proxy', 503, true, 'unknown', [true, true, true]],
+	['drops the connection', null, true, 'unknown', [true, true, true]],
+	["cannot be asked with 0.8.0's credential", 401, false, 'cinder-untested', [true, true, true]],
+] as const) {
+	test(`if Cinder ${what}, ${sent[1] ? 'every action' : 'only a plain start'} is sent`, async (t) => {
+		const { authorization, requests } = await open(t, 96, { [actionCall]: [202, undefined] });
+		const server = createServer(({ socket }, response) =>
+			status ? response.writeHead(status).end() : socket.destroy(),
+		);
+		const cinder = { url: await listenUntilEnd(t, server), is_test_allowed: isTestAllowed };
+		const nova = openNova(async () => ({ ...authorization, roles: ['admin'], cinder }), limits);
+		assert.equal(await nova.readTokenFault?.(), fault);
+		const answers = [await start(nova), await reboot(nova), await evacuate(nova)];
+		assert.deepEqual(
+			answers.map(({ ok }) => ok),
+			sent,
+		);
+		assert.equal(requests.length, sent.filter(Boolean).length);
 	});
 }
 
