@@ -89,12 +89,16 @@ const masakari = `[DEFAULT]\nwait_period_after_service_update = 90
 
 test('each harmful setting is one warning, with its file and its hosts', slow, async () => {
 	const files = {
+		'kolla/cinder-api/cinder.conf': '[keystone_authtoken]\nservice_type = volume\n',
+		'kolla/glance-api/glance-api.conf': '[DEFAULT]\n',
 		'kolla/masakari-api/masakari.conf': '[keystone_authtoken]\nservice_type = ha\n',
 		'kolla/masakari-engine/masakari.conf': `${masakari}[DEFAULT]\nwait_period_after_evacuation = 600\n`,
 		'kolla/nova-api/nova.conf': '[DEFAULT]\nservice_down_time = 120\n',
 		'kolla/nova-compute/nova.conf': `${interval(30)}resume_guests_state_on_host_boot = yes\nsync_power_state_interval = -1\n`,
 	};
 	assert.deepEqual(await judge(files, { mode: 'act', evacuate_vms: 'auto' }), [
+		'service_type is volume in kolla/cinder-api/cinder.conf on h1',
+		'service_type is not set in kolla/glance-api/glance-api.conf on h1',
 		'service_type is ha in kolla/masakari-api/masakari.conf on h1',
 		'wait_period_after_service_update is 90 in kolla/masakari-engine/masakari.conf on h1',
 		'wait_period_after_evacuation is 600 in kolla/masakari-engine/masakari.conf on h1',
@@ -110,11 +114,12 @@ test('each harmful setting is one warning, with its file and its hosts', slow, a
 
 test('settings that fit those of hostmonitor are no warning', slow, async () => {
 	const files = {
+		'cinder/cinder.conf': '[keystone_authtoken]\nservice_type = volumev3',
 		'masakari/masakari.conf': `${masakari.replace('90', '0\nwait_period_after_evacuation = 360')}[keystone_authtoken]\nservice_type = instance-ha`,
 		[main]: `${interval(20)}[keystone_authtoken]\nservice_type = compute`,
 	};
 	const room = { evacuate_all_instances: false };
-	const settings = { mode: 'act', fencing: { mode: 'power-off' }, room };
+	const settings = { mode: 'act', fencing: { mode: 'power-off' }, start_vms: 'auto', room };
 	assert.deepEqual(await judge(files, settings), ['wait: 0s']);
 });
 
@@ -126,7 +131,7 @@ for (const [interval, warnings] of [
 		`two engines with a retry interval of ${interval} s cause ${warnings.length} warnings`,
 		slow,
 		async () => {
-			const conf = `[DEFAULT]\nprocess_unfinished_notifications_interval = ${interval}`;
+			const conf = `[DEFAULT]\nwait_period_after_evacuation = 360\nprocess_unfinished_notifications_interval = ${interval}`;
 			const files = { 'kolla/masakari-engine/masakari.conf': conf };
 			assert.deepEqual(await judge(files, { mode: 'act' }, ['h1', 'h2']), [
 				...warnings,
@@ -139,8 +144,7 @@ for (const [interval, warnings] of [
 for (const [wait, pluggingTimeout, canOvertake] of [
 	[0, 300, true],
 	[0, 60, false],
-	[180, 300, false],
-	[180, 600, true],
+	[300, 300, true],
 ] as const) {
 	test(
 		`a wait of ${wait} s beside a vif_plugging_timeout of ${pluggingTimeout} s is ${canOvertake ? 'a' : 'no'} warning`,

@@ -22,7 +22,7 @@ const cephCloud = {
 	'kolla/nova-compute/nova.conf': '[libvirt]\nimages_type = rbd\n',
 	'kolla/nova-compute/ceph.conf': '[global]\nmon_host = 10.2.0.1\n',
 	'kolla/cinder-volume/cinder.conf': cinderConf('rbd'),
-	'kolla/masakari-engine/masakari.conf': '[DEFAULT]\n',
+	'kolla/masakari-engine/masakari.conf': '[DEFAULT]\nwait_period_after_evacuation = 360\n',
 };
 const withArray = { ...cephCloud, 'kolla/cinder-volume/cinder.conf': cinderConf('rbd,lvm') };
 const recommended = { hostmonitor_recommended: 'ceph' };

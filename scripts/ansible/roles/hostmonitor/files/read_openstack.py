@@ -20,7 +20,9 @@ SERVICE_TYPE = ("keystone_authtoken", "service_type", "")
 
 # By kolla-ansible's name of a service: its project, the role of its hosts, and its options with their defaults.
 SERVICES = {
+    "cinder-api": ("cinder", "controller", [SERVICE_TYPE]),
     "cinder-volume": ("cinder", "any", []),
+    "glance-api": ("glance", "controller", [SERVICE_TYPE]),
     "masakari-api": ("masakari", "controller", [SERVICE_TYPE]),
     "masakari-engine": (
         "masakari",
