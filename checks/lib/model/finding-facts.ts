@@ -210,6 +210,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		unreadable?: true;
 		in_maintenance?: true;
 		stage?: DownVmsStage;
+		/** The host is up again, and must return to service before its VMs can start. */
+		forced_down?: true;
 		/** The first VMs in ERROR, each with Nova's reason. */
 		faults?: readonly string[];
 		/** Masakari was notified, and nothing proves that the host is off. */

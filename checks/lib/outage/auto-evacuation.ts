@@ -12,10 +12,10 @@ import type { ListedVm } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { recordedStageOf } from './stage.ts';
 
-/** The pause between two rounds. */
+/** The pause between two rounds. With the minute between two checks, a VM finds new room within five minutes. */
 export const minPauseMs = 60_000;
-export const maxPauseMs = 1_800_000;
-/** Each round leaves a record in Nova for each VM, and every reading lists all those records. */
+export const maxPauseMs = 180_000;
+/** Each round leaves records in Nova, and every reading lists all those records. */
 const maxTryingMs = 86_400_000;
 
 /** Returns the VMs that Masakari has left on a host, unless an operator keeps hostmonitor from them. */

@@ -14,6 +14,7 @@ import {
 	maxFirstMoveMs,
 	maxMoveMs,
 } from '#core/decide/vms/masakari-activity.ts';
+import type { MasakariProgress } from '#core/decide/vms/restart.ts';
 import { finalStatuses, hostOfRecord, type NotificationStatus } from '#core/model/incident.ts';
 import type { NotificationRow } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
@@ -34,9 +35,6 @@ export type MasakariWork =
 	| { readonly kind: 'may-repeat'; readonly uuid: string }
 	/** Masakari does not answer, or Nova's clock is too far behind to date its moves. */
 	| { readonly kind: 'unconfirmed' };
-
-/** `lost`: an engine has dropped the recovery, as it does when it is restarted. */
-export type MasakariProgress = 'not-notified' | 'working' | 'finished' | 'given-up' | 'lost';
 
 /** What a command has just read. Without it, the decision rests on KV alone. */
 export interface MasakariEvidence {

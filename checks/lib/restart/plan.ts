@@ -3,24 +3,25 @@
  * again for each batch.
  */
 
-import type { EpochMs } from '#core/base/time.ts';
+import type { EpochMs, UptimeSeconds } from '#core/base/time.ts';
 import type { Context } from '#core/context.ts';
-import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { isOpenEvacuation } from '#core/decide/vms/evacuations.ts';
-import type { Nova, NovaResult } from '#core/io/openstack/nova-client.ts';
-import { isUpNowhere } from '#core/model/health.ts';
-import type { ComputeService, Vm } from '#core/model/openstack.ts';
+import { deadDestinations } from '#core/decide/recovery/destinations.ts';
+import {
+	type Decision,
+	decideRestart,
+	examineVm,
+	type MasakariProgress,
+	type Surroundings,
+} from '#core/decide/vms/restart.ts';
+import type { Nova } from '#core/io/openstack/nova-client.ts';
+import type { Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
-import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
-import { type StrayGuest, strayGuestsOf } from '#core/model/vm-list.ts';
-import { hostsInKv, type World } from '#core/model/world.ts';
-import { readServices } from '#core/observe/nova.ts';
+import type { StrayGuest } from '#core/model/vm-list.ts';
+import type { World } from '#core/model/world.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import { conditionOf, type Decision, decideRestart, type VmCase } from './decision.ts';
-import { type DownVm, type HostVms, maxHostsAtOnce } from './down-vms.ts';
+import type { DownVm, HostVms } from './down-vms.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
-import type { MasakariProgress, MasakariWork } from './masakari-work.ts';
+import type { MasakariWork } from './masakari-work.ts';
 import { readMasakariState, readNewestLock } from './read-masakari.ts';
 import { type ReadBindings, readStrayBindings, type StrayBindings } from './stray-bindings.ts';
 
@@ -55,47 +56,9 @@ export interface HostPlan {
 	readonly lockedAt: EpochMs | undefined;
 	/** Absent if no decision depends on it. */
 	readonly proof: FencingProof | undefined;
+	/** When its last reading has ended, which is that of the proof. */
+	readonly madeAt: UptimeSeconds;
 	readonly steps: readonly Step[];
-}
-
-/** What the decisions about all hosts share. */
-export interface Surroundings {
-	readonly world: World;
-	readonly services: ReadonlyMap<string, ComputeService>;
-	/** By VM, a host that is up, and has not removed its copy of it. */
-	readonly liveOldCopies: ReadonlyMap<string, string>;
-}
-
-/** Whether a host is up after an evacuation, and can write to the VMs' disks. */
-function isUpAfterEvacuation(host: string, world: World): boolean {
-	const { stored } = world;
-	const wasEvacuated =
-		unreturnedIncident(host, stored)?.state === 'notified' ||
-		stored.annotations['old-copies'][host];
-	return !!wasEvacuated && !isUpNowhere(evaluateHost(host, world).vector);
-}
-
-export async function readSurroundings(
-	world: World,
-	{ nova }: RestartContext,
-): Promise<NovaResult<Surroundings>> {
-	const services = await readServices(nova, world);
-	if (!services.ok) return { ...services, ...(services.reason === 'refused' && { status: 403 }) };
-	const hosts = [...hostsInKv(world.stored)].filter((host) => isUpAfterEvacuation(host, world));
-	const names = hosts.flatMap((host) => services.byHost.get(host)?.host ?? []);
-	const answers = await mapWithLimit(names, maxHostsAtOnce, async (name) => {
-		return [name, await nova.readEvacuations(name)] as const;
-	});
-	const liveOldCopies = new Map<string, string>();
-	for (const [name, records] of answers) {
-		if (!records.ok) return records;
-		for (const record of records.value.toReversed()) {
-			if (record.status === 'done' || isOpenEvacuation(record)) liveOldCopies.set(record.vm, name);
-			else if (record.status === 'completed' && liveOldCopies.get(record.vm) === name)
-				liveOldCopies.delete(record.vm);
-		}
-	}
-	return { ok: true, value: { world, services: services.byHost, liveOldCopies } };
 }
 
 /** Whether the VM has the metadata key by which its owner asks Masakari for an evacuation. */
@@ -114,45 +77,26 @@ const maxBindingReadsAtOnce = 5;
 export async function planHost(
 	of: HostVms,
 	down: readonly DownVm[],
-	{ world, services, liveOldCopies }: Surroundings,
+	surroundings: Surroundings,
 	context: RestartContext,
 ): Promise<HostPlan> {
-	const { facts, list, reading } = of;
+	const [{ facts, list, reading }, { world }] = [of, surroundings];
 	const evacuations = reading?.evacuations ?? [];
 	const lockedAt = await readNewestLock(of, world, context);
 	const { progress: masakari, work } = await readMasakariState(of, lockedAt, world, context);
-	// This reading is newer than the stored list of its host.
-	const storedStrays = [...allStrayGuests(world.stored)].filter(
-		([, { source }]) => source !== list.name,
+	const services = { ok: true, byHost: surroundings.services } as const;
+	const hasDeadDestination = deadDestinations({ ...world, services }).some(
+		(host) => host !== facts.host,
 	);
-	const strayGuests = new Map([
-		...storedStrays,
-		...strayGuestsOf(list).map((guest) => [guest.id, { source: list.name, guest }] as const),
-	]);
-	const conditionOfHost = (name: string | undefined) => {
-		const [host, service] = [...services].find(([, one]) => one.host === name) ?? [];
-		return host ? conditionOf(evaluateHost(host, world), service, world.stored) : 'unready';
-	};
 	const cases = down.map((one) => {
-		const { id, state } = one.vm;
-		const onHost = reading?.onHost.find((vm) => vm.id === id);
-		const inNova = onHost ?? reading?.elsewhere.get(id) ?? undefined;
-		const copyOn = liveOldCopies.get(id);
-		const oldCopyOn = copyOn === (onHost ? list.name : inNova?.host) ? undefined : copyOn;
-		const vmCase: Omit<VmCase, 'isFenced'> = {
-			state,
-			vm: inNova,
-			hasMoved: !onHost,
-			host: onHost
-				? conditionOf(facts, reading?.service, world.stored)
-				: conditionOfHost(inNova?.host),
-			evacuations: evacuations.filter(({ vm }) => vm === id),
-			mayHaveStrayGuest: strayGuests.has(id),
-			hasLiveOldCopy: oldCopyOn !== undefined,
+		const { shown, ...details } = examineVm(one.vm, of, surroundings);
+		const vmCase = {
+			...shown,
 			masakari,
-			isWanted: isWantedByMasakari(inNova, context),
+			hasDeadDestination,
+			isWanted: isWantedByMasakari(details.inNova, context),
 		};
-		return { vmCase, step: { ...one, inNova, oldCopyOn, strayGuest: strayGuests.get(id) } };
+		return { vmCase, step: { ...one, ...details } };
 	});
 	// An evacuation binds ports and volumes anew, so only a start depends on them.
 	const strays = await mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
@@ -165,7 +109,7 @@ export async function planHost(
 		cases.map(({ vmCase, step }, i) => ({
 			...step,
 			...(strays[i] && { strayBindings: strays[i] }),
-			decision: decideRestart({ ...vmCase, isFenced, mayBeCutOff: !!strays[i] }),
+			decision: decideRestart({ ...vmCase, isFenced, mayHaveStrayBindings: !!strays[i] }),
 		}));
 	const needsProof = stepsIf({ isFenced: false }).some(
 		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',
@@ -181,6 +125,7 @@ export async function planHost(
 		work,
 		lockedAt,
 		proof,
+		madeAt: context.clock.uptime(),
 		steps: stepsIf({ isFenced: isProven(proof) }),
 	};
 }

@@ -6,11 +6,11 @@ import {
 	isBeingEvacuated,
 	openEvacuationsOf,
 } from '#core/decide/vms/evacuations.ts';
+import type { Obstacle } from '#core/decide/vms/restart.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import type { Evacuation, Vm } from '#core/model/openstack.ts';
 import { vmConditionOf } from '#core/model/vm-condition.ts';
 import { isSameJson } from '#core/model/world.ts';
-import type { Obstacle } from './decision.ts';
 import type { HostPlan, RestartContext, Step } from './plan.ts';
 import { readMasakariState } from './read-masakari.ts';
 

@@ -4,22 +4,16 @@
  * is stored here: what Nova shows is enough for another run to go on after an interruption.
  */
 
+import { readSurroundings } from '#core/act/read-surroundings.ts';
 import type { VmLock } from '#core/kv/device-lock.ts';
 import { isDown, type ListedVm } from '#core/model/vm-list.ts';
 import { observe } from '#core/observe/observe.ts';
 import { downVmsIn, storedHostVms, withFreshReadings } from './down-vms.ts';
-import {
-	type HostPlan,
-	isAction,
-	planHost,
-	type RestartContext,
-	readSurroundings,
-	type Step,
-} from './plan.ts';
+import { type HostPlan, isAction, planHost, type RestartContext, type Step } from './plan.ts';
 import { failedInNova, type Outcome, readLastObjection, request, stillDown } from './request.ts';
 
 /** VMs that all boot at once would overload their host and its storage. */
-const batchSize = 5;
+export const batchSize = 5;
 /** How often a VM is planned again because something has changed at the last moment. */
 const maxReplans = 2;
 export const readingLimitSeconds = 3600;
@@ -27,10 +21,10 @@ export const readingLimitSeconds = 3600;
 /** Who carries out a plan: an operator's command, or the process of `evacuate_vms: auto`. */
 export interface Mover {
 	readonly signal: AbortSignal;
-	/** A check that may be slow, and so comes before the last look at the VM. False stops the step. */
-	mayPrepare?(step: Step): Promise<boolean>;
+	/** Its plan was made a moment ago, so the first batch needs no other. */
+	readonly hasFreshPlan?: true;
 	/** Called right before a request to Nova. False stops the request. */
-	mayRequest(step: Step): boolean | Promise<boolean>;
+	mayRequest(step: Step, batch: HostPlan): boolean | Promise<boolean>;
 	onOutcome(step: Step, outcome: Outcome): void;
 }
 
@@ -76,26 +70,22 @@ async function take(
 		return stillDown({ kind: 'obstacle', obstacle: decision.obstacle, step, plan: batch });
 	if (decision.kind === 'evacuate' && agreed.kind !== 'evacuate')
 		return stillDown({ kind: 'host-failed' });
-	if ((await mover.mayPrepare?.(step)) === false) return stillDown({ kind: 'vetoed' });
 	const objection = await readLastObjection(step, batch, context);
 	if (objection !== null) return objection;
 	// A process that was suspended, or cut off from Consul, has lost its lock.
 	if (!(await mover.lock.isHeld())) return stillDown({ kind: 'locked' });
 	mover.signal.throwIfAborted();
-	if (!(await mover.mayRequest(step))) return stillDown({ kind: 'vetoed' });
+	if (!(await mover.mayRequest(step, batch))) return stillDown({ kind: 'vetoed' });
 	return request(step, context, mover.signal);
 }
 
 /** Takes the plan's steps in their order. */
 export async function runBatches(planned: HostPlan, context: RestartContext, mover: LockingMover) {
 	const waiting = planned.steps.filter(isAction).map((step) => ({ step, replans: 0 }));
-	for (let last = planned; waiting.length > 0; ) {
+	for (let [last, isFresh] = [planned, !!mover.hasFreshPlan]; waiting.length > 0; isFresh = false) {
 		const next = waiting.splice(0, batchSize);
-		const batch = await planAgain(
-			last,
-			next.map(({ step }) => step.vm),
-			context,
-		);
+		const vms = next.map(({ step }) => step.vm);
+		const batch = isFresh ? planned : await planAgain(last, vms, context);
 		mover.signal.throwIfAborted();
 		// Its list has the records that are known not to be Masakari's.
 		if ('steps' in batch) last = batch;

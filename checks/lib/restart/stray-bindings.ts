@@ -4,6 +4,7 @@
  * would end its alarm. So it is left down until an operator has repaired it.
  */
 
+import { hasReachedDestination } from '#core/decide/vms/evacuations.ts';
 import type { NovaResult } from '#core/io/openstack/nova-client.ts';
 import type { Evacuation } from '#core/model/openstack.ts';
 
@@ -33,7 +34,8 @@ export async function readStrayBindings(
 	evacuations: readonly Evacuation[],
 	readBindings: ReadBindings,
 ): Promise<StrayBindings | null> {
-	if (!evacuations.some(({ vm, to }) => vm === id && to !== null && to !== host)) return null;
+	const rebuilds = evacuations.filter(hasReachedDestination);
+	if (!rebuilds.some(({ vm, to }) => vm === id && to !== host)) return null;
 	const bindings = await readBindings(id);
 	if (!bindings.ok) return bindings;
 	const value = bindings.value.filter(({ hosts }) => !hosts.includes(host));

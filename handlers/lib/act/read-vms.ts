@@ -4,14 +4,15 @@
  */
 
 import type { Context } from '../context.ts';
-import { isStartEnabled } from '../decide/vms/auto-start.ts';
+import { isStartEnabled, isStoppedByOutage } from '../decide/vms/auto-start.ts';
 import { currentEvacuations, withHarmlessMarked } from '../decide/vms/evacuations.ts';
 import { searchesLocks } from '../decide/vms/masakari-activity.ts';
 import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
+import { mayBeRefused, requestsOf, withReason } from '../decide/vms/refusals.ts';
 import { harmlessRecords } from '../decide/vms/stray-guests.ts';
 import { logsToRead } from '../decide/vms/update.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
-import type { ComputeService, Evacuation, Vm } from '../model/openstack.ts';
+import type { ActionEvent, ComputeService, Evacuation, Vm } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import { vmConditionOf } from '../model/vm-condition.ts';
 import { awaitsListing, isUnsettled, type VmList } from '../model/vm-list.ts';
@@ -75,6 +76,33 @@ async function readElsewhere(
 	return new Map([...found, ...(await readEach(missing, nova.readVm, context))]);
 }
 
+/** Returns null if Nova may answer later, and no event if it will never show them to us. */
+async function readEventsOf(record: Evacuation, nova: Nova): Promise<ActionEvent[] | null> {
+	const afterFailure = ({ status = 500 }: NovaFailure) => (status < 500 ? [] : null);
+	const log = await nova.readActions(record.vm);
+	if (!log.ok) return afterFailure(log);
+	const reads = requestsOf(record, log.value).map((id) => nova.readActionEvents(record.vm, id));
+	const answers = await Promise.all(reads);
+	const failure = answers.find((answer) => !answer.ok);
+	return failure ? afterFailure(failure) : answers.flatMap((one) => (one.ok ? one.value : []));
+}
+
+/** Returns the records of this outage, with a mark on those that cannot have left a stray guest. */
+async function readCurrentRecords(
+	all: readonly Evacuation[],
+	list: VmList,
+	{ isHostOff, now }: Circumstances,
+	{ nova, clock, requestStartDeadline }: ReadContext,
+): Promise<Evacuation[]> {
+	const current = currentEvacuations(all, list);
+	const explained = await mapWithLimit(current, maxParallelRequests, async (record) => {
+		if (!mayBeRefused(record, list)) return record;
+		const hasTime = clock.uptime() <= requestStartDeadline;
+		return withReason(record, hasTime ? await readEventsOf(record, nova) : null, now);
+	});
+	return withHarmlessMarked(explained, harmlessRecords(explained, isHostOff));
+}
+
 /** A VM that is being deleted need not run again, so a list that lacks it does no harm. */
 const isStillOn = (host: string, vm: Vm | null): boolean =>
 	vm?.host === host && vmConditionOf(vm) !== 'deleted';
@@ -88,13 +116,7 @@ const maxRereadLogs = 16;
  */
 const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] =>
 	vms
-		.filter(
-			(vm) =>
-				isStartEnabled(vm, settings) &&
-				(vm.is_stopped_by_masakari ||
-					vm.is_cut_off ||
-					(vm.is_stopped_by_nova && vm.status === 'SHUTOFF')),
-		)
+		.filter((vm) => isStartEnabled(vm, settings) && isStoppedByOutage(vm))
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxRereadLogs)
 		.map(({ id }) => id);
@@ -103,10 +125,13 @@ const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] 
  * Whether Nova may have records of evacuations although we have not notified Masakari. An operator
  * can evacuate a host by hand.
  */
-function mayBeEvacuated({ vms = [], moves }: VmList, onHost: readonly Vm[]): boolean {
+function mayBeEvacuated(
+	{ vms = [], moves, queued_requests }: VmList,
+	onHost: readonly Vm[],
+): boolean {
 	const isUntouched = (vm: Vm) => !['moving', 'broken'].includes(vmConditionOf(vm));
 	const untouched = new Set(onHost.filter(isUntouched).map(({ id }) => id));
-	return moves !== undefined || vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
+	return !!(moves ?? queued_requests) || vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
 }
 
 /** Reads the host's service, its VMs, their evacuations, the VMs that have moved, and action logs. */
@@ -138,11 +163,9 @@ export async function readVms(
 	const records =
 		recordsOfRecovery || (mayBeEvacuated(list, onHost.value) && (await nova.readEvacuations(name)));
 	if (records && !records.ok) return failed(records);
-	const current = records ? currentEvacuations(records.value, list) : [];
-	const evacuations = withHarmlessMarked(
-		current,
-		harmlessRecords(current, circumstances.isHostOff),
-	);
+	const evacuations = records
+		? await readCurrentRecords(records.value, list, circumstances, context)
+		: [];
 	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([
 		...[...vms.filter(isUnsettled), ...(list.locked ?? [])].map(({ id }) => id),

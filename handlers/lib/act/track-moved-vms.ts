@@ -5,6 +5,7 @@
 
 import type { Context } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
+import { isFollower } from '../decide/vms/follower.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import { putAnnotation } from '../kv/store.ts';
 import { hostMatcher } from '../model/host-match.ts';
@@ -36,6 +37,7 @@ export async function trackMovedVms(
 		return there.ok && !there.value.some((vm) => vm.id === id);
 	};
 	for (const [host, { value: list }] of Object.entries(world.stored.annotations['must-run'])) {
+		if (!isFollower(host, world)) continue;
 		const vms: ListedVm[] = [];
 		for (const vm of list.vms ?? [])
 			vms.push((await hasLeft(vm)) ? await withCurrentHost(vm, nova) : vm);

@@ -85,3 +85,12 @@ export function allowManyListeners(signal: AbortSignal): AbortSignal {
 	setMaxListeners(0, signal);
 	return signal;
 }
+
+/** Waits for `work`, but for no longer than `ms`. The work itself goes on. */
+export async function waitAtMost(ms: number, work: Promise<unknown>, clock: Clock): Promise<void> {
+	let stop = () => {};
+	const timeout = new Promise<void>((resolve) => {
+		stop = clock.every(ms, resolve);
+	});
+	await Promise.race([work, timeout]).finally(stop);
+}

@@ -128,6 +128,9 @@ const blocklistEntry = (address: string): string =>
  * Commands that several messages suggest. Capitals are placeholders for the operator to fill in.
  */
 export const fixes = {
+	/** Deletes the requests that wait for a host's nova-compute. */
+	purgeQueue: ({ name }: { readonly name: string }) =>
+		`rabbitmqctl purge_queue ${shellQuote(`compute.${name}`)}`,
 	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
 	recoverConfirmedOff: ({ name }: Named) =>
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,

@@ -43,6 +43,8 @@ export interface Evacuation {
 	readonly to: string | null;
 	/** Not from Nova: the attempt is over, and has left no stray guest (`decide/vms/stray-guests.ts`). */
 	readonly isHarmless?: true;
+	/** Not from Nova: its destination has refused the VM, and has not touched it (`decide/vms/refusals.ts`). */
+	readonly isRefused?: true;
 	/** When it began and last changed, by Nova's clock. */
 	readonly createdAt?: EpochMs;
 	readonly updatedAt?: EpochMs;
@@ -83,6 +85,8 @@ export interface Vm {
 	/** Why it is in `ERROR`, such as `No valid host was found.` */
 	readonly fault: string | null;
 	readonly project?: string;
+	/** The name of its flavor, or the flavor's id before Nova 16. */
+	readonly flavor?: string;
 	/** It has no image, so it keeps its disk when it is evacuated. */
 	readonly bootsFromVolume?: true;
 	/** The keys of its metadata whose value means true, such as `HA_Enabled`. Absent if none. */
@@ -105,6 +109,18 @@ export interface VmAction {
 	/** By Nova's clock. */
 	readonly at?: EpochMs;
 	readonly hasFailed?: true;
+	/** The id by which its events are read. */
+	readonly request?: string;
+}
+
+/** The part that one of Nova's services had in an action. */
+export interface ActionEvent {
+	/** Such as `compute_rebuild_instance`. */
+	readonly name: string;
+	/** Nova shows the host and the error only to administrators. */
+	readonly host: string | null;
+	readonly error: string | null;
+	readonly hasEnded: boolean;
 }
 
 /** The `event` in the payload of a COMPUTE_HOST notification. */

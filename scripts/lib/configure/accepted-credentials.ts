@@ -26,6 +26,8 @@ export interface AcceptedCredential {
 }
 
 const howToRenew = 'To replace it, add --renew, or set hostmonitor_renew_credential.';
+const keptNote = (lack: string) =>
+	`Kept the credential of an earlier release. It cannot read ${lack}. ${howToRenew}`;
 
 /** Returns the credential to create, and then those of earlier releases that are kept until a renewal. */
 export function acceptedCredentials(
@@ -35,10 +37,13 @@ export function acceptedCredentials(
 	const role = hasDedicatedRole ? dedicatedRole : 'admin';
 	if (!actsOnVms) {
 		const best = { kind: 'default', role, purpose: tokenPurposes.keystone } as const;
-		const note = `Kept the credential of an earlier release. It cannot read who has stopped a VM. ${howToRenew}`;
-		return renews ? [best] : [best, { ...best, kind: '0.5.0', note }];
+		const earlier = [
+			{ ...best, kind: '0.8.0', note: keptNote('why an evacuation has failed') },
+			{ ...best, kind: '0.5.0', note: keptNote('who has stopped a VM') },
+		] as const;
+		return renews ? [best] : [best, ...earlier];
 	}
-	// The rule for Cinder gives access to nothing, so it needs neither a renewal nor another secret.
+	// Since 0.8.0 such a credential has gained only rules for reading, which need neither a renewal nor another secret.
 	const kind = hasCinder ? 'starts-vms-with-cinder' : 'starts-vms';
 	const usual = { kind, role, purpose: tokenPurposes.keystoneStartingVms } as const;
 	if (!hasDedicatedRole) return [usual];
@@ -51,5 +56,5 @@ export function acceptedCredentials(
 	// Compat 0.8.0: that release gave such a credential the dedicated role. Its operator has chosen that
 	// restriction, so an upgrade alone does not lift it.
 	const note = `WARNING: Kept the credential with the role ${dedicatedRole}. start_vms and evacuate_vms act on no VM with it, because they need the role admin. ${howToRenew}`;
-	return renews ? [asAdmin] : [asAdmin, { ...usual, kind: 'starts-vms', note }];
+	return renews ? [asAdmin] : [asAdmin, { ...usual, kind: '0.8.0-starts-vms', note }];
 }

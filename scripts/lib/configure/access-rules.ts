@@ -4,6 +4,7 @@ import { cinderTestRule } from '#core/io/openstack/token-faults.ts';
 import { serviceTypes } from '#core/schema/answers/keystone-answers.ts';
 
 const readActionLog = 'GET /servers/*/os-instance-actions';
+const readActionEvents = 'GET /servers/*/os-instance-actions/*';
 /** No rule can tell a start from a rebuild, or from any other action. */
 const actOnVm = 'POST /servers/*/action';
 
@@ -29,6 +30,7 @@ const apiCalls = {
 		'GET /os-aggregates',
 		'GET /os-server-groups',
 		readActionLog,
+		readActionEvents,
 		actOnVm,
 	],
 	placement: ['GET /allocation_candidates'],
@@ -40,8 +42,10 @@ const deniedCalls = {
 	'starts-vms': [],
 	'starts-vms-with-cinder': [],
 	default: [actOnVm],
-	/** Compat 0.5.0: such a credential is kept, but never created. */
-	'0.5.0': [readActionLog, actOnVm],
+	/** Compat 0.5.0, 0.8.0: the following credentials are kept, but never created. */
+	'0.8.0-starts-vms': [readActionEvents],
+	'0.8.0': [readActionEvents, actOnVm],
+	'0.5.0': [readActionLog, readActionEvents, actOnVm],
 } satisfies Record<string, string[]>;
 
 export type CredentialKind = keyof typeof deniedCalls;

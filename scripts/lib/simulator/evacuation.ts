@@ -58,26 +58,53 @@ function pickDestination(nova: VirtualNova, from: string): string | null {
 	return nova.cloud.randomOf(`scheduler ${from}`).pick(targets) ?? null;
 }
 
+/** Nova's words for a destination that lacks a resource, and for one that has a member of the VM's group. */
+export const refusals = {
+	claim: 'Build of instance ID aborted: Insufficient compute resources: Claim pci failed.',
+	group: 'Anti-affinity instance group policy was violated',
+};
+
+/** One request on its way. Two of them can share a record. */
+interface Attempt {
+	readonly record: Evacuation;
+	readonly request: string;
+	readonly to: string | null;
+	readonly wasStopped: boolean;
+}
+
+function end(nova: VirtualNova, { record, to }: Attempt, status: Evacuation['status']): void {
+	Object.assign(record, { to, status, isAbandoned: false, updatedAt: nova.clockSeconds });
+	nova.cloud.journal.emit('change', record.from);
+}
+
+/** Only a refused claim leaves the VM's state as it was. */
+function fail(nova: VirtualNova, attempt: Attempt, error: string): void {
+	const [{ request, to: host }, { vm }] = [attempt, attempt.record];
+	if (host)
+		vm.events.set(request, { name: 'compute_rebuild_instance', host, error, hasEnded: true });
+	nova.failAction(vm, error === refusals.claim ? vm.state : 'error', error);
+	end(nova, attempt, host ? 'failed' : 'error');
+}
+
 /** A destination starts its guest first, and only then notices that the VM has lost its task. */
-function rebuild(nova: VirtualNova, record: Evacuation, wasStopped: boolean): void {
-	const { time, ceph, journal } = nova.cloud;
-	const { vm, from, to } = record;
-	const end = (status: Evacuation['status']) => {
-		Object.assign(record, { status, updatedAt: nova.clockSeconds });
-		journal.emit('change', from);
-	};
+function rebuild(nova: VirtualNova, attempt: Attempt): void {
+	const { time, ceph } = nova.cloud;
+	const [{ to, wasStopped }, { vm }] = [attempt, attempt.record];
 	if (vm.state === 'deleted') return;
 	// A record stays open if its destination dies, also after that host has started again.
-	if (to !== null && record.hasBegun && nova.cloud.machine(to).state !== 'running') return;
+	if (to !== null && nova.cloud.machine(to).state !== 'running') return;
 	if (nova.heldRebuilds.has(`${vm.id} ${to}`)) {
-		time.after(1, () => rebuild(nova, record, wasStopped));
+		time.after(1, () => rebuild(nova, attempt));
 		return;
 	}
-	const canStart = to !== null && nova.canStartVms(to);
+	const canStart = to !== null && nova.canStartVms(to) && !nova.rebuildErrors.has(to);
 	if (canStart && !wasStopped) vm.copies.set(to, { isBroken: !ceph.vmsMayBlocklist });
 	if (!canStart || vm.task !== 'rebuilding') {
-		nova.failAction(vm, 'error', to ? 'Build aborted.' : 'No valid host was found.');
-		end(to ? 'failed' : 'error');
+		fail(
+			nova,
+			attempt,
+			to ? (nova.rebuildErrors.get(to) ?? 'Build aborted.') : 'No valid host was found.',
+		);
 		return;
 	}
 	nova.update(
@@ -89,8 +116,23 @@ function rebuild(nova: VirtualNova, record: Evacuation, wasStopped: boolean): vo
 	time.after(hostLagSeconds, () => {
 		if (!wasStopped && vm.task === null) vm.stopper = null;
 		nova.update(vm, { host: to, arrivedAt: nova.clockSeconds });
-		end('done');
+		end(nova, attempt, 'done');
 	});
+}
+
+/** A request that comes after the VM has lost its task starts no guest, but leaves the VM in REBUILD. */
+function begin(nova: VirtualNova, attempt: Attempt): void {
+	const { record, to } = attempt;
+	const { vm, from } = record;
+	if (vm.state === 'deleted') return;
+	if (vm.task !== 'rebuilding') {
+		fail(nova, attempt, 'Conflict updating instance ID.');
+		nova.update(vm, { task: 'rebuilding', power: 'no-guest' });
+		return;
+	}
+	Object.assign(record, { to, isAbandoned: false, status: to ? 'pre-migrating' : 'accepted' });
+	const seconds = nova.cloud.randomOf(`scheduler ${from}`).between(0.6, 1) * nova.moveSeconds;
+	nova.cloud.time.after(seconds - hostLagSeconds, () => rebuild(nova, attempt));
 }
 
 /** Returns the HTTP status. Nova accepts it despite any task, even that of another evacuation. */
@@ -98,7 +140,7 @@ export function evacuate(nova: VirtualNova, vm: VirtualVm, user: string): 200 | 
 	const { host: from, state } = vm;
 	if (state !== 'active' && state !== 'stopped' && state !== 'error') return 409;
 	if (nova.isUp(from)) return 400;
-	nova.logAction(vm, 'evacuate', user);
+	const request = nova.logAction(vm, 'evacuate', user);
 	const own = addRecord(nova, vm, nova.clockSeconds);
 	nova.update(vm, { task: 'rebuilding' });
 	if (nova.hostsWithHangingEvacuations.has(from) || nova.isBrokerAway) return 200;
@@ -107,9 +149,8 @@ export function evacuate(nova: VirtualNova, vm: VirtualVm, user: string): 200 | 
 		one.vm === vm && one.from === from && one.isAbandoned && one.id > 0;
 	const record = nova.evacuations.find(isFree) ?? own;
 	const to = pickDestination(nova, from);
-	record.hasBegun = to !== null && nova.canStartVms(to);
-	Object.assign(record, { to, isAbandoned: false, status: to ? 'pre-migrating' : 'accepted' });
-	const seconds = nova.cloud.randomOf(`scheduler ${from}`).between(0.6, 1) * nova.moveSeconds;
-	nova.cloud.time.after(seconds - hostLagSeconds, () => rebuild(nova, record, state === 'stopped'));
+	const deliver = () => begin(nova, { record, request, to, wasStopped: state === 'stopped' });
+	if (to === null || nova.sendsHeartbeats(to)) deliver();
+	else nova.queuedRequests.push({ to, deliver });
 	return 200;
 }

@@ -28,6 +28,8 @@ const [user, pollSeconds] = ['masakari', 6];
 
 export class MasakariEngine {
 	isAway = false;
+	/** False while the only engine that retries is down. The others still take new notifications. */
+	retries = true;
 	/** Its `wait_period_after_service_update`. */
 	waitSeconds = 0;
 	/** Its `wait_period_after_evacuation`. */
@@ -137,7 +139,8 @@ export class MasakariEngine {
 
 	/** One periodic task retries all notifications, so each waits for the retry before it. */
 	*#retry(row: VirtualRow): Work<'finished' | 'failed'> {
-		while (this.#retrying && !this.#dropped.has(this.#retrying)) yield pollSeconds;
+		while (!this.retries || (this.#retrying && !this.#dropped.has(this.#retrying)))
+			yield pollSeconds;
 		[this.#retrying, row.status] = [row, 'running'];
 		const haveAllMoved = yield* this.#evacuate(row);
 		if (this.#retrying === row) this.#retrying = null;

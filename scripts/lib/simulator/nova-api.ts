@@ -55,9 +55,9 @@ export function openNovaApi(
 		});
 	const msOf = (seconds: number) => time.epochMs + seconds * 1000;
 	const describeVm = (vm: VirtualVm): Vm => {
-		const { id, name, project, status, task, power, host } = vm;
+		const { id, name, project, status, task, power, host, flavor } = vm;
 		return {
-			...{ id, name, status, power, host },
+			...{ id, name, status, power, host, flavor },
 			fault: status === 'ERROR' ? vm.fault : null,
 			updatedAt: msOf(vm.updatedAt),
 			arrivedAt: msOf(vm.arrivedAt),
@@ -78,7 +78,11 @@ export function openNovaApi(
 	return {
 		readServices: () => read(() => hosts.filter(isListed).map((host) => describeService(host))),
 		readService: (host) => read(() => (isListed(host) ? describeService(host) : null)),
-		readVms: (host) => read(() => (isListed(host) ? nova.vmsOn(host).map(describeVm) : [])),
+		readVms: (host) =>
+			read(() => {
+				nova.onListing(controller);
+				return isListed(host) ? nova.vmsOn(host).map(describeVm) : [];
+			}),
 		readEvacuatedHosts: () =>
 			read(() => hosts.filter((host) => isListed(host) && nova.awaitsCleanUp(host))),
 		readEvacuations: (host) =>
@@ -119,6 +123,8 @@ export function openNovaApi(
 					value: actions.map((action) => ({ ...action, at: msOf(action.at ?? 0) })),
 				};
 			}),
+		readActionEvents: (id, requestId) =>
+			requestAbout(id, ({ events }) => ({ ok: true, value: [events.get(requestId) ?? []].flat() })),
 		startVm: ({ id, status }) =>
 			requestAbout(id, (vm) =>
 				requestOnVm(nova, vm, status === 'SHUTOFF' ? 'start' : 'reboot', user)

@@ -50,8 +50,14 @@ export class VirtualNova {
 	recordCount = 0;
 	/** Is called for each request that Nova has accepted, before that has any effect. */
 	onAction = (_vm: VirtualVm, _action: VmAction) => {};
+	/** Is called whenever a controller has the VMs of a host listed. */
+	onListing = (_controller: string) => {};
 	/** Hosts without room for any VM. */
 	fullHosts: ReadonlySet<string> = new Set();
+	/** By host: the error with which it fails each evacuation, before it starts any guest. */
+	readonly rebuildErrors = new Map<string, string>();
+	/** The evacuations that wait for a destination which is not connected to the broker. */
+	queuedRequests: { readonly to: string; readonly deliver: () => void }[] = [];
 	/** Each `VM HOST` whose rebuild has begun on that host, and does not end for now. */
 	readonly heldRebuilds = new Set<string>();
 	/** Its options `report_interval` and `service_down_time`. */
@@ -181,10 +187,11 @@ export class VirtualNova {
 		this.cloud.journal.emit('change', vm.host);
 	}
 
-	logAction(vm: VirtualVm, name: string, user: string | null): void {
-		const action = { name, user, at: this.clockSeconds };
+	logAction(vm: VirtualVm, name: string, user: string | null): string {
+		const action = { name, user, at: this.clockSeconds, request: `req-${vm.actions.length}` };
 		this.onAction(vm, action);
 		vm.actions.unshift(action);
+		return action.request;
 	}
 
 	/** Ends the VM's last start or evacuation with an error. */
@@ -231,6 +238,13 @@ export class VirtualNova {
 		return true;
 	}
 
+	/** Returns the requests that have waited for the host. */
+	purgeQueue(host: string): VirtualNova['queuedRequests'] {
+		const waiting = this.queuedRequests.filter(({ to }) => to === host);
+		this.queuedRequests = this.queuedRequests.filter(({ to }) => to !== host);
+		return waiting;
+	}
+
 	#reportEvery(host: string, firstSeconds: number): void {
 		const { time } = this.cloud;
 		const service = this.serviceOf(host);
@@ -240,6 +254,7 @@ export class VirtualNova {
 			if (this.sendsHeartbeats(host)) {
 				service.lastHeartbeatAt = time.seconds;
 				service.updatedAt = time.seconds + this.clockErrorSeconds;
+				for (const { deliver } of this.purgeQueue(host)) deliver();
 			}
 			this.#reportEvery(host, this.reportSeconds);
 		});

@@ -1,6 +1,6 @@
 /** A simulated VM: what Nova has stored of it, and where it really runs. */
 
-import type { PowerState, VmAction } from '#core/model/openstack.ts';
+import type { ActionEvent, PowerState, VmAction } from '#core/model/openstack.ts';
 
 /** By `vm_state`. */
 const statuses = {
@@ -19,6 +19,7 @@ export class VirtualVm {
 	readonly id: string;
 	name: string;
 	project: string | undefined;
+	flavor = 'small';
 	hasLocalDisk = false;
 	isHaEnabled = false;
 	host: string;
@@ -33,6 +34,8 @@ export class VirtualVm {
 	arrivedAt: number;
 	/** Newest first. */
 	readonly actions: VmAction[];
+	/** By request, what the destination of an evacuation has logged. */
+	readonly events = new Map<string, ActionEvent>();
 	/** Who really wants it stopped, whatever Nova shows. */
 	stopper: 'user' | 'guest' | null = null;
 	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
@@ -65,6 +68,4 @@ export interface Evacuation {
 	status: 'accepted' | 'pre-migrating' | 'done' | 'completed' | 'error' | 'failed';
 	/** No service works on it, so it stays `accepted`. */
 	isAbandoned: boolean;
-	/** Its destination was working when it got the request. */
-	hasBegun?: boolean;
 }

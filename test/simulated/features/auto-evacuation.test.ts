@@ -6,6 +6,8 @@ import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { refusals } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { testAutoEvacuations } from '#test/system/forty-vms/auto-evacuations.ts';
 import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
@@ -52,12 +54,13 @@ test('without evacuate_vms, hostmonitor evacuates nothing', async () => {
 });
 
 test('the pauses of evacuate_vms grow while there is no room, and after a day it alerts again', async () => {
-	const { wait, requests, alerts, cloud } = await afterMasakariGaveUp({ vmCount: 1 });
-	await wait(1300);
+	const { wait, until, requests, alerts, cloud } = await afterMasakariGaveUp({ vmCount: 1 });
+	await until(() => requests().length === 5);
+	await wait(60);
 	const times = requests().map(({ at }) => at);
 	const pauses = times.slice(1).map((at, i) => at - (times[i] ?? 0));
-	assert.equal(pauses.length, 4);
-	for (const [i, seconds] of pauses.entries()) assert.ok(seconds >= 60 * 2 ** i, `${pauses}`);
+	for (const [i, seconds] of pauses.entries())
+		assert.ok(seconds >= Math.min(60 * 2 ** i, 180) && seconds < 300, `${pauses}`);
 	assert.equal(alerts().length, 1);
 
 	const key = 'hosts/n01';
@@ -66,9 +69,128 @@ test('the pauses of evacuate_vms grow while there is no room, and after a day it
 	incident.auto_evacuation.began_at -= 86_400_000;
 	cloud.kv.putCas(key, JSON.stringify(incident), ModifyIndex);
 	await wait(1100);
-	assert.equal(requests().length, 5);
+	assert.equal(requests().length, times.length);
 	assert.match(alerts()[1] ?? '', /cannot bring all its VMs back without you/);
 });
+
+test('after an hour without room, twenty VMs have left few records, and begin to move within five minutes', async () => {
+	const { wait, requests, makeRoom, until, copies, cloud } = await afterMasakariGaveUp({
+		vmCount: 20,
+	});
+	await wait(3600);
+	const inVain = requests().length;
+	assert.ok(inVain <= 20, `${inVain} requests`);
+	// The worst moment is just after an attempt.
+	await until(() => requests().length > inVain);
+	makeRoom();
+	const roomAt = cloud.time.seconds;
+	await until(() => copies().every((count) => count === 1));
+	const waits = requests()
+		.slice(inVain + 1)
+		.map(({ at }) => Math.round(at - roomAt));
+	assert.ok(
+		waits.slice(0, 5).every((seconds) => seconds <= 300),
+		`${waits}`,
+	);
+	assert.equal(waits.length, 20);
+});
+
+test('while there is no room, each round tries one VM of each flavor, and they take turns', async () => {
+	const { own, until, requests } = await afterMasakariGaveUp({ vmCount: 4 });
+	for (const vm of own.slice(2)) vm.flavor = 'large';
+	await until(() => requests().length === 4);
+	const tried = requests().map(({ vm }) => vm);
+	assert.notEqual(tried[0]?.flavor, tried[1]?.flavor);
+	assert.equal(new Set(tried).size, 4);
+});
+
+test('a VM whose rebuild hangs holds no other, also if those find room only later', async () => {
+	const { cloud, makeRoom, until, wait, requests, copies } = await afterMasakariGaveUp({
+		vmCount: 3,
+	});
+	makeRoom('n02');
+	await until(() => requests().length === 1);
+	cloud.nova.heldRebuilds.add(`${requests()[0]?.vm.id} n02`);
+	makeRoom('none');
+	await wait(90);
+	makeRoom();
+	await wait(300);
+	assert.deepEqual(copies().sort(), [0, 1, 1]);
+});
+
+for (const [what, error] of Object.entries(refusals))
+	test(`a VM that a destination has refused for its ${what} is tried again without an alert`, async () => {
+		const story = await afterMasakariGaveUp({ vmCount: 1 });
+		const { rebuildErrors } = story.cloud.nova;
+		rebuildErrors.set('n02', error);
+		story.makeRoom('n02');
+		await story.until(() => story.requests().length === 4);
+		rebuildErrors.clear();
+		await story.until(() => story.copies()[0] === 1);
+		assert.equal(story.alerts().length, 1);
+	});
+
+test('a failure on a destination stops evacuate_vms until an operator has looked', async () => {
+	const { cloud, makeRoom, wait, run, requests, alerts, copies } = await afterMasakariGaveUp({
+		vmCount: 4,
+	});
+	cloud.nova.rebuildErrors.set('n02', 'The request you have made requires authentication.');
+	makeRoom('n02');
+	await wait(600);
+	assert.equal(requests().length, 1);
+	assert.match(alerts().join(), /without you/);
+	cloud.nova.rebuildErrors.clear();
+	await run(acknowledge, 'n01');
+	await wait(300);
+	assert.deepEqual(copies().sort(), [0, 1, 1, 1]);
+});
+
+test('the VMs that found no room are started on their host once it is back in service', async () => {
+	const { cloud, own, wait, run, copies, alerts } = await afterMasakariGaveUp();
+	await wait(100);
+	cloud.machine('n01').bootSeconds = 45;
+	cloud.machine('n01').enter('booting');
+	await wait(600);
+	assert.deepEqual(copies(), [0, 0]);
+	assert.match(alerts().at(-1) ?? '', /hostmonitor return n01/);
+	assert.ok((await run(returnHost, 'n01')).ok);
+	await wait(90);
+	assert.deepEqual(
+		own.map((vm) => [...vm.copies.keys()]),
+		[['n01'], ['n01']],
+	);
+});
+
+test('no VM is sent while Nova has a host up that has just died', async () => {
+	const { cloud, makeRoom, wait, run } = await afterMasakariGaveUp({
+		otherSettings: { evacuate_vms: 'manual' },
+	});
+	makeRoom('n02');
+	cloud.machine('n02').enter('hung');
+	await wait(30);
+	assert.match((await run(restartVms, 'n01')).text, /Nova could still send the VM there/);
+});
+
+test('a Nova that is too slow for a fresh proof gets no evacuation, and an alert says that it needs you', async () => {
+	const { cloud, makeRoom, wait, requests, alerts } = await afterMasakariGaveUp({ vmCount: 1 });
+	cloud.nova.answerSeconds = 17;
+	makeRoom();
+	await wait(2100);
+	assert.deepEqual(requests(), []);
+	assert.match(alerts().join(), /without you/);
+});
+
+const lockKey = 'devices/restart-vms-n01/';
+
+/** There is room, and a round has read KV and Nova, and has begun to read a slow BMC. */
+async function whileRoundReadsBmc() {
+	const story = await afterMasakariGaveUp();
+	story.cloud.power.slowBmcSeconds.set('n01', 4);
+	story.makeRoom();
+	await story.until(() => story.cloud.kv.read(lockKey));
+	await story.wait(2);
+	return story;
+}
 
 const stops: Readonly<Record<string, (story: Story) => unknown>> = {
 	'a pause': ({ run }) => run(pause, '--reason test'),
@@ -80,13 +202,11 @@ const stops: Readonly<Record<string, (story: Story) => unknown>> = {
 	'a BMC that stops answering': ({ cloud }) => cloud.power.slowBmcSeconds.set('n01', 1000),
 };
 for (const [what, stop] of Object.entries(stops))
-	test(`${what} stops evacuate_vms between two VMs of a batch`, async () => {
-		const story = await afterMasakariGaveUp({ vmCount: 5 });
-		story.makeRoom();
-		await story.until(() => story.requests().length > 0);
+	test(`${what} stops evacuate_vms between its plan and its request`, async () => {
+		const story = await whileRoundReadsBmc();
 		await stop(story);
 		await story.wait(400);
-		assert.ok(story.requests().length <= 2, `${story.requests().length} requests`);
+		assert.deepEqual(story.requests(), []);
 	});
 
 test("evacuate_vms does not take an operator's word for a proof", async () => {
@@ -170,7 +290,7 @@ test('restart-vms and the other controllers leave the VMs to the one that is eva
 
 /** Returns the controller that has the lock of n01's VMs, and the session of that lock. */
 function lockOf({ cloud }: Story) {
-	const { Value, Session = '' } = cloud.kv.read('devices/restart-vms-n01/') ?? assert.fail();
+	const { Value, Session = '' } = cloud.kv.read(lockKey) ?? assert.fail();
 	return { controller: String(JSON.parse(atob(Value ?? '')).controller), session: Session };
 }
 
@@ -178,19 +298,18 @@ test('another controller goes on if the one that is evacuating dies', async () =
 	const story = await afterMasakariGaveUp({ vmCount: 7 });
 	const { cloud, makeRoom, until, requests, copies } = story;
 	makeRoom();
-	await until(() => requests().length === 2);
+	await until(() => requests().length > 1);
 	cloud.machine(lockOf(story).controller).enter('off');
 	await until(() => copies().every((count) => count === 1));
 	assert.equal(requests().length, 7);
 });
 
 test('a controller that has lost its lock makes no further request', async () => {
-	const story = await afterMasakariGaveUp({ vmCount: 5 });
-	story.makeRoom();
-	await story.until(() => story.requests().length === 1);
+	const story = await whileRoundReadsBmc();
 	story.cloud.kv.destroySession(lockOf(story).session);
+	story.cloud.kv.acquire(lockKey, '{}', story.cloud.kv.read('controllers/c1')?.Session ?? '');
 	await story.wait(40);
-	assert.equal(story.requests().length, 1);
+	assert.deepEqual(story.requests(), []);
 });
 
 const endsOfTrying: Record<string, (story: Story) => unknown> = {

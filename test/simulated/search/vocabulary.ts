@@ -116,6 +116,8 @@ const verbs = {
 	'engine-restart': { on: 'cloud' },
 	// No host has room for an evacuated VM.
 	'no-room': { on: 'cloud', lasts: [60, 1500, 0.25] },
+	// The scheduler sees room, but each destination lacks a resource.
+	'claims-are-refused': { on: 'cloud', lasts: [60, 1500, 0.25] },
 	// The step's hosts are those of the cell.
 	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25] },
 	// The evacuations that begin while it lasts never end.

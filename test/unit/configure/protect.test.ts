@@ -15,6 +15,7 @@ const [keysSecret, nameIn050] = ['0'.repeat(64), 'hostmonitor-cc052092'];
 /** The same for 0.8.0, with `start_vms: auto` and the dedicated role. */
 const dedicatedNameIn080 = 'hostmonitor-d3cf276a';
 const [readLog, act] = ['GET /v2.1/servers/*/os-instance-actions', 'POST /v2.1/servers/*/action'];
+const readEvents = `${readLog}/*`;
 const auto = 'start_vms: auto\n';
 const evacuating = 'evacuate_vms: auto\nvm_disks: shared\nfencing: { mode: verify }\n';
 
@@ -67,7 +68,13 @@ async function open(t: TestContext, { hasCredentialOf050 = false, hasDedicatedRo
 test('a new credential reads the action log, and acts on VMs only with start_vms: auto', async (t) => {
 	const { protect } = await open(t);
 	const [manual, starting] = [await protect(''), await protect(auto)];
-	assert.deepEqual([manual.callsOnVm, starting.callsOnVm], [[readLog], [readLog, act]]);
+	assert.deepEqual(
+		[manual.callsOnVm, starting.callsOnVm],
+		[
+			[readLog, readEvents],
+			[readLog, readEvents, act],
+		],
+	);
 	assert.notEqual(starting.secret, manual.secret);
 	assert.match((await protect(auto)).text, /^Nothing to do/);
 });
@@ -81,9 +88,9 @@ test('the credential of 0.5.0 is kept, and the output says how to replace it', a
 });
 
 for (const [what, settings, options, expected] of [
-	['--renew', '', ['--renew'], [readLog]],
-	['start_vms: auto', auto, [], [readLog, act]],
-	['evacuate_vms: auto', evacuating, [], [readLog, act]],
+	['--renew', '', ['--renew'], [readLog, readEvents]],
+	['start_vms: auto', auto, [], [readLog, readEvents, act]],
+	['evacuate_vms: auto', evacuating, [], [readLog, readEvents, act]],
 ] as const) {
 	test(`${what} replaces the credential of 0.5.0 for good, which stays valid`, async (t) => {
 		const { protect, credentialIds } = await open(t, { hasCredentialOf050: true });
@@ -99,7 +106,7 @@ test('after start_vms: auto is removed, the output names the credential that may
 	const { protect } = await open(t);
 	const { id } = await protect(auto);
 	const { callsOnVm, text } = await protect('');
-	assert.deepEqual(callsOnVm, [readLog]);
+	assert.deepEqual(callsOnVm, [readLog, readEvents]);
 	assert.match(text, new RegExp(`application credential delete ${id}$`, 'm'));
 });
 

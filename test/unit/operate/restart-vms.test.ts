@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideRestart, type VmCase } from '#checks/restart/decision.ts';
 import { decideFencingProof, type FencingEvidence } from '#checks/restart/fencing-proof.ts';
 import { dispatch } from '#cli/main.ts';
 import { selectVms } from '#cli/operate/restart-vms/selection.ts';
+import { decideRestart, type VmCase } from '#core/decide/vms/restart.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
@@ -71,7 +71,7 @@ const vmCases: readonly (readonly [string, VmCase, string])[] = [
 		'masakari-works',
 	],
 	['with an old copy on a host that is up', { ...stopped, hasLiveOldCopy: true }, 'old-copy'],
-	['whose port is on another host', { ...stopped, mayBeCutOff: true }, 'stray-bindings'],
+	['whose port is on another host', { ...stopped, mayHaveStrayBindings: true }, 'stray-bindings'],
 	['that arrived stopped from a fenced host', arrived, 'start'],
 	['that arrived stopped from an unfenced host', { ...arrived, isFenced: false }, 'unfenced'],
 	['whose old copy is removed', { ...arrived, ...record('completed'), isFenced: false }, 'start'],

@@ -16,7 +16,7 @@ import { finalStatuses, type NotificationStatus } from '../../model/incident.ts'
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
-import { downSinceMs, type VmList } from '../../model/vm-list.ts';
+import { downSinceMs, downVmsOf, type VmList } from '../../model/vm-list.ts';
 
 export const isOpenEvacuation = ({ status, isHarmless }: Evacuation): boolean =>
 	(status === 'accepted' || status === 'pre-migrating') && !isHarmless;
@@ -24,11 +24,25 @@ export const isOpenEvacuation = ({ status, isHarmless }: Evacuation): boolean =>
 export const hasFailed = ({ status }: Pick<Evacuation, 'status'>): boolean =>
 	status === 'error' || status === 'failed';
 
-/** Returns the records that are not older than the outage. Nova's clock may be behind. */
+/** Whether a destination has begun to rebuild the VM, which moves its ports and volumes there. */
+export const hasReachedDestination = ({ to, isRefused }: Evacuation): boolean =>
+	to !== null && !isRefused;
+
+/** Whether a host has failed at a queued request, after the VM had come back by other means. */
+export const isReplay = ({ vm, status, updatedAt = Infinity }: Evacuation, list: VmList): boolean =>
+	status === 'failed' &&
+	!!list.queued_requests?.some(({ id, at }) => id === vm && updatedAt > at) &&
+	!downVmsOf(list).some(({ id }) => id === vm);
+
+/** Returns the records that are not older than the outage, and any replay. Nova's clock may be behind. */
 export function currentEvacuations(evacuations: readonly Evacuation[], list: VmList): Evacuation[] {
 	const since = downSinceMs(list.vms ?? [], list) - timersMs.maxFutureTime;
-	const current = evacuations.filter(({ createdAt = since }) => createdAt >= since);
-	return withHarmlessMarked(current, list.harmless_records);
+	const current = evacuations.filter(
+		(record) => (record.createdAt ?? since) >= since || isReplay(record, list),
+	);
+	return withHarmlessMarked(current, list.harmless_records).map((record) =>
+		list.refused_records?.includes(record.id) ? { ...record, isRefused: true } : record,
+	);
 }
 
 export const withHarmlessMarked = (

@@ -36,6 +36,8 @@ export interface Circumstances {
 	readonly blockedAt?: EpochMs | undefined;
 	/** Whether the host that has this name in Nova is proven to be off now. */
 	readonly isHostOff: (name: string) => boolean;
+	/** Whether a request that was sent then may still wait in a host's queue. */
+	readonly mayStillArrive: (sentAt: EpochMs) => boolean;
 	readonly now: EpochMs;
 }
 

@@ -16,7 +16,7 @@ import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
 import { isStartedSince, isStoppedAfterRetry, type StopCause, stopCauseIn } from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
-import { hasAbandonedRebuild, isBeingEvacuated } from './evacuations.ts';
+import { hasAbandonedRebuild, hasFailed, isBeingEvacuated } from './evacuations.ts';
 import { type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 
 /**
@@ -210,7 +210,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	const { elsewhere, logs } = evidence.reading;
 	const vm = onHost ?? elsewhere.get(last.id);
 	if (vm === undefined || !isUnsettled(last)) return last;
-	const { id, since, tries, tried_at } = last;
+	const { id, since, tries, tried_at, not_started } = last;
 	if (vm === null) return { id, name: last.name, state: 'deleted', status: 'DELETED' };
 	const { project, status, task, fault, host, updatedAt } = vm;
 	const judgement = judge(last, vm, onHost !== undefined, evidence);
@@ -228,16 +228,24 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		!onHost &&
 		['stopped', 'starting'].includes(judgement.state) &&
 		(log ? isStoppedAfterRetry(log, since ?? evidence.list.at) : last.is_stopped_by_masakari);
+	// A host that has only lost its networks still has the guest, although Nova shows an ERROR.
+	const isStranded =
+		!!onHost &&
+		evidence.list.back_at !== undefined &&
+		(vm.power === 'shut-down' || vm.power === 'no-guest') &&
+		evidence.reading.evacuations.some((record) => record.vm === id && hasFailed(record));
 	return {
 		...namedVmOf(vm),
 		...(project && { project }),
 		...judgement,
 		status,
 		...(isStoppedByMasakari && { is_stopped_by_masakari: true }),
+		...(isStranded && { is_stranded: true }),
 		// Nova still shows the fault of the first attempt for such a VM.
 		...(status === 'ERROR' && fault && !isStoppedByMasakari && { fault: shorten(fault, 200) }),
 		...(!onHost && host && { on: host }),
 		...(since && { since }),
+		...(not_started && judgement.state === 'stopped' && { not_started }),
 		...(tries && tried_at && { tries, tried_at }),
 		...(isLogKnown && updatedAt && { logged_at: updatedAt }),
 	};

@@ -6,6 +6,7 @@
 import { messageOf } from '../../base/errors.ts';
 import type { EpochMs } from '../../base/time.ts';
 import {
+	type ActionEvent,
 	type ComputeService,
 	type Evacuation,
 	stoppedStatuses,
@@ -14,6 +15,7 @@ import {
 	type VmAction,
 } from '../../model/openstack.ts';
 import {
+	parseActionEvents,
 	parseActions,
 	parseEvacuations,
 	parseServices,
@@ -81,6 +83,8 @@ export interface Nova {
 	readStoppedVms(changedSince: EpochMs, marker?: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Reads a VM's action log, newest first. The credentials of 0.5.0 get a 401. */
 	readActions(id: string): Promise<NovaResult<readonly VmAction[]>>;
+	/** Reads the events of one action. The credentials of 0.8.0 get a 401, and Nova before 21 answers 406. */
+	readActionEvents(id: string, request: string): Promise<NovaResult<readonly ActionEvent[]>>;
 	/** Starts a VM on its host. One that is not `SHUTOFF` needs a hard reboot for that. */
 	startVm(vm: Pick<Vm, 'id' | 'status'>): Promise<NovaResult<null>>;
 	/**
@@ -102,8 +106,16 @@ export const stoppedVmsPerPage = 200;
 const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
 /** The first that detects shared storage by itself. From 2.95 on, an evacuated VM stays stopped. */
 const evacuationMicroversion = '2.14';
+/** The first that says why an event of an action has failed (Nova 21, Ussuri). */
+const eventDetailsMicroversion = '2.84';
 
 type Method = 'GET' | 'PUT' | 'POST';
+
+/** Returns the microversion that a request needs, or null if that of the services will do. */
+function fixedMicroversionOf(method: Method, path: string): string | null {
+	if (method === 'POST') return evacuationMicroversion;
+	return path.includes('/os-instance-actions/') ? eventDetailsMicroversion : null;
+}
 
 /**
  * Returns a Nova client that uses the same token as the Masakari client. Masakari has just accepted
@@ -124,7 +136,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			method,
 			headers: {
 				Accept: 'application/json',
-				'OpenStack-API-Version': `compute ${method === 'POST' ? evacuationMicroversion : version}`,
+				'OpenStack-API-Version': `compute ${fixedMicroversionOf(method, path) ?? version}`,
 				...(body && { 'Content-Type': 'application/json' }),
 				...headers,
 			},
@@ -163,7 +175,11 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				authorization,
 				send(authorization, method, path, body),
 			);
-			if (response.status === 406 && method !== 'POST' && version === byUuidMicroversion) {
+			if (
+				response.status === 406 &&
+				!fixedMicroversionOf(method, path) &&
+				version === byUuidMicroversion
+			) {
 				version = byHostMicroversion;
 				response = await send(authorization, method, path, body);
 			}
@@ -229,6 +245,12 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			return call('GET', `/servers/detail?${query}`, parseVms);
 		},
 		readActions: (id) => call('GET', `/servers/${id}/os-instance-actions`, parseActions),
+		readActionEvents: (id, requestId) =>
+			call(
+				'GET',
+				`/servers/${id}/os-instance-actions/${encodeURIComponent(requestId)}`,
+				parseActionEvents,
+			),
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
 		evacuateVm: (id) => actOn(id, { evacuate: {} }),

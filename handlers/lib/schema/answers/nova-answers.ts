@@ -6,6 +6,7 @@
 import { maxTextLength } from '../../base/limits.ts';
 import * as shape from '../../base/shape.ts';
 import type {
+	ActionEvent,
 	ComputeService,
 	Evacuation,
 	PowerState,
@@ -37,6 +38,7 @@ const vm = shape.object({
 	fault: shape.optional(anything),
 	/** An empty string if it boots from a volume. */
 	image: shape.optional(anything),
+	flavor: shape.optional(anything),
 	locked: shape.optional(anything),
 	created: shape.optional(anything),
 	'OS-SRV-USG:launched_at': shape.optional(anything),
@@ -70,6 +72,14 @@ const action = shape.object({
 	start_time: shape.optional(anything),
 	/** `Error` if it has failed. */
 	message: shape.optional(anything),
+	request_id: shape.optional(anything),
+});
+const actionEvent = shape.object({
+	event: shape.orNull(shape.text),
+	host: shape.optional(anything),
+	/** Null until it has ended. */
+	result: shape.optional(anything),
+	details: shape.optional(anything),
 });
 
 const isService = rowTestOf('nova-service', service);
@@ -88,6 +98,10 @@ const parseMigrationList = parserOf(
 const parseActionList = parserOf(
 	'nova-actions',
 	shape.object({ instanceActions: shape.listOf(action) }),
+);
+const parseActionDetails = parserOf(
+	'nova-action',
+	shape.object({ instanceAction: shape.object({ events: shape.listOf(actionEvent) }) }),
 );
 
 /**
@@ -113,6 +127,7 @@ function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 	const power = raw['OS-EXT-STS:power_state'] ?? null;
 	const arrivedAt = timeOf(raw['OS-SRV-USG:launched_at'] ?? raw.created);
 	const updatedAt = timeOf(raw.updated);
+	const flavor = textOf(valueAt(raw.flavor, '/original_name') ?? valueAt(raw.flavor, '/id'));
 	const trueMetadataKeys = Object.entries(raw.metadata ?? {}).flatMap(([key, value]) =>
 		isTrueInMetadata(value) ? key : [],
 	);
@@ -126,6 +141,7 @@ function vmOf(raw: shape.TypeOf<typeof vm>): Vm {
 		...(raw.locked === true && { isLocked: true }),
 		...(image === '' && { bootsFromVolume: true }),
 		...(trueMetadataKeys.length > 0 && { trueMetadataKeys }),
+		...(flavor && { flavor }),
 		...(host && { host }),
 		...(task && { task }),
 		...(updatedAt && { updatedAt }),
@@ -138,15 +154,26 @@ export const parseVms: Parse<Vm[]> = (value, key) => parseVmList(value, key).ser
 
 /** `GET /servers/ID/os-instance-actions`, the newest first. */
 export const parseActions: Parse<VmAction[]> = (value, key) =>
-	parseActionList(value, key).instanceActions.map(({ action, user_id, start_time, message }) => {
-		const at = timeOf(start_time);
+	parseActionList(value, key).instanceActions.map((raw) => {
+		const { action, user_id, message } = raw;
+		const [at, request] = [timeOf(raw.start_time), textOf(raw.request_id)];
 		return {
 			name: action ?? '',
 			user: user_id,
 			...(at && { at }),
 			...(message === 'Error' && { hasFailed: true }),
+			...(request && { request }),
 		};
 	});
+
+/** `GET /servers/ID/os-instance-actions/REQUEST` */
+export const parseActionEvents: Parse<ActionEvent[]> = (value, key) =>
+	parseActionDetails(value, key).instanceAction.events.map(({ event, host, result, details }) => ({
+		name: event ?? '',
+		host: textOf(host),
+		error: textOf(details),
+		hasEnded: textOf(result) !== null,
+	}));
 
 /** `GET /os-migrations`, the newest first. */
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>

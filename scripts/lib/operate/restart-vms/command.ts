@@ -12,11 +12,11 @@ import {
 	isAction,
 	planHost,
 	type RestartContext,
-	readSurroundings,
 	type Step,
 } from '#checks/restart/plan.ts';
 import { type Outcome, stillDown } from '#checks/restart/request.ts';
 import { type Mover, readingLimitSeconds, runBatches } from '#checks/restart/restart.ts';
+import { readSurroundings } from '#core/act/read-surroundings.ts';
 import { InputError, MasakariError, UsageError } from '#core/base/errors.ts';
 import { allVmsIn } from '#core/decide/vms/reading.ts';
 import { tryTakeVmLock } from '#core/kv/device-lock.ts';

@@ -1,14 +1,15 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
 import { retryQueueOf } from '#checks/report/findings/retry-queue.ts';
-import type { Obstacle } from '#checks/restart/decision.ts';
 import { expiryAdvice } from '#checks/restart/masakari-work.ts';
 import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
 import type { DownCause } from '#checks/restart/request.ts';
 import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
+import { hostsThatMayHold } from '#core/decide/vms/queued-requests.ts';
+import type { Obstacle } from '#core/decide/vms/restart.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
-import { countText, fixes } from '#core/messages/text.ts';
+import { countText, fixes, nameListText } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
 import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
@@ -23,7 +24,7 @@ const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`
 
 function movingText(
 	{ vm: { id, on }, inNova }: Step,
-	{ of: { list, reading }, world }: HostPlan,
+	{ of: { facts, list, reading }, world }: HostPlan,
 ): string {
 	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
 	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
@@ -37,6 +38,11 @@ function movingText(
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
 	if (on)
 		return `its rebuild on or from ${printable(on)} hangs. To see where, run: openstack server event list ${id}`;
+	const holders = hostsThatMayHold(open[0]?.createdAt ?? 0, facts.host, world).map(
+		([, one]) => one,
+	);
+	if (!hosts && holders.length > 0)
+		return `its request probably waits in the queue of a host that failed just then: ${nameListText(holders.map(({ name }) => name))}. That host would carry it out when it boots. So first run \`${holders.map(fixes.purgeQueue).join(' && ')}\` on a node of RabbitMQ. Then ${resetText(id)}`;
 	if (!hosts)
 		return `its rebuild hangs in Nova, and no host has begun this attempt. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
 	return `its rebuild hangs on ${hosts}. Unless that host is off, restart its nova-compute, and check with virsh that it has no guest of this VM. Only then, and if ${list.name} is off and the owner has not stopped the VM, run \`${resetCommand(id)} && ${evacuateCommand(id)}\`. Acknowledge the alert evacuated-twice that follows.`;
@@ -51,7 +57,7 @@ function masakariText({ of, work, world }: HostPlan): string {
 	if (work?.kind === 'waiting' && queue)
 		return `it retries one host at a time, and is working on ${queue.behind}. This host's turn can take ${queue.minutes} min. Try again in 5 min.`;
 	if (work?.kind === 'waiting')
-		return 'its engine takes the recovery up within about 2 min. If it does not, check masakari-engine, and run this command again.';
+		return 'no engine has taken the recovery up yet. Only one whose process_unfinished_notifications_interval is not -1 retries. If nothing moves within about 2 min, check masakari-engine there, and run this command again.';
 	const ifLost = `If it stays running although no VM moves, a restarted engine has lost it. ${expiryAdvice}`;
 	if (work?.kind === 'may-repeat')
 		return `several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery once it has ended the notification ${work.uuid}. Try again in 5 min. ${ifLost}`;
@@ -96,6 +102,8 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		failed: `it is on ${host}, which has failed too. Try again once that host is back or evacuated: ${fixes.explain({ name: host })}`,
 		'not-notified': `Masakari has not been notified of ${name}. To see why, run \`${fixes.explain({ name })}\`. Such a host is evacuated by \`hostmonitor recover\`. If it comes back instead, run this command again.`,
 		'masakari-works': `Masakari may still move it: ${masakariText(plan)}`,
+		'dead-destination':
+			'another host has just failed, and Nova could still send the VM there. Try again in 2 min.',
 		skipped: `Masakari skips it on purpose. It can be started once ${name} is back. Only if that is off, and its owner wants it moved, run: ${evacuateCommand('ID')}`,
 		unfenced: `it may still run on ${name}, which is not proven off: ${unproven}. ${proof?.kind === 'running' ? 'Power it off first, and run this command again.' : declaration}`,
 	};

@@ -1,7 +1,8 @@
 /** Says in plain words why a VM is down. */
 
 import type { DownVm, HostVms } from '#checks/restart/down-vms.ts';
-import { type MasakariProgress, masakariStateOf } from '#checks/restart/masakari-work.ts';
+import { masakariStateOf } from '#checks/restart/masakari-work.ts';
+import type { MasakariProgress } from '#core/decide/vms/restart.ts';
 import { fixes, shorten } from '#core/messages/text.ts';
 import {
 	isHitByFailure,

@@ -36,7 +36,7 @@ const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', '
 /** What "that cause" is, by the words of the text. */
 const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
 	[/BMC/, bmcFaults],
-	[/No valid host/, ['no-room']],
+	[/No valid host|Insufficient compute resources/, ['no-room', 'claims-are-refused']],
 	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
 	[/Nova/, [...nova, 'cell-down']],
 	[/notify Masakari|Masakari cannot be|Masakari refuses/, [...masakari, 'rabbitmq-away']],
@@ -151,7 +151,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
 	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
-	[/if Nova has no room, make some|make room/, repairs('no-room')],
+	[/if Nova has no room, make some|make room/, repairs('no-room', 'claims-are-refused')],
 	[/nova-conductor/, repairs('evacuation-hangs')],
 	[/the database of its cell|that its cell is up/, repairs('cell-down')],
 	[/check (that )?masakari-api/, repairs(...masakari)],
@@ -173,6 +173,11 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
+	[
+		/rabbitmqctl purge_queue compute\.(n\d\d)/,
+		({ world }, host = '') => world.nova.purgeQueue(host),
+	],
+	[/if the VM works, run `openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[
@@ -201,6 +206,12 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/^no leader$/, (task) => runAgain(task)],
 	[/^wait\b|keep \S+ off|leave \S+ on/, wait],
 ];
+
+function resetWorkingVms({ world: { nova }, text }: Task) {
+	for (const vm of nova.vms)
+		if (text.includes(`(${vm.id})`) && vm.copies.has(vm.host))
+			nova.update(vm, { state: 'active', task: null, power: 'running' });
+}
 
 async function ifVmsStayDown(task: Task) {
 	await task.world.sleep(180);

@@ -17,6 +17,7 @@ export type CloudCondition =
 	| 'ceph-monitors-away'
 	| 'ceph-cannot-write'
 	| 'no-room'
+	| 'claims-are-refused'
 	| 'pause'
 	| 'kv-lost'
 	/** The management and storage clusters have a leader. */

@@ -1,6 +1,6 @@
 /** What each verb of the vocabulary does to the world. */
 
-import { addEarlierEvacuations } from '#cli/simulator/evacuation.ts';
+import { addEarlierEvacuations, refusals } from '#cli/simulator/evacuation.ts';
 import type { FaultKind } from '#cli/simulator/links.ts';
 import type { MachineState } from '#cli/simulator/machine.ts';
 import { requestOnVm, type VmRequest } from '#cli/simulator/vm-requests.ts';
@@ -204,6 +204,13 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		nova.fullHosts = new Set(hosts);
 		return holding(world, [lack], () => {
 			if (!lack.isTrue) nova.fullHosts = new Set();
+		});
+	},
+	'claims-are-refused': (world) => {
+		const [{ nova, hosts }, lack] = [world, world.history('claims-are-refused')];
+		for (const host of hosts) nova.rebuildErrors.set(host, refusals.claim);
+		return holding(world, [lack], () => {
+			if (!lack.isTrue) nova.rebuildErrors.clear();
 		});
 	},
 	'cell-down': (world, name) => holding(world, [world.history('cell-down', name)]),

@@ -3,98 +3,98 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { startObjections } from '#core/decide/vms/auto-start.ts';
-import type { Annotations, EarlyReturn } from '#core/model/annotations.ts';
-import type { ClosedIncident, Incident } from '#core/model/incident.ts';
-import type { StartObjection, VmList } from '#core/model/vm-list.ts';
-import {
-	kvEntries,
-	notifiedIncidentOf,
-	now,
-	overrideOf,
-	worldOf,
-} from '#test/support/memory/world.ts';
+import { decideStarts, startObjections } from '#core/decide/vms/auto-start.ts';
+import type { VmReading } from '#core/decide/vms/reading.ts';
+import type { ClosedIncident } from '#core/model/incident.ts';
+import type { Evacuation } from '#core/model/openstack.ts';
+import type { ListedVm, StartObjection, VmList } from '#core/model/vm-list.ts';
+import { notifiedIncidentOf, now, overrideOf, worldOf } from '#test/support/memory/world.ts';
 
+const stoppedVm: ListedVm = {
+	id: 'vm-1',
+	name: 'vm-1',
+	state: 'stopped',
+	status: 'SHUTOFF',
+	is_stopped_by_nova: true,
+};
 const stoppedList: VmList = {
 	version: 1,
 	name: 'n1',
 	at: now - 900_000,
 	back_at: now - 60_000,
-	vms: [
-		{ id: 'vm-1', name: 'vm-1', state: 'stopped', status: 'SHUTOFF', is_stopped_by_nova: true },
-	],
+	vms: [stoppedVm],
 };
 
 interface Situation {
 	readonly list?: Partial<VmList>;
 	readonly recovery?: ClosedIncident;
-	readonly incidents?: Record<string, Incident>;
-	readonly annotations?: Partial<Annotations>;
+	readonly isForcedDown?: boolean;
+	/** The VM of which another host that is up has an old copy. */
+	readonly oldCopyOf?: string;
+	readonly attempt?: Pick<Evacuation, 'status' | 'to' | 'isRefused'>;
 }
 
-const recoveryOf = (host: string, changes: Partial<ClosedIncident> = {}): ClosedIncident => ({
+const recoveryOf = (host: string): ClosedIncident => ({
 	...notifiedIncidentOf(host, -800, { masakari_status: 'finished' }),
 	closed_at: now - 60_000,
 	reason: 'returned',
-	...changes,
 });
-const forcedDown = { nova: { since: now - 800_000 } };
-
-function earlyReturnOfN2(changes: Partial<EarlyReturn> = {}): Situation {
-	const at = now - 700_000;
-	const n2 = { version: 1, opened_at: at, at, round: 0, offs: 0, next_try: at } as const;
-	return { annotations: { 'early-return': kvEntries({ n2: { ...n2, ...changes } }) } };
-}
+const stranded = { vms: [{ ...stoppedVm, status: 'ERROR', is_stranded: true }] };
+const removedGuest = { id: 'vm-1', name: 'vm-1', hosts: ['n2'], acknowledged: overrideOf() };
 
 const rows: readonly (readonly [string, Situation, StartObjection | null])[] = [
 	['its host is only back', {}, null],
-	['we have forced its host down', { recovery: recoveryOf('n1', forcedDown) }, 'forced-down'],
-	[
-		'that host has returned to service',
-		{ recovery: recoveryOf('n1', { ...forcedDown, served_at: now }) },
-		null,
-	],
+	['Nova has its host forced down', { isForcedDown: true }, 'forced-down'],
 	['somebody else has disabled its host', { list: { is_disabled: true } }, 'disabled'],
 	[
 		'Masakari has disabled its host after our notification',
 		{ list: { is_disabled: true }, recovery: recoveryOf('n1') },
 		null,
 	],
+	['another host has its old copy', { oldCopyOf: 'vm-1' }, 'old-copies'],
+	['another host has the old copy of another VM', { oldCopyOf: 'vm-2' }, null],
 	[
-		'another host may have old copies',
-		{ annotations: { 'old-copies': kvEntries({ n2: { version: 1, name: 'n2', at: now } }) } },
-		'old-copies',
+		'an operator has removed its stray guest',
+		{ list: { overlaps: [removedGuest] } },
+		'stray-guest',
 	],
-	['another host has run during its evacuation', earlyReturnOfN2(), 'old-copies'],
-	['an operator has acknowledged that', earlyReturnOfN2({ acknowledged: overrideOf() }), null],
+	['it is in ERROR', { list: { vms: [{ ...stoppedVm, status: 'ERROR' }] } }, 'needs-repair'],
 	[
-		'that other host has returned to service',
-		{ ...earlyReturnOfN2(), recovery: recoveryOf('n2', { served_at: now }) },
+		'its evacuation found no room',
+		{ list: stranded, attempt: { status: 'error', to: null } },
 		null,
 	],
 	[
-		'that other host has then failed again',
-		{
-			...earlyReturnOfN2(),
-			recovery: recoveryOf('n2', { served_at: now }),
-			incidents: { n2: notifiedIncidentOf('n2', 0) },
-		},
+		'a destination has refused it',
+		{ list: stranded, attempt: { status: 'failed', to: 'n2', isRefused: true } },
 		null,
+	],
+	[
+		'a failed rebuild has taken its ports',
+		{ list: stranded, attempt: { status: 'failed', to: 'n2' } },
+		'needs-repair',
 	],
 ];
 
-for (const [what, { list, recovery, incidents = {}, annotations }, objection] of rows) {
-	test(`a stopped VM ${objection ? `is left as ${objection}` : 'may be started'} if ${what}`, () => {
-		const world = worldOf({ kv: { incidents, history: recovery ? { recovery } : {} } });
-		const stored = {
-			...world.stored,
-			annotations: { ...world.stored.annotations, ...annotations },
+for (const [what, situation, objection] of rows) {
+	test(`a stopped VM ${objection ? `is left as ${objection}` : 'is started'} if ${what}`, () => {
+		const { recovery, isForcedDown = false, oldCopyOf = '', attempt } = situation;
+		const plain = worldOf({ kv: { history: recovery ? { recovery } : {} } });
+		const world = { ...plain, settings: { ...plain.settings, startsVms: true as const } };
+		const [facts, last] = [evaluateHost('n1', world), { ...stoppedList, ...situation.list }];
+		const flags = { isUp: !isForcedDown, isForcedDown, isEnabled: true, disabledReason: null };
+		const reading: VmReading = {
+			service: { id: 'n1', host: 'n1', updatedAt: now, ...flags },
+			onHost: (last.vms ?? []).map(({ id, name, status }) => ({ id, name, status, fault: null })),
+			evacuations: attempt ? [{ id: 1, vm: 'vm-1', ...attempt }] : [],
+			elsewhere: new Map(),
+			logs: new Map([['vm-1', []]]),
 		};
-		const facts = evaluateHost('n1', world);
-		const found = startObjections(facts, { ...stoppedList, ...list }, { ...world, stored });
+		const others = { world, services: new Map(), liveOldCopies: new Map([[oldCopyOf, 'n2']]) };
+		const { list, allowed } = decideStarts({ facts, list: last, reading }, 'over', others);
 		assert.deepEqual(
-			found.map((each) => each.objection),
-			objection ? [objection] : [],
+			[allowed.length, startObjections(facts, list, world).map((each) => each.objection)],
+			objection ? [0, [objection]] : [1, []],
 		);
 	});
 }

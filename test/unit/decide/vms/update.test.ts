@@ -42,6 +42,7 @@ function firstVmAfter(shown: readonly Shown[], state: ListedVm['state'], reading
 			recovery: 'over',
 			lostAt: Infinity,
 			isHostOff: () => false,
+			mayStillArrive: () => true,
 			now: now + i * 120_000,
 		});
 	return list.vms?.[0] ?? assert.fail();

@@ -1,11 +1,19 @@
-/** Decides whether one VM that is down is started or evacuated. No rule may let a VM run twice. */
+/**
+ * Decides whether one VM that is down is started or evacuated. No rule may let a VM run twice (I23).
+ * `restart-vms`, `start_vms` and `evacuate_vms` all ask here, and the two settings only add conditions.
+ */
 
-import { hasFailed } from '#core/decide/vms/evacuations.ts';
-import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
-import { isInMigration, vmConditionOf } from '#core/model/vm-condition.ts';
-import type { ListedVm } from '#core/model/vm-list.ts';
-import type { HostFacts, Stored } from '#core/model/world.ts';
-import type { MasakariProgress } from './masakari-work.ts';
+import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
+import { allStrayGuests } from '../../model/stored-vm-lists.ts';
+import { isInMigration, vmConditionOf } from '../../model/vm-condition.ts';
+import { type ListedVm, strayGuestsOf, type VmList } from '../../model/vm-list.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { hasFailed } from './evacuations.ts';
+import type { VmReading } from './reading.ts';
+
+/** `lost`: an engine has dropped the recovery, as it does when it is restarted. */
+export type MasakariProgress = 'not-notified' | 'working' | 'finished' | 'given-up' | 'lost';
 
 /**
  * - `out-of-service`: it is up, but blocked in Ceph or forced down in Nova.
@@ -13,7 +21,7 @@ import type { MasakariProgress } from './masakari-work.ts';
  */
 export type HostCondition = 'healthy' | 'out-of-service' | 'unready' | 'failed';
 
-export function conditionOf(
+function conditionOf(
 	{ host, verdict, vector, incident }: HostFacts,
 	service: ComputeService | undefined,
 	{ annotations }: Stored,
@@ -43,8 +51,62 @@ export interface VmCase {
 	readonly isWanted: boolean;
 	/** Whether the failed host is off or blocked now. */
 	readonly isFenced: boolean;
+	/** Another host has just died, and Nova would still send VMs to it. */
+	readonly hasDeadDestination?: boolean;
 	/** A failed evacuation has left a port or a volume on another host, or that cannot be read. */
-	readonly mayBeCutOff?: boolean;
+	readonly mayHaveStrayBindings?: boolean;
+}
+
+/** What the decisions about all hosts share. */
+export interface Surroundings {
+	readonly world: World;
+	readonly services: ReadonlyMap<string, ComputeService>;
+	/** By VM, a host that is up, and has not removed its copy of it. */
+	readonly liveOldCopies: ReadonlyMap<string, string>;
+}
+
+/** A host's list, updated with this reading if Nova has answered. */
+export interface ReadHost {
+	readonly facts: HostFacts;
+	readonly list: VmList;
+	readonly reading?: VmReading;
+}
+
+/** Returns where a VM may have a stray guest. `list` is newer than the stored list of its host. */
+function strayGuestOf(id: string, list: VmList, stored: Stored) {
+	const guest = strayGuestsOf(list).find((one) => one.id === id);
+	if (guest) return { source: list.name, guest };
+	const elsewhere = allStrayGuests(stored).get(id);
+	return elsewhere?.source === list.name ? undefined : elsewhere;
+}
+
+/** Returns the part of a VM's case that Nova shows, and the details that a message names. */
+export function examineVm(
+	{ id, state }: ListedVm,
+	{ facts, list, reading }: ReadHost,
+	{ world, services, liveOldCopies }: Surroundings,
+) {
+	const conditionOfHost = (name: string | undefined) => {
+		const [host, service] = [...services].find(([, one]) => one.host === name) ?? [];
+		return host ? conditionOf(evaluateHost(host, world), service, world.stored) : 'unready';
+	};
+	const onHost = reading?.onHost.find((vm) => vm.id === id);
+	const inNova = onHost ?? reading?.elsewhere.get(id) ?? undefined;
+	const copyOn = liveOldCopies.get(id);
+	const oldCopyOn = copyOn === (onHost ? list.name : inNova?.host) ? undefined : copyOn;
+	const strayGuest = strayGuestOf(id, list, world.stored);
+	const shown = {
+		state,
+		vm: inNova,
+		hasMoved: !onHost,
+		host: onHost
+			? conditionOf(facts, reading?.service, world.stored)
+			: conditionOfHost(inNova?.host),
+		evacuations: reading?.evacuations.filter(({ vm }) => vm === id) ?? [],
+		mayHaveStrayGuest: strayGuest !== undefined,
+		hasLiveOldCopy: oldCopyOn !== undefined,
+	} satisfies Partial<VmCase>;
+	return { shown, inNova, oldCopyOn, strayGuest };
 }
 
 export type Obstacle =
@@ -61,6 +123,7 @@ export type Obstacle =
 	| 'not-notified'
 	| 'masakari-works'
 	| 'skipped'
+	| 'dead-destination'
 	| 'unfenced';
 
 export type Decision =
@@ -78,7 +141,7 @@ function decideStart({
 	evacuations,
 	masakari,
 	isFenced,
-	mayBeCutOff,
+	mayHaveStrayBindings,
 }: VmCase): Decision {
 	if (host !== 'healthy') return leave(host);
 	if (state === 'starting' || vm?.task) return leave('busy');
@@ -89,20 +152,28 @@ function decideStart({
 	// Its old host removes the copy only when nova-compute starts, and then completes a record.
 	const mayRunOnOldHost = hasMoved && evacuations.length > 0 && !isLastMoveCompleted(evacuations);
 	if (mayRunOnOldHost && !isFenced) return leave('unfenced');
-	return mayBeCutOff ? leave('stray-bindings') : { kind: 'start' };
+	return mayHaveStrayBindings ? leave('stray-bindings') : { kind: 'start' };
 }
 
 const isLastMoveCompleted = (newestFirst: VmCase['evacuations']): boolean =>
 	newestFirst.find((record) => !hasFailed(record))?.status === 'completed';
 
 /** A task is no obstacle, because a host that is off never ends it. */
-function decideEvacuation({ vm, masakari, evacuations, isWanted, isFenced }: VmCase): Decision {
+function decideEvacuation({
+	vm,
+	masakari,
+	evacuations,
+	isWanted,
+	isFenced,
+	hasDeadDestination,
+}: VmCase): Decision {
 	if (masakari === 'not-notified') return leave('not-notified');
 	if (masakari === 'working') return leave('masakari-works');
 	// Masakari can finish although Nova has failed to move a VM. It has not skipped that one.
 	const wasTried = evacuations.some(({ status }) => status !== 'completed');
 	if (!isWanted || (masakari === 'finished' && !wasTried)) return leave('skipped');
 	if (!isFenced) return leave('unfenced');
+	if (hasDeadDestination) return leave('dead-destination');
 	if (vm && isInMigration(vm)) return leave('migrating');
 	return vm?.status === 'VERIFY_RESIZE' ? leave('needs-reset') : { kind: 'evacuate' };
 }

@@ -1,0 +1,43 @@
+/** Reads what a decision about any VM needs to know of the other hosts: their services, and their old copies. */
+
+import { evaluateHost } from '../decide/host/evaluate.ts';
+import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
+import { isOpenEvacuation } from '../decide/vms/evacuations.ts';
+import type { Surroundings } from '../decide/vms/restart.ts';
+import type { Nova, NovaResult } from '../io/openstack/nova-client.ts';
+import { isUpNowhere } from '../model/health.ts';
+import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
+import { hostsInKv, type World } from '../model/world.ts';
+import { readServices } from '../observe/nova.ts';
+
+/** Whether a host is up after an evacuation, and can write to the VMs' disks. */
+function isUpAfterEvacuation(host: string, world: World): boolean {
+	const { stored } = world;
+	const wasEvacuated =
+		unreturnedIncident(host, stored)?.state === 'notified' ||
+		stored.annotations['old-copies'][host];
+	return !!wasEvacuated && !isUpNowhere(evaluateHost(host, world).vector);
+}
+
+export async function readSurroundings(
+	world: World,
+	{ nova }: { readonly nova: Nova },
+): Promise<NovaResult<Surroundings>> {
+	const services = await readServices(nova, world);
+	if (!services.ok) return { ...services, ...(services.reason === 'refused' && { status: 403 }) };
+	const hosts = [...hostsInKv(world.stored)].filter((host) => isUpAfterEvacuation(host, world));
+	const names = hosts.flatMap((host) => services.byHost.get(host)?.host ?? []);
+	const answers = await mapWithLimit(names, maxParallelRequests, async (name) => {
+		return [name, await nova.readEvacuations(name)] as const;
+	});
+	const liveOldCopies = new Map<string, string>();
+	for (const [name, records] of answers) {
+		if (!records.ok) return records;
+		for (const record of records.value.toReversed()) {
+			if (record.status === 'done' || isOpenEvacuation(record)) liveOldCopies.set(record.vm, name);
+			else if (record.status === 'completed' && liveOldCopies.get(record.vm) === name)
+				liveOldCopies.delete(record.vm);
+		}
+	}
+	return { ok: true, value: { world, services: services.byHost, liveOldCopies } };
+}

@@ -1,0 +1,100 @@
+/** Following the VMs of a failed host: who asks Nova how often, and what is noticed long after the notification. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
+import { startCloud } from './operated-cloud.ts';
+
+/** n01 hangs, and no host has room. Returns when its notification has this status. */
+async function withoutRoom(status: 'error' | 'failed') {
+	const story = await startCloud({ vmCount: 1 });
+	const { cloud } = story;
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	cloud.machine('n01').fail('hung', 20);
+	await story.until(() => cloud.masakari.rows[0]?.status === status);
+	/** Returns the controller of each listing of VMs in the five minutes that begin a minute from now. */
+	const readListings = async () => {
+		const controllers: string[] = [];
+		await story.wait(60);
+		cloud.nova.onListing = (controller) => void controllers.push(controller);
+		await story.wait(300);
+		return [...controllers];
+	};
+	return { ...story, readListings };
+}
+
+type Story = Awaited<ReturnType<typeof withoutRoom>>;
+
+const lossesOfFollower: Record<string, (story: Story, name: string) => unknown> = {
+	dies: ({ cloud }, name) => cloud.machine(name).enter('off'),
+	'cannot reach Nova': ({ cloud }, name) => cloud.nova.lostByControllers.add(name),
+};
+for (const [what, happen] of Object.entries(lossesOfFollower))
+	test(`one controller follows a host's VMs, and one other if that ${what}`, async () => {
+		const story = await withoutRoom('failed');
+		const [first = '', ...others] = new Set(await story.readListings());
+		happen(story, first);
+		const next = new Set(await story.readListings());
+		assert.deepEqual([others, next.size, next.has(first)], [[], 1, false]);
+	});
+
+for (const answerSeconds of [10, 70])
+	test(`a Nova that answers in ${answerSeconds} s lists a host's VMs at most twice a minute`, async () => {
+		const { cloud, readListings } = await withoutRoom('failed');
+		cloud.nova.answerSeconds = answerSeconds;
+		const { length } = await readListings();
+		assert.ok(length >= 2 && length <= 10, `${length} listings`);
+	});
+
+test('an engine that has missed two retries is named', async () => {
+	const { cloud, wait, pages } = await withoutRoom('error');
+	cloud.engine.retries = false;
+	await wait(240);
+	assert.deepEqual(pages(), []);
+	await wait(90);
+	assert.match(pages().at(-1)?.text ?? '', /the engine that retries is probably down/);
+});
+
+test('a request to a dead destination is followed beyond the outage, and its replay gets an alert with the repair', async () => {
+	const { cloud, own, wait, until, run, pages, events } = await withoutRoom('failed');
+	const [{ nova }, vm = assert.fail()] = [cloud, own[0]];
+	for (const other of nova.vmsOn('n02')) nova.deleteVm(other);
+	nova.fullHosts = new Set(['n03', 'n04']);
+	cloud.machine('n02').enter('off');
+	evacuate(nova, vm, 'admin');
+	await wait(360);
+	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl purge_queue compute\.n02/);
+
+	nova.fullHosts = new Set();
+	evacuate(nova, vm, 'admin');
+	await until(() => events.some(({ kind, host }) => kind === 'host-recovered' && host === 'n01'));
+	cloud.machine('n01').enter('booting');
+	await wait(300);
+	// Each start of nova-compute completes only one of the VM's two records.
+	nova.startCompute('n01');
+	assert.ok((await run(returnHost, 'n01')).ok);
+	await wait(3600);
+	assert.match((await run(returnHost, 'n02 --power-on')).text, /^n02: warning: .* of vm1\./);
+	await wait(120);
+	assert.equal(vm.status, 'REBUILD');
+	assert.match(pages().at(-1)?.text ?? '', /was replayed.*server set --state active vm1/);
+	assert.ok((await run(acknowledge, 'n01')).ok);
+});
+
+test('a guest that has outlived its failed evacuation is not rebooted', async () => {
+	const { cloud, own, wait } = await startCloud({
+		fencing: 'none',
+		features: ['auto-start'],
+		vmCount: 1,
+	});
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	cloud.networks.cut('n01', 20, 700);
+	await wait(1200);
+	assert.deepEqual(
+		own.map(({ status, copies }) => [status, copies.size]),
+		[['ERROR', 1]],
+	);
+});
