@@ -252,8 +252,8 @@ export class Generator {
 	}
 
 	#drawFeatures(fencing: Setup['fencing'], given?: readonly Feature[]): Feature[] {
-		const drawn = (Object.keys(features) as Feature[]).filter(
-			(name) => features[name] > 0 && this.#random.chance(features[name]),
+		const drawn = (Object.keys(features) as Feature[]).filter((name) =>
+			this.#random.chance(features[name]),
 		);
 		const isPossible: Partial<Record<Feature, boolean>> = {
 			block: fencing === 'power-off',
@@ -262,6 +262,7 @@ export class Generator {
 			'crash-kernel-on-all-networks': (given ?? drawn).includes('kdump'),
 			// Without a force-down, Nova would refuse every evacuation.
 			'no-wait': fencing !== 'none',
+			'auto-evacuate': fencing !== 'none' && !drawn.includes('local-disks'),
 			'shared-bmc': fencing !== 'none',
 			'wrong-bmc': fencing !== 'none',
 		};

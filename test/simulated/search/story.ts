@@ -51,8 +51,8 @@ export const features = {
 	'recover-after': 0.25,
 	/** `grace_period: 80s`, unless it has `long-grace` */
 	'medium-grace': 0.1,
-	/** `evacuate_vms: auto`. It is never drawn: `--auto-evacuate` adds it to single faults and pairs. */
-	'auto-evacuate': 0,
+	/** `evacuate_vms: auto`, with `vm_disks: shared` */
+	'auto-evacuate': 0.4,
 } as const;
 export type Feature = keyof typeof features;
 

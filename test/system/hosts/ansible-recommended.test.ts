@@ -77,12 +77,14 @@ for (const storage of storages) {
 			...secondProofs[storage],
 			hostmonitor_recommended: storage,
 			hostmonitor_kdump: true,
+			// No host is read here, so nothing else shows where the disks are.
+			...(storage !== 'block' && { hostmonitor_config: { vm_disks: 'shared' } }),
 		});
 		for (const [key, value] of masakari)
 			assert.ok(masakariConf.includes(`\n${key} = ${value}\n`), key);
 		const decisive = ({ settings }: typeof config) => {
-			const { fencing, storm, gracePeriodMs, startsVms, holdsForDisks } = settings;
-			return { fencing, storm, gracePeriodMs, startsVms, holdsForDisks };
+			const { fencing, storm, gracePeriodMs, startsVms, evacuatesVms, holdsForDisks } = settings;
+			return { fencing, storm, gracePeriodMs, startsVms, evacuatesVms, holdsForDisks };
 		};
 		assert.deepEqual(decisive(config), decisive(minimalConfig(parse(yaml))));
 		assert.equal(readFencing().get('h2')?.fallback.length, storage === 'block' ? 1 : 0);

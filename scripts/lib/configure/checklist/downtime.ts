@@ -18,6 +18,7 @@ function missingLines({ config, hasFallbacks }: ChecklistFacts): string[] {
 		!storm.recoverAfterMs && `storm.recover_after: ${isOnNfs ? '10m' : '5m'}`,
 		!settings.gracePeriodMs && 'grace_period: 80s',
 		!settings.startsVms && 'start_vms: auto',
+		!!settings.hasSharedDisks && !settings.evacuatesVms && 'evacuate_vms: auto',
 		waitMs > nfsWaitMs &&
 			`wait_period_after_service_update = ${isOnNfs ? '120' : '0 (120 with NFS)'}`,
 		capacity.host_failure_recovery_threads < 8 && 'host_failure_recovery_threads = 8',

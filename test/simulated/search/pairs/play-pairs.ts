@@ -27,7 +27,7 @@ export interface Selection {
 
 const withAutoEvacuation = ({ setup, ...story }: Story): Story => ({
 	...story,
-	setup: { ...setup, features: [...setup.features, 'auto-evacuate'] },
+	setup: { ...setup, features: [...new Set([...setup.features, 'auto-evacuate' as const])] },
 });
 
 function select({

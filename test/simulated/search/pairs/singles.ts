@@ -14,6 +14,7 @@ const recommended = [
 	'recover-after',
 	'medium-grace',
 	'auto-start',
+	'auto-evacuate',
 	'no-wait',
 ] as const;
 

@@ -51,6 +51,7 @@ _hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_control
 _hostmonitor_recommendations:
   ceph:
     settings: { storm: { recover_after: 5m }, grace_period: 80s, start_vms: auto }
+    with_shared_disks: { evacuate_vms: auto }
     masakari:
       {
         wait_period_after_service_update: 0,
@@ -67,6 +68,7 @@ _hostmonitor_recommendations:
       }
   nfs:
     settings: { storm: { recover_after: 10m }, grace_period: 80s, start_vms: auto }
+    with_shared_disks: { evacuate_vms: auto }
     masakari:
       {
         wait_period_after_service_update: 120,
@@ -75,8 +77,10 @@ _hostmonitor_recommendations:
       }
 _hostmonitor_recommendation: "{{ _hostmonitor_recommendations.get(hostmonitor_recommended, {'settings': {}, 'masakari': {}}) }}"
 _hostmonitor_settings: >-
+  {%- set own = lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) -%}
+  {%- set may_evacuate = own.vm_disks | default('') == 'shared' and own.fencing.mode | default('none') != 'none' -%}
   {{ _hostmonitor_recommendation.settings
-  | combine(lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml, hostmonitor_config, recursive=True) }}
+  | combine(_hostmonitor_recommendation.get('with_shared_disks', {}) if may_evacuate else {}, own, recursive=True) }}
 # The groups of kolla-ansible and of openstack-ansible.
 _hostmonitor_volume_hosts: "{{ groups | select('match', 'cinder[-_]volume(-lvm|-multiple)?$') | map('extract', groups) | flatten | unique }}"
 # The operator's paths, relative to the working directory. Ansible itself would look beside the
