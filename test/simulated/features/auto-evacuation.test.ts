@@ -180,6 +180,14 @@ test('a Nova that is too slow for a fresh proof gets no evacuation, and an alert
 	assert.match(alerts().join(), /without you/);
 });
 
+test('the all-clear names a VM that Masakari could not unlock', async () => {
+	const { cloud, own, makeRoom, until, events } = await afterMasakariGaveUp({ vmCount: 1 });
+	cloud.nova.update(own[0] ?? assert.fail(), { isLocked: true });
+	makeRoom();
+	await until(() => events.at(-1)?.kind === 'host-recovered');
+	assert.match(events.at(-1)?.text ?? '', /Left locked by Masakari: vm1/);
+});
+
 const lockKey = 'devices/restart-vms-n01/';
 
 /** There is room, and a round has read KV and Nova, and has begun to read a slow BMC. */

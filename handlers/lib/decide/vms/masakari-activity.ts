@@ -106,7 +106,7 @@ export const endWithoutStatusAt = (list: VmList | undefined, lostAt: EpochMs): E
 export const searchesLocks = (list: VmList, { lostAt, now }: Circumstances): boolean =>
 	list.locked === undefined && lostAt < Infinity && now >= endWithoutStatusAt(list, lostAt);
 
-/** Returns the VMs that a lost recovery has left locked, or undefined while that is not known. */
+/** Returns the VMs that Masakari has left locked, or undefined while that is not known. */
 export function locksAfter(
 	list: VmList,
 	reading: VmReading,
@@ -115,10 +115,13 @@ export function locksAfter(
 	const { evacuations, elsewhere, logs } = reading;
 	const shown = new Map(allVmsIn(reading).map((vm) => [vm.id, vm]));
 	const isRead = (id: string) => shown.has(id) || elsewhere.has(id);
-	if (!searchesLocks(list, circumstances))
-		return list.locked?.filter(({ id }) => !isRead(id) || shown.get(id)?.isLocked);
-	if (!evacuations.every(({ vm }) => isRead(vm))) return undefined;
-	return [...shown.values()]
+	const found = [...shown.values()]
 		.filter(({ id, isLocked }) => isLocked && isLockOfMasakari(logs.get(id) ?? [], list.at))
 		.map(namedVmOf);
+	if (searchesLocks(list, circumstances))
+		return evacuations.every(({ vm }) => isRead(vm)) ? found : undefined;
+	const kept = list.locked?.filter(({ id }) => !isRead(id) || shown.get(id)?.isLocked);
+	// A recovery that ends leaves locks too, if Nova was too slow for Masakari's request to unlock.
+	const news = found.filter(({ id }) => !kept?.some((vm) => vm.id === id));
+	return circumstances.recovery === 'over' && news.length > 0 ? [...(kept ?? []), ...news] : kept;
 }
