@@ -16,7 +16,8 @@ import { readMasakariState } from './read-masakari.ts';
 
 const [pollIntervalMs, pollsPerDestinationCheck] = [3000, 10];
 /** How long Nova may work on a VM, and how long it may show no sign of that. */
-const [maxWorkSeconds, maxIdleSeconds] = [600, 30];
+export const maxWorkSeconds = 600;
+const maxIdleSeconds = 30;
 
 /** `gone`: it was deleted, or stopped by its owner. */
 export type Outcome =

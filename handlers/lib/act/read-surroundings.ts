@@ -1,12 +1,14 @@
 /** Reads what a decision about any VM needs to know of the other hosts: their services, and their old copies. */
 
 import { evaluateHost } from '../decide/host/evaluate.ts';
+import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '../decide/vms/evacuations.ts';
 import type { Surroundings } from '../decide/vms/restart.ts';
 import type { Nova, NovaResult } from '../io/openstack/nova-client.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
+import { vmListOf } from '../model/stored-vm-lists.ts';
 import { hostsInKv, type World } from '../model/world.ts';
 import { readServices } from '../observe/nova.ts';
 
@@ -19,14 +21,27 @@ function isUpAfterEvacuation(host: string, world: World): boolean {
 	return !!wasEvacuated && !isUpNowhere(evaluateHost(host, world).vector);
 }
 
+/** Whether an alert says that the host has run despite its evacuation. It may still do so, unseen by Consul. */
+function isSuspected(host: string, { stored }: World): boolean {
+	const incident = unreturnedIncident(host, stored);
+	const earlyReturn = incident && earlyReturnOf(host, incident, stored);
+	return host in stored.annotations['old-copies'] || (!!earlyReturn && !earlyReturn.acknowledged);
+}
+
+/** `countsSuspects` is for a caller that reads no BMC, and so cannot rule out that such a host runs. */
 export async function readSurroundings(
 	world: World,
 	{ nova }: { readonly nova: Nova },
+	{ countsSuspects = false } = {},
 ): Promise<NovaResult<Surroundings>> {
 	const services = await readServices(nova, world);
 	if (!services.ok) return { ...services, ...(services.reason === 'refused' && { status: 403 }) };
-	const hosts = [...hostsInKv(world.stored)].filter((host) => isUpAfterEvacuation(host, world));
-	const names = hosts.flatMap((host) => services.byHost.get(host)?.host ?? []);
+	const hosts = [...hostsInKv(world.stored)].filter(
+		(host) => isUpAfterEvacuation(host, world) || (countsSuspects && isSuspected(host, world)),
+	);
+	const names = hosts.flatMap(
+		(host) => services.byHost.get(host)?.host ?? vmListOf(host, world.stored)?.name ?? [],
+	);
 	const answers = await mapWithLimit(names, maxParallelRequests, async (name) => {
 		return [name, await nova.readEvacuations(name)] as const;
 	});

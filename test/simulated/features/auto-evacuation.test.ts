@@ -7,7 +7,7 @@ import { maintenance, pause } from '#cli/operate/overrides.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
-import { refusals } from '#cli/simulator/evacuation.ts';
+import { evacuate, refusals } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { testAutoEvacuations } from '#test/system/forty-vms/auto-evacuations.ts';
 import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
@@ -186,6 +186,24 @@ test('the all-clear names a VM that Masakari could not unlock', async () => {
 	makeRoom();
 	await until(() => events.at(-1)?.kind === 'host-recovered');
 	assert.match(events.at(-1)?.text ?? '', /Left locked by Masakari: vm1/);
+});
+
+test('evacuate_vms repeats a queued request only once its destination is proven off', async () => {
+	const { cloud, own, makeRoom, wait, until, requests, copies } = await afterMasakariGaveUp({
+		vmCount: 1,
+	});
+	const [{ nova, power }, vm = assert.fail()] = [cloud, own[0]];
+	makeRoom('n02');
+	power.slowBmcSeconds.set('n02', 1000);
+	cloud.machine('n02').enter('hung');
+	evacuate(nova, vm, 'admin');
+	await wait(120);
+	makeRoom();
+	requestOnVm(nova, vm, 'resetState', 'admin');
+	await wait(400);
+	assert.deepEqual(requests(), []);
+	power.slowBmcSeconds.delete('n02');
+	await until(() => copies()[0] === 1);
 });
 
 const lockKey = 'devices/restart-vms-n01/';

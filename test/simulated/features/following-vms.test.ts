@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
-import { evacuate } from '#cli/simulator/evacuation.ts';
+import { evacuate, refusals } from '#cli/simulator/evacuation.ts';
 import { startCloud } from './operated-cloud.ts';
 
 /** n01 hangs, and no host has room. Returns when its notification has this status. */
@@ -58,14 +58,22 @@ test('an engine that has missed two retries is named', async () => {
 	assert.match(pages().at(-1)?.text ?? '', /the engine that retries is probably down/);
 });
 
-test('a request to a dead destination is followed beyond the outage, and its replay gets an alert with the repair', async () => {
-	const { cloud, own, wait, until, run, pages, events } = await withoutRoom('failed');
+/** Nova has sent the VM of n01 to n02, which had just lost its power. */
+async function withQueuedRequest() {
+	const story = await withoutRoom('failed');
+	const { cloud, own, wait } = story;
 	const [{ nova }, vm = assert.fail()] = [cloud, own[0]];
 	for (const other of nova.vmsOn('n02')) nova.deleteVm(other);
 	nova.fullHosts = new Set(['n03', 'n04']);
 	cloud.machine('n02').enter('off');
 	evacuate(nova, vm, 'admin');
 	await wait(360);
+	return { ...story, vm };
+}
+
+test('a request to a dead destination is followed beyond the outage, and its replay gets an alert with the repair', async () => {
+	const { cloud, vm, wait, until, run, pages, events } = await withQueuedRequest();
+	const { nova } = cloud;
 	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl purge_queue compute\.n02/);
 
 	nova.fullHosts = new Set();
@@ -82,6 +90,23 @@ test('a request to a dead destination is followed beyond the outage, and its rep
 	assert.equal(vm.status, 'REBUILD');
 	assert.match(pages().at(-1)?.text ?? '', /was replayed.*server set --state active vm1/);
 	assert.ok((await run(acknowledge, 'n01')).ok);
+});
+
+test('a replay gets its alert although a refusal had made its record harmless', async () => {
+	const { cloud, vm, wait, pages } = await withQueuedRequest();
+	const { nova } = cloud;
+	nova.fullHosts = new Set(['n04']);
+	nova.rebuildErrors.set('n03', refusals.claim);
+	evacuate(nova, vm, 'admin');
+	await wait(120);
+	nova.rebuildErrors.clear();
+	evacuate(nova, vm, 'admin');
+	await wait(300);
+	const countReplays = () => pages().filter(({ text }) => text.includes('was replayed')).length;
+	assert.equal(countReplays(), 0);
+	cloud.machine('n02').enter('booting');
+	await wait(400);
+	assert.equal(countReplays(), 1);
 });
 
 test('a guest that has outlived its failed evacuation is not rebooted', async () => {

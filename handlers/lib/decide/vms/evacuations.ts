@@ -40,9 +40,18 @@ export function currentEvacuations(evacuations: readonly Evacuation[], list: VmL
 	const current = evacuations.filter(
 		(record) => (record.createdAt ?? since) >= since || isReplay(record, list),
 	);
-	return withHarmlessMarked(current, list.harmless_records).map((record) =>
-		list.refused_records?.includes(record.id) ? { ...record, isRefused: true } : record,
-	);
+	// A replay overwrites a record, which may have been harmless until the VM had moved.
+	const isOverwritten = (record: Evacuation) =>
+		isReplay(record, list) &&
+		successfulEvacuations(evacuations, [record.vm]).some(
+			({ id, vm, updatedAt = 0 }) =>
+				vm === record.vm && id > record.id && updatedAt < (record.updatedAt ?? 0),
+		);
+	return current.map((record) => {
+		if (!list.harmless_records?.includes(record.id) || isOverwritten(record)) return record;
+		const isRefused = list.refused_records?.includes(record.id);
+		return { ...record, isHarmless: true, ...(isRefused && { isRefused }) };
+	});
 }
 
 export const withHarmlessMarked = (
