@@ -3,36 +3,42 @@
  * expensive for Nova, which is at its busiest during an evacuation.
  *
  * All controllers derive the same follower from KV, so no lock is needed, and another one takes over
- * as soon as the follower's view has expired. Two followers would only cost requests. Without any,
+ * as soon as Consul has lost the follower. Two followers would only cost requests. Without any,
  * the VMs go on counting as down, which raises an alert.
  */
 
 import { timersMs } from '../../model/timers.ts';
 import type { View } from '../../model/view.ts';
 import type { VmList } from '../../model/vm-list.ts';
-import type { Stored, World } from '../../model/world.ts';
+import type { World } from '../../model/world.ts';
 import { heartbeatsKey } from '../host/heartbeats.ts';
 import { liveViews } from '../host/state.ts';
 
+/** The view of a dead controller outlives it, by minutes if the hub has had no leader meanwhile. */
+function isLost(name: string, { reads, settings }: World): boolean {
+	const hub = reads[settings.hub];
+	if (!hub?.ok) return false;
+	return hub.servers.has(name) ? !hub.liveVoters.has(name) : hub.nodes.get(name)?.health === 'down';
+}
+
 /** Returns 0 for a controller that can both read and start VMs, and more the less it can. */
-function handicapOf(name: string, { mode, networkErrors }: View, stored: Stored): number {
+function handicapOf(name: string, { mode, networkErrors }: View, world: World): number {
+	const { stored } = world;
+	if (isLost(name, world)) return 4;
 	if (stored.annotations.heartbeats[heartbeatsKey]?.value.away_for?.includes(name)) return 3;
 	if (stored.notifyFaults[name]) return 2;
 	return Number(mode === 'observe' || Object.values(networkErrors).some(Boolean));
 }
 
 /** Whether this controller follows the host. The hosts are spread over the fittest controllers. */
-export function isFollower(
-	host: string,
-	{ stored, self }: Pick<World, 'stored' | 'self'>,
-): boolean {
+export function isFollower(host: string, world: World): boolean {
 	const handicaps = new Map(
-		liveViews({ stored }).map(([name, view]) => [name, handicapOf(name, view, stored)]),
+		liveViews(world).map(([name, view]) => [name, handicapOf(name, view, world)]),
 	);
 	const least = Math.min(...handicaps.values());
 	const fittest = [...handicaps.keys()].filter((name) => handicaps.get(name) === least).sort();
 	const hash = [...host].reduce((sum, character) => sum + character.charCodeAt(0), 0);
-	return (fittest[hash % fittest.length] ?? self) === self;
+	return (fittest[hash % fittest.length] ?? world.self) === world.self;
 }
 
 /**

@@ -34,7 +34,7 @@ export function downtimePoint(facts: ChecklistFacts): Point {
 	].filter(Boolean);
 	const text =
 		failures.length === 0
-			? 'a lost link, a dead switch and a quick reboot need no operator'
+			? 'a lost link, a dead switch and a quick reboot usually need no operator'
 			: `VMs wait for you after ${failures.join(', or ')}`;
 	const missing = missingLines(facts);
 	return missing.length === 0

@@ -95,10 +95,9 @@ argument_specs:
           on any host.
         type: str
       hostmonitor_renew_credential:
-        description: "Set it to C(true) to replace an OpenStack credential of an earlier release that lacks a right. A
-          credential with the dedicated role C(hostmonitor) may not act on VMs, as C(start_vms) and C(evacuate_vms)
-          must. That of 0.5.0 may not read who has stopped a VM, and with C(start_vms: auto) in C(hostmonitor_config),
-          the playbook replaces it anyway."
+        description: Set it to C(true) to replace an OpenStack credential of an earlier release that lacks a right. A credential
+          with the dedicated role C(hostmonitor) may not act on VMs, as C(start_vms) and C(evacuate_vms) must. That of
+          0.8.0 may not read why an evacuation has failed, nor that of 0.5.0 who has stopped a VM.
         type: bool
         default: false
       hostmonitor_segment:
