@@ -177,7 +177,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/rabbitmqctl purge_queue compute\.(n\d\d)/,
 		({ world }, host = '') => world.nova.purgeQueue(host),
 	],
-	[/if the VM works, run `openstack server set --state active/, resetWorkingVms],
+	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[
