@@ -3,8 +3,8 @@
 import type { ReadBindings } from '#checks/restart/stray-bindings.ts';
 import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { orNullOnError } from '#core/io/failures.ts';
+import { openAuthorize } from '#core/io/openstack/authorize.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
-import { openAuthorize } from '#core/io/openstack/keystone-client.ts';
 import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
 import type { Run } from '#core/process/run.ts';

@@ -9,11 +9,8 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { MasakariError } from '#core/base/errors.ts';
 import type { Authorization, Authorize } from '#core/io/openstack/api-request.ts';
-import {
-	issueToken,
-	loadMasakariIdentity,
-	openAuthorize,
-} from '#core/io/openstack/keystone-client.ts';
+import { openAuthorize } from '#core/io/openstack/authorize.ts';
+import { issueToken, loadMasakariIdentity } from '#core/io/openstack/keystone-client.ts';
 import { openGet } from '#core/io/openstack/masakari-requests.ts';
 import { noTokenFile, openTokenFile, type TokenFile } from '#core/io/openstack/token-file.ts';
 import {
