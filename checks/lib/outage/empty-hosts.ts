@@ -9,6 +9,7 @@ import { isEnabledInNova } from '#core/decide/host/heartbeats.ts';
 import { isOutOfService } from '#core/decide/host/out-of-service.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import type { Incident, VmCount } from '#core/model/incident.ts';
+import { isSchedulable } from '#core/model/openstack.ts';
 import { downVmsOn, vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import type { HostState } from '#core/model/view.ts';
 import { movedVmsOf, showsEmptyHost, type VmList } from '#core/model/vm-list.ts';
@@ -20,7 +21,7 @@ function mayHaveNewVms({ host, vector }: HostFacts, list: VmList, { services }: 
 	// `is_doubtful`: only Consul has lost the host.
 	if (isUpNowhere(vector) && !list.is_doubtful) return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
-	return !service || (service.isUp && service.isEnabled);
+	return !service || isSchedulable(service);
 }
 
 /** Whether the host has no VM that should run, and gets none. */

@@ -24,6 +24,11 @@ export interface ComputeService {
 	readonly updatedAt: EpochMs | null;
 }
 
+/** Whether Nova's scheduler may choose this host. */
+export const isSchedulable = (
+	host: Pick<ComputeService, 'isUp' | 'isEnabled'> | undefined,
+): boolean => !!host?.isUp && host.isEnabled;
+
 /** What one reading shows of a compute service. `flags` describes all that an edit can change. */
 export type ServiceReading = shape.TypeOf<typeof serviceReadingShape>;
 

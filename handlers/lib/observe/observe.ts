@@ -280,13 +280,14 @@ export async function observe(
  * Some processes run for minutes, and every power-off, block and notification is decided on a new
  * observation, so this stops all of them. A process that has started in that mode never acts.
  */
-export async function withCurrentMode<W extends World>(
-	world: W,
-	{ readMode }: Context,
-): Promise<W> {
+async function withCurrentMode<W extends World>(world: W, { readMode }: Context): Promise<W> {
 	if (world.settings.mode === 'observe' || (await readMode?.()) !== 'observe') return world;
 	return { ...world, settings: { ...world.settings, mode: 'observe' } };
 }
+
+/** Returns the world with what an operator has set since its observation: in KV, and as the mode. */
+export const withCurrentOverrides = async (world: World, context: Context): Promise<World> =>
+	withCurrentMode({ ...world, stored: await readStored(context) }, context);
 
 /**
  * The observation of an ordinary cycle. It is like `observe`, but does not ask Masakari or Nova

@@ -385,9 +385,11 @@ export function worldOf(spec: WorldSpec = {}): World {
 	const { hosts = healthyHosts, at = 0, kv } = spec;
 	const reads = spec.reads ?? readsOf(hosts, spec.unreadable, spec.consulMaint, spec.index);
 	const allUp = allUpSnapshotsOf(spec.reads ?? readsOf(hosts));
-	const snapshots = currentSnapshots(settings, spec.reads ?? readsOf(hosts, [], spec.consulMaint), {
-		snapshots: kvEntries(allUp),
-	});
+	const snapshots = currentSnapshots(
+		settings,
+		spec.reads ?? readsOf(hosts, [], spec.consulMaint),
+		storedOf({ snapshots: allUp }),
+	);
 	const stored = storedOf({ snapshots, ...kv });
 	const probes: Record<string, Map<string, ProbeResult>> = {};
 	for (const [key, probe] of Object.entries(spec.probes ?? {})) {

@@ -3,6 +3,7 @@
  * count, and whether VMs are missing from Nova's list.
  */
 
+import { isSchedulable } from '#core/model/openstack.ts';
 import type { Uncounted } from '../../model/capacity.ts';
 import {
 	type Amounts,
@@ -64,7 +65,7 @@ const isInPlacement = ({ capacity }: Host) => 'MEMORY_MB' in capacity;
 export function hostsOmittedByPlacement({ hosts, vms }: Cloud): string[] {
 	const vmsOn = vmsByHost(vms);
 	return hosts
-		.filter((host) => host.isUp && host.isEnabled && !isInPlacement(host))
+		.filter((host) => isSchedulable(host) && !isInPlacement(host))
 		.filter(({ name, size }) => 2 * memoryOf(needsOf(vmsOn.get(name))) < memoryOf(size))
 		.map(({ name }) => name);
 }
@@ -116,7 +117,7 @@ function mayReachUnknownVmLimit({ hosts, vms, settings }: Cloud): boolean {
 	if (settings.max_instances_per_host !== undefined) return false;
 	const vmsOn = vmsByHost(vms);
 	const counts = hosts
-		.filter(({ isUp, isEnabled, maxVms }) => isUp && isEnabled && maxVms === undefined)
+		.filter((host) => isSchedulable(host) && host.maxVms === undefined)
 		.map(({ name }) => vmsOn.get(name)?.length ?? 0);
 	const slots = novaDefaultVmLimit * Math.max(1, counts.length - 2);
 	return (

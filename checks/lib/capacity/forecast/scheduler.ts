@@ -2,6 +2,7 @@
  * A model of Nova's scheduler with its default filters and weighers: predicts where VMs would go.
  */
 
+import { isSchedulable } from '#core/model/openstack.ts';
 import {
 	type Amounts,
 	addAmounts,
@@ -92,7 +93,7 @@ export class Scheduler {
 
 	/** `pinsZones`: whether a VM must stay in its current zone if Nova does not expose that. */
 	constructor({ hosts, vms, groups, settings }: Cloud, { pinsZones }: { pinsZones: boolean }) {
-		const enabledHosts = hosts.filter(({ isUp, isEnabled }) => isUp && isEnabled);
+		const enabledHosts = hosts.filter(isSchedulable);
 		const weights = weigh(enabledHosts, noAllocations(), []);
 		this.#enabledHosts = enabledHosts
 			.map((host, i) => ({ host, weight: weights[i] ?? 0 }))

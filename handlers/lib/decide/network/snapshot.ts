@@ -136,9 +136,9 @@ export function decideSnapshot(
 function withoutForgottenHosts(
 	reading: SuccessfulReading,
 	previous: Snapshot,
-	{ annotations }: Partial<Stored>,
+	{ annotations }: Pick<Stored, 'annotations'>,
 ): SuccessfulReading {
-	const gone = Object.keys(annotations?.forgotten ?? {}).filter(
+	const gone = Object.keys(annotations.forgotten).filter(
 		(host) => reading.nodes.get(host)?.health === 'left' && addressIn(previous, host) === undefined,
 	);
 	if (gone.length === 0) return reading;
@@ -152,7 +152,7 @@ function withoutForgottenHosts(
 export function currentSnapshots(
 	{ networks }: Pick<Settings, 'networks'>,
 	reads: NetworkReadings,
-	stored: Pick<Stored, 'snapshots'> & Partial<Pick<Stored, 'annotations'>>,
+	stored: Pick<Stored, 'snapshots' | 'annotations'>,
 	oldAddressProbes?: OldAddressProbes,
 ): Readonly<Record<string, Snapshot>> {
 	return Object.fromEntries(

@@ -5,6 +5,7 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
+import { isSchedulable } from '../../model/openstack.ts';
 import { losesDisks } from '../../model/storage-paths.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
@@ -37,7 +38,7 @@ export function isFailedDestination(facts: HostFacts, { settings, services, now 
 	if (isUpNowhere(vector) && !incident) return false;
 	if (isTakenOutOfNova(incident)) return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
-	if (services?.ok) return !!service?.isUp && service.isEnabled;
+	if (services?.ok) return isSchedulable(service);
 	// Without Nova's list, we assume that Nova has the host up unless its heartbeats must have timed
 	// out: it had lost the network that carries them, or it was proven off long enough ago.
 	const hadHeartbeats = (incident?.vector ?? vector)[settings.heartbeatNetwork ?? ''] !== 'down';
@@ -63,9 +64,7 @@ export function deadDestinations(world: World): string[] {
 	const { services, uptime } = world;
 	return [...hostsToEvaluate(world)].filter((host) => {
 		const service = services?.ok ? services.byHost.get(host) : undefined;
-		const mayGetVms = services?.ok
-			? service?.isUp && service.isEnabled
-			: services?.reason === 'slow';
+		const mayGetVms = services?.ok ? isSchedulable(service) : services?.reason === 'slow';
 		if (!mayGetVms || hasRecentHeartbeat(host, world)) return false;
 		const { verdict, vector, incident, last } = evaluateHost(host, world);
 		if (verdict === 'none' || !isUpNowhere(vector) || isTakenOutOfNova(incident)) return false;

@@ -180,7 +180,11 @@ test('a vanished host does not stay failed once Masakari is notified or an opera
 	);
 	assert.deepEqual(plannedNotifications(planAfterVanishing({}, { c1: view })), []);
 	const unlisted = withViews(worldOf(forgotten), { c1: planAfter(30, dead).view });
-	const snapshots = currentSnapshots(settings, {}, { snapshots: kvEntries({}) });
+	const snapshots = currentSnapshots(
+		settings,
+		{},
+		{ ...unlisted.stored, snapshots: kvEntries({}) },
+	);
 	assert.deepEqual(plan({ ...unlisted, snapshots }).view.hosts, new Map());
 });
 test('a host that left and was forgotten stays forgotten while one network after another drops it (I4)', () => {
