@@ -18,6 +18,7 @@ export const nights: Readonly<Record<string, readonly string[]>> = {
 		'forty-vms',
 		'forty-vms/failed',
 		'forty-vms/auto',
+		'forty-vms/controllers',
 		'ceph',
 		'fencing',
 		'redfish',

@@ -28,7 +28,7 @@ const openstack = [
 	...support('openstack/', 'bin/openstack', 'setup/openstack', 'setup/masakari'),
 ];
 
-/** The three suites differ in their Masakari, so that together they have both releases, and several engines. */
+/** These suites differ in their Masakari, so that together they have both releases, and several engines. */
 const onRealNova = (file: string, masakari: 14 | 22, engines: 1 | 3) =>
 	({
 		setup: ['consul', 'build', masakari === 22 ? 'masakari22' : 'openstack'],
@@ -205,6 +205,12 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		proves: '`evacuate_vms: auto` finishes failed evacuations, with Masakari 22',
 		tier: 'release',
 		...onRealNova('auto-evacuations', 22, 1),
+	},
+	'forty-vms/controllers': {
+		proves:
+			'`evacuate_vms: auto` copes with refusals and replays, on three controllers and three engines',
+		tier: 'weekly',
+		...onRealNova('three-controllers', 14, 3),
 	},
 	guests: {
 		proves:

@@ -10,11 +10,11 @@ import {
 	pagesOf,
 	readGuests,
 	untilAllClear,
-	untilBooted,
 	untilFirstAttemptFailed,
 	untilPage,
 	untilRecord,
 	untilStatus,
+	withVms,
 } from './full-host.ts';
 import type { Lab, LabSetup } from './lab.ts';
 
@@ -42,12 +42,7 @@ export function testAutoEvacuations(
 		onRestart = resolve;
 	});
 
-	async function openHostWithVms(host: string, count: number): Promise<Lab> {
-		const lab = await openLab(host, setup);
-		await lab.createVms('db', 'bank', count);
-		await untilBooted(lab, count);
-		return lab;
-	}
+	const openHostWithVms = (host: string, count = 1) => withVms(openLab(host, setup), count);
 
 	test('the engine is killed, and hostmonitor evacuates the VMs that it has lost', async () => {
 		const lab = await openHostWithVms('n1', 2);

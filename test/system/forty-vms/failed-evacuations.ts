@@ -11,11 +11,11 @@ import {
 	pagesOf,
 	readGuests,
 	untilAllClear,
-	untilBooted,
 	untilFirstAttemptFailed,
 	untilPage,
 	untilRecord,
 	untilStatus,
+	withVms,
 } from './full-host.ts';
 import type { Lab, LabSetup } from './lab.ts';
 
@@ -39,12 +39,7 @@ export function testFailedEvacuations(
 	openLab: (host: string, setup: LabSetup) => Promise<Lab>,
 	test: (title: string, story: () => Promise<void>) => void,
 ): void {
-	async function openHostWithVms(host: string, count = 1): Promise<Lab> {
-		const lab = await openLab(host, setup);
-		await lab.createVms('db', 'bank', count);
-		await untilBooted(lab, count);
-		return lab;
-	}
+	const openHostWithVms = (host: string, count = 1) => withVms(openLab(host, setup), count);
 
 	test('a VM whose failed evacuation has left a guest is moved only after an operator has looked', async () => {
 		const lab = await openHostWithVms('n1');

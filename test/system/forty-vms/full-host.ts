@@ -25,6 +25,14 @@ export const untilBooted = (lab: Lab, count: number) =>
 		async () => (await lab.readVms()).filter(({ state }) => state === 'active').length === count,
 	);
 
+/** Boots `count` VMs called `db` on the host, and returns its lab. */
+export async function withVms<L extends Lab>(opening: Promise<L>, count = 1): Promise<L> {
+	const lab = await opening;
+	await lab.createVms('db', 'bank', count);
+	await untilBooted(lab, count);
+	return lab;
+}
+
 export const untilState = (lab: Lab, name: string, state: string) =>
 	lab.until(`${name} ${state}`, async () =>
 		(await lab.readVms()).find((vm) => vm.name === name && vm.state === state && !vm.task),

@@ -22,6 +22,8 @@ export interface LabSetup {
 	readonly fencing: 'none' | 'power-off';
 	/** `evacuate_vms: auto` instead of `start_vms: auto`, and the credential that `protect` creates. */
 	readonly evacuatesVms?: true;
+	/** How many run hostmonitor in the real lab. Default: 1. */
+	readonly controllers?: 3;
 }
 
 export const fortyVms: LabSetup = {

@@ -1,17 +1,21 @@
-/** Starts what the stories share: OpenStack with three projects, and Consul with one controller. */
+/** Starts what the stories share: OpenStack with three projects, and Consul with one or three controllers. */
 
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
 import { after } from 'node:test';
 import { openBmcs } from '#dev/testbed/bmcs.ts';
-import { runBundle } from '#test/support/bundle.ts';
 import { observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { startCloud } from '#test/support/consul/cloud.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';
 import { passwordOf } from '#test/support/openstack/backends.ts';
 import { type OpenStack, startOpenStack } from '#test/support/openstack/openstack.ts';
+import { createCredential } from '#test/support/openstack/protect.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import { openNova } from '#test/support/openstack/with-consul.ts';
 import { type LabSetup, projects, settingsOf } from './lab.ts';
+
+/** Nova's power states. */
+export const [running, shutDown] = ['1', '4'];
 
 /** Makes the user `owner` a member of each project. Returns its tokens, by the projects' names and ids. */
 async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Map<string, string>> {
@@ -31,18 +35,6 @@ async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Ma
 	return tokens;
 }
 
-/** Returns the clouds.yaml that `protect` writes for these settings. Its access rules are the real ones. */
-async function createCredential({ site, cloudsFile }: OpenStack, setup: LabSetup): Promise<string> {
-	const networks = { storage: { http_addr: 'http://127.0.0.1:8500' } };
-	const settings = { networks, ...settingsOf(setup), fencing: { mode: setup.fencing } };
-	const files = ['--config', site.write('protect.yaml', JSON.stringify(settings))];
-	const args = ['protect', ...files, '--keys', site.path('keys'), ...setup.sources];
-	const env = { OS_CLIENT_CONFIG_FILE: cloudsFile, OS_CLOUD: 'admin' };
-	const { exitCode, all } = await runBundle('scripts/hostmonitor', args, 'null', env);
-	assert.equal(exitCode, 0, all);
-	return site.path('keys', 'clouds.yaml');
-}
-
 const closers: (() => Promise<void>)[] = [];
 after(async () => {
 	for (const close of closers.reverse()) await close();
@@ -54,7 +46,7 @@ const furtherEngines = Array.from({ length: Number(process.env['ENGINES'] ?? 1) 
 }));
 
 async function start(setup: LabSetup) {
-	const { sources, spares, masakariWaitSeconds, moveTimeoutSeconds } = setup;
+	const { sources, spares, masakariWaitSeconds, moveTimeoutSeconds, controllers = 1 } = setup;
 	const computes = [...sources, ...spares];
 	const openstack = await startOpenStack({
 		computes,
@@ -67,24 +59,32 @@ async function start(setup: LabSetup) {
 	});
 	closers.push(openstack.close);
 	const [{ imageId }, tokens] = [await openNova(openstack), await addProjects(openstack)];
+	const settings = { ...settingsOf(setup), fencing: { mode: setup.fencing } };
 	const cloudsFile = setup.evacuatesVms
-		? await createCredential(openstack, setup)
+		? await createCredential(openstack, { settings, hosts: sources })
 		: openstack.cloudsFile;
 	const env = { OS_CLIENT_CONFIG_FILE: cloudsFile };
-	const cloud = await startCloud({ controllers: 1, computes, gossip: 'default', env });
+	const cloud = await startCloud({ controllers, computes, gossip: 'default', env });
 	closers.push(cloud.close);
 	const [controller = assert.fail()] = cloud.controllers;
 	const eventsFile = openstack.site.write('log/events.jsonl', '');
 	const events = { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] };
-	const bmcs = openBmcs(controller.dir, computes, () => {});
+	const cutPower = async (host: string) => {
+		await Promise.all([cloud.host(host).kill(), openstack.service(`nova-compute-${host}`).kill()]);
+		bmcs.set(host, 'off');
+		for (const id of readdirSync(openstack.site.path('state', host, 'guests')))
+			openstack.site.write(`state/${host}/guests/${id}`, shutDown);
+	};
+	const bmcs = openBmcs(controller.dir, computes, (host, isOn) => {
+		if (!isOn) void cutPower(host);
+	});
 	closers.push(async () => bmcs.close());
 	const fencing = setup.fencing !== 'none' && { fencing: { mode: setup.fencing, file: bmcs.file } };
-	await cloud.install(controller, {
-		settings: { ...settingsOf(setup), ...fencing, events, cache_dir: 'cache' },
-	});
+	for (const one of cloud.controllers)
+		await cloud.install(one, { settings: { ...settings, ...fencing, events, cache_dir: 'cache' } });
 	const observer = observeCloud(cloud);
 	await observer.untilCheckMatches(controller, healthyPipelinePattern(computes.length));
-	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile, bmcs };
+	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile, bmcs, cutPower };
 }
 
 export type RealCloud = Awaited<ReturnType<typeof start>>;

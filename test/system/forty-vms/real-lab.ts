@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
@@ -19,13 +19,11 @@ import {
 	type Lab,
 	type LabEvacuation,
 	type LabVm,
+	type Project,
 	type Request,
 	timeoutSeconds,
 } from './lab.ts';
-import { openRealCloud, type RealCloud } from './real-cloud.ts';
-
-/** Nova's power states. */
-const [running, shutDown] = ['1', '4'];
+import { openRealCloud, type RealCloud, running, shutDown } from './real-cloud.ts';
 
 async function setTrait(
 	{ rest, placementUrl }: OpenStack,
@@ -103,11 +101,21 @@ async function runCommand(
 	return { ok: exitCode === 0, text: all };
 }
 
-export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
+/** What the simulator does not offer. */
+export interface RealLab extends Lab {
+	readonly real: RealCloud;
+	createVms(name: string, project: Project, count: number, serverGroup?: string): Promise<void>;
+	/** Boots this host, or a spare. */
+	start(spare?: string): Promise<void>;
+	/** Runs any command as an administrator. */
+	hostmonitor(...argv: readonly string[]): ReturnType<Lab['run']>;
+}
+
+export async function openLab(host: string, setup = fortyVms): Promise<RealLab> {
 	const [real, { spares }] = [await openRealCloud(setup), setup];
 	const { openstack, cloud, observer, imageId, tokens, eventsFile } = real;
 	const { rest, novaUrl, site, service } = openstack;
-	const [trait, compute] = [`CUSTOM_${host.toUpperCase()}`, service(`nova-compute-${host}`)];
+	const trait = `CUSTOM_${host.toUpperCase()}`;
 	await setTrait(openstack, host, trait, true);
 	for (const [id, ram] of [
 		[host, 64],
@@ -137,13 +145,15 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 	};
 	return {
 		host,
+		real,
+		hostmonitor: (...argv) => runCommand(real, argv),
 		until: (what, look) =>
 			eventually(async () => (await look()) || null, {
 				what,
 				timeoutMs: timeoutSeconds * 1000,
 				everyMs: 3000,
 			}),
-		createVms: async (name, project, min_count) => {
+		createVms: async (name, project, min_count, group) => {
 			const server = {
 				name,
 				min_count,
@@ -152,7 +162,8 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 				flavorRef: host,
 				networks: 'none',
 			};
-			await rest('POST', `${novaUrl}/servers`, { server }, asOwnerOf(project));
+			const hints = group && { 'os:scheduler_hints': { group } };
+			await rest('POST', `${novaUrl}/servers`, { server, ...hints }, asOwnerOf(project));
 		},
 		request: async (name, request) => {
 			const { id, projectId } = await find(name);
@@ -167,16 +178,12 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 			void site.write(`state/${host}/power-off/${(await find(name)).id}`, ''),
 		readVms: () => readVms(openstack, host, spares),
 		readEvacuations: () => readEvacuations(openstack, host),
-		crash: async (name = host) => {
-			await Promise.all([cloud.host(name).kill(), service(`nova-compute-${name}`).kill()]);
-			real.bmcs.set(name, 'off');
-			for (const id of readdirSync(site.path('state', name, 'guests')))
-				site.write(`state/${name}/guests/${id}`, shutDown);
-		},
+		crash: (name = host) => real.cutPower(name),
 		stopAgents: () => cloud.host(host).kill(),
-		start: async () => {
-			real.bmcs.set(host, 'on');
-			await cloud.host(host).start();
+		start: async (name = host) => {
+			const compute = service(`nova-compute-${name}`);
+			real.bmcs.set(name, 'on');
+			await cloud.host(name).start();
 			if (compute.pid === undefined) await compute.start();
 		},
 		setRoom: async (hosts) => {
