@@ -15,7 +15,9 @@ import { addToCatalog, listAt, textAt } from '../openstack/real-keystone.ts';
 import { createService, isAnswering, type Site } from '../openstack/service.ts';
 import { secretUuid } from './compute-host.ts';
 
-const cinderConfig = (site: Site): Ini => ({
+const catalogType = 'volumev3';
+
+const cinderConfig = (site: Site, serviceType: string): Ini => ({
 	DEFAULT: {
 		transport_url: brokerUrl(site),
 		state_path: site.path('state'),
@@ -37,27 +39,41 @@ const cinderConfig = (site: Site): Ini => ({
 	// Its migrations fail on PostgreSQL.
 	database: { connection: `sqlite:///${site.path('state', 'cinder.db')}?timeout=60` },
 	nova: authOptions(site, 'nova'),
-	...authtokenSection(site, 'nova', 'volumev3'),
+	...authtokenSection(site, 'nova', serviceType),
 	...commonSections(site),
 });
 
+export interface Cinder {
+	/** Restarts its API with this `[keystone_authtoken] service_type`, by default that of the catalog. */
+	setServiceType(serviceType?: string): Promise<void>;
+}
+
 /** Resolves when Cinder can create volumes. Its processes end with OpenStack's machine. */
-export async function startCinder({ site, rest, service }: OpenStack): Promise<void> {
-	const config = ['--config-file', site.write('conf/cinder.conf', iniText(cinderConfig(site)))];
+export async function startCinder({ site, rest, service }: OpenStack): Promise<Cinder> {
+	const writeConfig = (serviceType = catalogType) =>
+		site.write('conf/cinder.conf', iniText(cinderConfig(site, serviceType)));
+	const config = ['--config-file', writeConfig()];
 	const url = `${site.url('cinder')}/v3`;
 	await site.run(['cinder-manage', ...config, 'db', 'sync']);
-	await addToCatalog(site, rest, ['cinder', 'volumev3', `${url}/%(project_id)s`]);
+	await addToCatalog(site, rest, ['cinder', catalogType, `${url}/%(project_id)s`]);
 	// It has cached tokens whose catalog lacks Cinder.
 	await service('nova-api').restart();
 	const isReady = () => isAnswering(site.url('cinder'));
-	const start = (part: string) => {
+	const serviceOf = (part: string) => {
 		const command = ['python3', '-c', `from cinder.cmd.${part} import main; main()`, ...config];
-		return createService(site, { name: `cinder-${part}`, command, isReady }).start();
+		return createService(site, { name: `cinder-${part}`, command, isReady });
 	};
-	await Promise.all(['api', 'scheduler', 'volume'].map(start));
+	const api = serviceOf('api');
+	await Promise.all([api, serviceOf('scheduler'), serviceOf('volume')].map(({ start }) => start()));
 	const readPool = async () =>
 		listAt(await rest('GET', `${url}/scheduler-stats/get_pools`), 'pools')[0];
 	await eventually(readPool, { everyMs: 1000, what: "Ceph's pool in Cinder" });
+	return {
+		setServiceType: async (serviceType) => {
+			writeConfig(serviceType);
+			await api.restart();
+		},
+	};
 }
 
 /** Creates a volume from an image, and returns its id once it can be attached. */

@@ -29,6 +29,8 @@ export interface Installation {
 	readonly settings?: object;
 	/** The content of fencing.yaml. */
 	readonly fencingFile?: object;
+	/** The path of a clouds.yaml. Default: the lab's, whose clouds log in by password. */
+	readonly cloudsFile?: string;
 }
 
 /** An event that hostmonitor has sent. */
@@ -83,8 +85,9 @@ const dist = join(checkout, 'dist');
 export async function createControllers(
 	machines: readonly Machine[],
 	nets: Nets,
-	{ site, cloudsFile }: OpenStack,
+	openstack: OpenStack,
 ): Promise<Controllers> {
+	const { site } = openstack;
 	const first = machines[0] ?? assert.fail('there is no controller');
 	const node = join(await fetchNode(), 'bin/node');
 	const eventsFile = site.path('log', 'events.jsonl');
@@ -157,7 +160,7 @@ export async function createControllers(
 		},
 		hostmonitor,
 		close,
-		install: async ({ settings, fencingFile = {} }) => {
+		install: async ({ settings, fencingFile = {}, cloudsFile = openstack.cloudsFile }) => {
 			await close();
 			const files = {
 				'hostmonitor.yaml': JSON.stringify({ ...labSettings, ...settings }),

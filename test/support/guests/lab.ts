@@ -14,11 +14,13 @@ import { type Ceph, startCeph } from '../ceph/ceph.ts';
 import { consulBinary } from '../consul/agent.ts';
 import { eventually } from '../eventually.ts';
 import { type OpenStack, startOpenStack } from '../openstack/openstack.ts';
+import { createCredential } from '../openstack/protect.ts';
 import { addSegment, writeMasakariConfig } from '../openstack/real-masakari.ts';
 import { untilComputesUp } from '../openstack/real-nova.ts';
 import { type Nova, openNova } from '../openstack/with-consul.ts';
 import { atExit } from '../processes.ts';
 import { consulPathOf, networks } from './agents.ts';
+import type { Cinder } from './cinder.ts';
 import { type ComputeHost, createComputeHost } from './compute-host.ts';
 import { type Controllers, createControllers, type Installation } from './controllers.ts';
 import { type Customer, startCustomer } from './customer.ts';
@@ -26,7 +28,11 @@ import { buildGuestImage, followGuest, type Guest, isStored } from './guest.ts';
 import { prepareLinuxVms } from './linux-vms.ts';
 import { checkout, createMachine, type LabDirs } from './machine.ts';
 
-/** What watches the hosts: hostmonitor with one of five kinds of fencing, or only Consul. `restarts` is `power-off` with `restartSettings`. */
+/**
+ * What watches the hosts: hostmonitor with one of five kinds of fencing, or only Consul. `restarts` is
+ * `power-off` with `restartSettings`. `evacuates` is `power-off` with `start_vms`, `evacuate_vms`, and the
+ * credential that `protect` makes, of another project than the VMs'.
+ */
 export type Monitoring =
 	| 'no-fencing'
 	| 'power-off'
@@ -34,6 +40,7 @@ export type Monitoring =
 	| 'block-after'
 	| 'recover-after'
 	| 'restarts'
+	| 'evacuates'
 	| 'consul-only';
 
 /** A host that hangs has time to boot before it is fenced, and a lost evacuation is noticed soon. */
@@ -42,6 +49,8 @@ export const restartSettings = {
 	grace_period: '3m',
 	masakari: { cloud: 'monitor', wait: '30s' },
 };
+
+const evacuationSettings = { start_vms: 'auto', evacuate_vms: 'auto', vm_disks: 'shared' };
 
 /** A running cloud. */
 export interface Lab {
@@ -57,6 +66,7 @@ export interface Lab {
 	bootGuest(host: ComputeHost): Promise<Guest>;
 	/** The same with a volume and a port, once it answers. The first call starts their services. */
 	bootLinuxGuest(host: ComputeHost): Promise<Guest & { readonly customer: Customer }>;
+	openCinder(): Promise<Cinder>;
 	/** Deletes all VMs, and stops following them. */
 	deleteGuests(): Promise<void>;
 	/** Waits until `status` counts this host as protected. */
@@ -111,7 +121,13 @@ function installationFor(
 		fencing: { ...fencing, ...(monitoring === 'block-after' && { block_after: '5m' }) },
 	};
 	return {
-		settings: { storm, fencing, ...racks, ...(monitoring === 'restarts' && restartSettings) },
+		settings: {
+			storm,
+			fencing,
+			...racks,
+			...(monitoring === 'restarts' && restartSettings),
+			...(monitoring === 'evacuates' && evacuationSettings),
+		},
 		fencingFile: {
 			hosts: Object.fromEntries(entries),
 			...(canBlock && { block: { ...ceph.access, command: '/usr/bin/ceph' } }),
@@ -175,6 +191,25 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 	let configured = { monitoring: 'consul-only', masakariWaitSeconds: 0 };
 	const followers: (Guest | Customer)[] = [];
 	let linuxVms: ReturnType<typeof prepareLinuxVms> | undefined;
+	const openLinuxVms = () => {
+		linuxVms ??= prepareLinuxVms(openstack, nova, hosts, nets.switchOf('tenant'));
+		return linuxVms;
+	};
+	const install = async (monitoring: Monitoring) => {
+		const installation = installationFor(monitoring, hosts, ceph);
+		if (monitoring !== 'evacuates') return await controllers.install(installation);
+		// `protect` adds the access rule for Cinder only if the catalog has Cinder.
+		await openLinuxVms();
+		const { settings = {} } = installation;
+		const request = {
+			settings,
+			hosts: computeNames,
+			cloud: 'monitor',
+			keys: 'credential',
+		} as const;
+		const cloudsFile = await createCredential(openstack, request);
+		await controllers.install({ ...installation, cloudsFile });
+	};
 	const stateDirs = Object.fromEntries(
 		computeNames.map((name) => [name, site.path('state', name)]),
 	);
@@ -185,8 +220,7 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 				writeMasakariConfig(site, masakariWaitSeconds);
 				await openstack.service('masakari-engine').restart();
 			}
-			if (monitoring !== configured.monitoring)
-				await controllers.install(installationFor(monitoring, hosts, ceph));
+			if (monitoring !== configured.monitoring) await install(monitoring);
 			configured = { monitoring, masakariWaitSeconds };
 		},
 		bootGuest: async ({ name }) => {
@@ -196,13 +230,13 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 			return guest;
 		},
 		bootLinuxGuest: async ({ name }) => {
-			linuxVms ??= prepareLinuxVms(openstack, nova, hosts, nets.switchOf('tenant'));
-			const vm = await (await linuxVms)(name);
+			const vm = await (await openLinuxVms()).boot(name);
 			const [guest, customer] = [followGuest(vm, stateDirs, ceph), startCustomer(vm.address)];
 			followers.push(guest, customer);
 			await customer.untilAnswer(`a first answer from ${name}`, () => true);
 			return { ...guest, customer };
 		},
+		openCinder: async () => (await openLinuxVms()).cinder,
 		deleteGuests: async () => {
 			for (const { close } of followers.splice(0)) close();
 			await nova.deleteAllVms();

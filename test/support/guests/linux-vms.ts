@@ -31,7 +31,7 @@ async function grantServiceRole({ rest, authUrl }: OpenStack, user: string): Pro
 	await rest('PUT', [authUrl, ...(await Promise.all(paths))].join('/'));
 }
 
-/** Starts Cinder and Neutron's agents. Returns a function that boots such a VM on a host. */
+/** Starts Cinder and Neutron's agents. `boot` boots such a VM on a host. */
 export async function prepareLinuxVms(
 	openstack: OpenStack,
 	nova: Nova,
@@ -40,12 +40,12 @@ export async function prepareLinuxVms(
 ) {
 	const imageId = await uploadImage(openstack, 'linux', await buildImage(openstack));
 	for (const user of ['nova', 'neutron']) await grantServiceRole(openstack, user);
-	await Promise.all([startCinder(openstack), enablePortBinding(openstack)]);
+	const [cinder] = await Promise.all([startCinder(openstack), enablePortBinding(openstack)]);
 	for (const host of hosts) await host.addSwitch();
 	const createPort = await createNetwork(openstack, tenantSwitch);
 	const flavor = { name: 'linux', ram: 192, vcpus: 1, disk: 1 };
 	const created = await openstack.rest('POST', `${openstack.novaUrl}/flavors`, { flavor });
-	return async (host: string) => {
+	const boot = async (host: string) => {
 		const [port, uuid] = await Promise.all([createPort(), createVolume(openstack, imageId)]);
 		const volume = { uuid, source_type: 'volume', destination_type: 'volume', boot_index: 0 };
 		const id = await nova.bootVm(`on-${host}`, host, {
@@ -56,4 +56,5 @@ export async function prepareLinuxVms(
 		});
 		return { id, address: port.address, disk: `vms/volume-${uuid}`, offsetBytes: imageBytes };
 	};
+	return { boot, cinder };
 }

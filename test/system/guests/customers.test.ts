@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
+import type { AutoEvacuation } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { Customer } from '#test/support/guests/customer.ts';
 import type { Monitoring } from '#test/support/guests/lab.ts';
@@ -139,5 +140,88 @@ story(
 		await untilEvent('host-back', 'info');
 		assert.equal(await guest.readHost(), host.name);
 		await lab.returnToService();
+	},
+);
+
+const evacuating = { ...reported, monitoring: 'evacuates' } as const;
+
+/** Cuts the host's power while no other host takes VMs, until Masakari gives up. Returns a function that makes room. */
+async function failWithoutRoom({ t, lab, host, untilNotified }: CustomerStory) {
+	const { openstack, nova, hosts } = lab.cloud;
+	const others = hosts.filter(({ name }) => name !== host.name);
+	const makeRoom = async () => {
+		for (const { name } of others) await nova.enableService(name);
+	};
+	t.after(makeRoom);
+	for (const { name } of others) {
+		const service = { host: name, binary: 'nova-compute' };
+		await openstack.rest('PUT', `${openstack.novaUrl}/os-services/disable`, service);
+	}
+	await host.losePower();
+	await untilNotified('failed');
+	return makeRoom;
+}
+
+const untilAutoEvacuation = (
+	{ lab, host }: CustomerStory,
+	what: string,
+	condition: (record: AutoEvacuation) => boolean,
+) =>
+	lab.untilStored(what, (stored) => {
+		const record = stored.incidents[host.name]?.value.auto_evacuation;
+		return record && condition(record) && record;
+	});
+
+story(
+	'with evacuate_vms: auto, a guest for which there was no room answers again without a command',
+	evacuating,
+	async (story) => {
+		const { host, guest, customer, untilEvent, repair } = story;
+		const makeRoom = await failWithoutRoom(story);
+		await untilAutoEvacuation(story, 'a round without room', (one) => one.failed_rounds > 0);
+		await makeRoom();
+		await customer.untilAnswersAgain();
+		await untilEvent('host-recovered', 'info');
+		assert.notEqual(await guest.readHost(), host.name);
+		await repair();
+	},
+);
+
+story(
+	'a guest that has found no room is hard-rebooted once its host is back in service, and keeps its volume',
+	evacuating,
+	async (story) => {
+		const { host, guest, customer, repair } = story;
+		await failWithoutRoom(story);
+		assert.equal(await guest.readStatus(), 'ERROR');
+		await repair();
+		await customer.untilAnswersAgain();
+		assert.equal(await guest.readHost(), host.name);
+	},
+);
+
+story(
+	"while Cinder has kolla-ansible's service_type, evacuate_vms sends no evacuation, and a finding gives the remedy",
+	evacuating,
+	async (story) => {
+		const { t, lab, customer, untilFinding, repair } = story;
+		const { controllers, openstack, openCinder } = lab.cloud;
+		const cinder = await openCinder();
+		t.after(() => cinder.setServiceType());
+		await cinder.setServiceType('volume');
+		assert.match((await controllers.hostmonitor(['validate', '--online'])).all, /service_type/);
+		assert.match(JSON.stringify(await untilFinding('nova-refuses')), /Cinder refuses/);
+
+		const makeRoom = await failWithoutRoom(story);
+		await makeRoom();
+		const { error = '' } = await untilAutoEvacuation(story, 'a refusal', (one) => !!one.error);
+		assert.match(error, /^not sent to Nova: Cinder answers 401/);
+		const statuses =
+			"select distinct status from migrations where migration_type = 'evacuation' and deleted = 0";
+		assert.deepEqual(await openstack.sql('nova', statuses), [['error']]);
+
+		await cinder.setServiceType();
+		await customer.untilAnswersAgain();
+		await repair();
 	},
 );
