@@ -204,13 +204,15 @@ story(
 	"while Cinder has kolla-ansible's service_type, evacuate_vms sends no evacuation, and a finding gives the remedy",
 	evacuating,
 	async (story) => {
-		const { t, lab, customer, untilFinding, repair } = story;
+		const { t, lab, customer, repair } = story;
 		const { controllers, openstack, openCinder } = lab.cloud;
 		const cinder = await openCinder();
 		t.after(() => cinder.setServiceType());
 		await cinder.setServiceType('volume');
 		assert.match((await controllers.hostmonitor(['validate', '--online'])).all, /service_type/);
-		assert.match(JSON.stringify(await untilFinding('nova-refuses')), /Cinder refuses/);
+		await lab.until('the warning of the check masakari', async () =>
+			/Cinder refuses.*service_type/.test(JSON.stringify((await lab.readStatus()).findings)),
+		);
 
 		const makeRoom = await failWithoutRoom(story);
 		await makeRoom();
