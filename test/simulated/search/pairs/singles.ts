@@ -129,7 +129,7 @@ export const singleFaultsWith = (storage: NonNullable<Setup['storage']>): Story[
 		.flatMap(formsOf)
 		.map((form) => {
 			const story = storyOf('recommended', alone(form));
-			const lacked = ['block', 'block-after', ...(storage === 'nfs' ? ['no-wait'] : [])];
+			const lacked = ['block', 'block-after', storage === 'nfs' ? 'no-wait' : 'auto-evacuate'];
 			const features = story.setup.features.filter((name) => !lacked.includes(name));
 			return { ...story, setup: { ...story.setup, features, storage } };
 		})
