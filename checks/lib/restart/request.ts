@@ -8,6 +8,7 @@ import {
 } from '#core/decide/vms/evacuations.ts';
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
+import { reasons } from '#core/messages/reasons.ts';
 import type { Evacuation, Vm } from '#core/model/openstack.ts';
 import { vmConditionOf } from '#core/model/vm-condition.ts';
 import { isSameJson } from '#core/model/world.ts';
@@ -36,7 +37,7 @@ export type DownCause =
 	  }
 	/** A request to Nova has failed. `has-task`: Nova has refused it because of the VM's task. */
 	| { readonly kind: 'nova-failed' | 'has-task'; readonly failure: NovaFailure }
-	/** Nova has tried, and has set the VM to `ERROR` with this fault. */
+	/** Nova has tried, and has failed for this reason. */
 	| { readonly kind: 'fault'; readonly fault: string }
 	| { readonly kind: 'destination-down'; readonly host: string }
 	/** Nova has accepted the request, and shows neither work nor a result. */
@@ -103,14 +104,22 @@ async function readDeadDestination({ vm, of }: Step, { nova }: RestartContext) {
 	return service?.ok && service.value && !service.value.isUp ? service.value.host : null;
 }
 
+/** Returns where the VM's newest evacuation has failed, unless the plan already had that record. */
+function newlyFailedDestination({ vm, of }: Step, records: readonly Evacuation[]): string | null {
+	const newest = records.find((record) => record.vm === vm.id);
+	const isKnown = of.reading?.evacuations.some(({ id }) => id === newest?.id);
+	return newest?.status === 'failed' && !isKnown ? newest.to : null;
+}
+
 type Result = Outcome | 'arrived-stopped';
 
 /** Returns what has become of a request. `idle`: Nova shows neither work nor a result. */
 async function readResult(
-	{ vm: { id }, of, decision }: Step,
+	step: Step,
 	{ nova }: RestartContext,
 ): Promise<Result | 'working' | 'idle'> {
-	const read = await nova.readVm(id);
+	const { of, decision } = step;
+	const read = await nova.readVm(step.vm.id);
 	if (!read.ok) return 'working';
 	const vm = read.value;
 	if (vm === null) return 'idle';
@@ -119,8 +128,12 @@ async function readResult(
 	const isEvacuation = decision.kind === 'evacuate';
 	if (isEvacuation && host === of.list.name) {
 		const records = await nova.readEvacuations(host);
-		if (!records.ok || isBeingEvacuated(vm, currentEvacuations(records.value, of.list)))
-			return 'working';
+		if (!records.ok) return 'working';
+		const current = currentEvacuations(records.value, of.list);
+		if (isBeingEvacuated(vm, current)) return 'working';
+		// Only a refused claim fails without setting the VM to `ERROR`.
+		const refuser = vm.status !== 'ERROR' && newlyFailedDestination(step, current);
+		if (refuser) return stillDown({ kind: 'fault', fault: reasons.vmRefused(refuser) });
 	} else if (condition === 'running') return { kind: 'running', host };
 	else if (condition === 'stopped' && isEvacuation) return 'arrived-stopped';
 	if (vm.status !== 'ERROR' || !fault) return 'idle';

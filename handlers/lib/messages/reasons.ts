@@ -88,6 +88,7 @@ export const reasons = {
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
 	vmSkipped: (vm: string) => `${vm} (not moved)`,
 	vmStoppedByMasakari: (vm: string) => `${vm} (Masakari has moved it, and then stopped it)`,
+	vmRefused: (destination: string) => `${destination} has refused it for lack of a resource`,
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Powering off a fenced host that runs again during its evacuation

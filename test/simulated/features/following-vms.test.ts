@@ -58,6 +58,16 @@ test('an engine that has missed two retries is named', async () => {
 	assert.match(pages().at(-1)?.text ?? '', /the engine that retries is probably down/);
 });
 
+test('the alert and restart-vms name a refused claim, although Nova shows no fault', async () => {
+	const { cloud, until, pages, run } = await startCloud({ vmCount: 1 });
+	for (const host of cloud.hosts) cloud.nova.rebuildErrors.set(host, refusals.claim);
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => cloud.masakari.rows[0]?.status === 'failed' && pages().length > 0);
+	const cause = /n0\d has refused it for lack of a resource/;
+	assert.match(pages()[0]?.text ?? '', cause);
+	assert.match((await run(restartVms, 'n01')).text, cause);
+});
+
 /** Nova has sent the VM of n01 to n02, which had just lost its power. */
 async function withQueuedRequest() {
 	const story = await withoutRoom('failed');

@@ -40,7 +40,7 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 	const running = vms.filter(({ state }) => state === 'running');
 	// These run again on their original host, which is back.
 	const stayed = running.filter(({ on }) => on === undefined).length;
-	const failed = vms.filter(({ status }) => status === 'ERROR');
+	const failed = vms.filter(({ status, fault }) => status === 'ERROR' || fault);
 	const skipped = vms.filter((vm) => vm.state === 'left' && whyLeft(vm, incident) === 'skipped');
 	const why = [
 		...failed.map(({ name, fault, is_stopped_by_masakari }) =>

@@ -9,6 +9,7 @@
  */
 
 import type { EpochMs } from '../../base/time.ts';
+import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -205,6 +206,13 @@ function judge(last: ListedVm, vm: Vm, isOnHost: boolean, evidence: Evidence): J
 	});
 }
 
+/** Returns why Nova has failed with a VM. After a refused claim the VM is not in `ERROR`, and shows no fault. */
+function faultOf(vm: Vm, state: ListedVm['state'], { evacuations }: VmReading): string | null {
+	if (vm.status === 'ERROR') return vm.fault;
+	const { to, isRefused } = evacuations.find((record) => record.vm === vm.id) ?? {};
+	return state === 'left' && isRefused && to ? reasons.vmRefused(to) : null;
+}
+
 /** Returns a VM after a reading. One that the reading does not cover stays as it is. */
 export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: Evidence): ListedVm {
 	const { elsewhere, logs } = evidence.reading;
@@ -212,7 +220,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	if (vm === undefined || !isUnsettled(last)) return last;
 	const { id, since, tries, tried_at, not_started } = last;
 	if (vm === null) return { id, name: last.name, state: 'deleted', status: 'DELETED' };
-	const { project, status, task, fault, host, updatedAt } = vm;
+	const { project, status, task, host, updatedAt } = vm;
 	const judgement = judge(last, vm, onHost !== undefined, evidence);
 	// The action log need not be read again while the VM's date stays the same. But Nova's dates have
 	// whole seconds, and Nova changes a VM before it logs the action. So the date is stored only once
@@ -234,6 +242,8 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		evidence.list.back_at !== undefined &&
 		(vm.power === 'shut-down' || vm.power === 'no-guest') &&
 		evidence.reading.evacuations.some((record) => record.vm === id && hasFailed(record));
+	// Nova still shows the fault of the first attempt for a VM that Masakari has stopped.
+	const fault = !isStoppedByMasakari && faultOf(vm, judgement.state, evidence.reading);
 	return {
 		...namedVmOf(vm),
 		...(project && { project }),
@@ -241,8 +251,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		status,
 		...(isStoppedByMasakari && { is_stopped_by_masakari: true }),
 		...(isStranded && { is_stranded: true }),
-		// Nova still shows the fault of the first attempt for such a VM.
-		...(status === 'ERROR' && fault && !isStoppedByMasakari && { fault: shorten(fault, 200) }),
+		...(fault && { fault: shorten(fault, 200) }),
 		...(!onHost && host && { on: host }),
 		...(since && { since }),
 		...(not_started && judgement.state === 'stopped' && { not_started }),

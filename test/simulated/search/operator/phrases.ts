@@ -36,7 +36,10 @@ const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', '
 /** What "that cause" is, by the words of the text. */
 const causes: readonly (readonly [RegExp, readonly VerbName[]])[] = [
 	[/BMC/, bmcFaults],
-	[/No valid host|Insufficient compute resources/, ['no-room', 'claims-are-refused']],
+	[
+		/No valid host|Insufficient compute resources|lack of a resource/,
+		['no-room', 'claims-are-refused'],
+	],
 	[/Ceph/, ['ceph-monitors-away', 'ceph-cannot-write']],
 	[/Nova/, [...nova, 'cell-down']],
 	[/notify Masakari|Masakari cannot be|Masakari refuses/, [...masakari, 'rabbitmq-away']],
