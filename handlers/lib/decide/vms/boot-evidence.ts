@@ -58,11 +58,16 @@ export function newStopsOn(listed: readonly ListedVm[], onHost: readonly Vm[]) {
  */
 export function judgeNewStops(
 	listed: readonly ListedVm[],
-	{ at, is_doubtful }: VmList,
+	{ at: lastFailureAt, is_doubtful }: VmList,
 	{ onHost, logs }: VmReading,
 	now: EpochMs,
 ): StopVerdict {
 	const { stopped, running } = newStopsOn(listed, onHost);
+	// An earlier outage may have stopped a VM that no reading has seen running since.
+	const at = Math.min(
+		lastFailureAt,
+		...stopped.flatMap(({ state, since }) => (state !== 'running' && since) || []),
+	);
 	// A VM that has run through the outage shows that the host has not rebooted. One that was
 	// started or moved there afterwards shows nothing.
 	const kept = running.filter(
