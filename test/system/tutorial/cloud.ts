@@ -75,7 +75,8 @@ const controllerFiles = {
 };
 const computeFiles = {
 	'nova-compute/ceph.conf': cephConf,
-	'nova-compute/nova.conf': '[libvirt]\nimages_type = rbd\nrbd_user = nova\n',
+	'nova-compute/nova.conf': `[libvirt]\nimages_type = rbd\nrbd_user = nova
+[service_user]\nsend_service_user_token = true\n`,
 };
 
 /** The host reaches the BMCs, and has a unit with the name of Masakari's own monitor. */
