@@ -167,7 +167,7 @@ step('step 6 protects all hosts, with every recommended line but kdump', async (
 	save(variables.replace(/^hostmonitor_mode: observe.*\n/m, takeBlock(6)));
 	const output = await runBlock(6);
 	assert.match(output, /3 of 3 hosts are protected/);
-	assert.doesNotMatch(output, /"WARNING: |\[DEFAULT]/);
+	assert.deepEqual(output.match(/^.*(?:"WARNING: |\[DEFAULT]).*$/gm) ?? [], []);
 	assert.doesNotMatch(checklistIn(output), /" open /);
 	assert.match(checklistIn(output), /ok retries .*recommended\.md: fencing\.kdump: true"/);
 });
