@@ -10,7 +10,7 @@
 import { messageOf } from '../base/errors.ts';
 import { maxProbes } from '../base/limits.ts';
 import { type Context, withLongNovaTimeout } from '../context.ts';
-import { needsServices, unreachableHosts } from '../decide/gates/nova.ts';
+import { isHarmlesslyDown, needsServices, unreachableHosts } from '../decide/gates/nova.ts';
 import { evaluateHosts, hostsToEvaluate } from '../decide/host/evaluate.ts';
 import { trackHeartbeats, withEarlierReading } from '../decide/host/heartbeats.ts';
 import { hostsToProbe, probeAddress } from '../decide/host/probes.ts';
@@ -114,9 +114,12 @@ export async function refreshHeartbeats(context: Context) {
 	const services: ComputeServices | null =
 		read?.ok === false && read.reason === 'slow' ? { ...read, reason: 'away' } : read;
 	const hub = stored.snapshots[settings.hub]?.value;
-	const failed = [...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) =>
-		isLastKnownFailed(state) && !state.isPlanned && hub?.up[host] === undefined ? host : [],
-	);
+	// A host that is left out here loses its record, so this must include those that a cycle tracks.
+	const failed = [...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) => {
+		const isUnreachable = isLastKnownFailed(state) && hub?.up[host] === undefined;
+		const { isPlanned } = state;
+		return isUnreachable && !isHarmlesslyDown({ host, isPlanned }, { stored }) ? host : [];
+	});
 	// The failed hosts in this controller's view come first, because the view lists the most urgent
 	// hosts first. The view also has the failed hosts that the hub no longer lists.
 	const down = [...failed, ...Object.keys(hub?.down ?? {})];

@@ -28,8 +28,13 @@ import { isFailedDestination } from '../recovery/destinations.ts';
  * Whether a host is down on purpose, and none of its VMs counts as down, so that its heartbeats do
  * not matter. If it has such VMs, heartbeats show that only its Consul agents were stopped.
  */
-const isHarmlesslyDown = (facts: HostFacts, { stored }: Pick<World, 'stored'>): boolean =>
-	isPlannedOutage(facts) && downVmsOn(facts.host, stored).length === 0;
+export const isHarmlesslyDown = (
+	{ host, isPlanned }: { readonly host: string; readonly isPlanned: boolean },
+	{ stored }: Pick<World, 'stored'>,
+): boolean => isPlanned && downVmsOn(host, stored).length === 0;
+
+const heartbeatsMatter = (facts: HostFacts, world: Pick<World, 'stored'>): boolean =>
+	!isHarmlesslyDown({ host: facts.host, isPlanned: isPlannedOutage(facts) }, world);
 
 /** Returns the hosts that Consul has up on no network, and whose heartbeats matter. */
 export const unreachableHosts = (
@@ -37,7 +42,7 @@ export const unreachableHosts = (
 	world: Pick<World, 'stored'>,
 ): string[] =>
 	[...hosts.values()].flatMap((facts) =>
-		isUpNowhere(facts.vector) && !isHarmlesslyDown(facts, world) ? [facts.host] : [],
+		isUpNowhere(facts.vector) && heartbeatsMatter(facts, world) ? [facts.host] : [],
 	);
 
 /** Whether any decision about these hosts depends on Nova's services. */
@@ -57,7 +62,7 @@ export function needsServices(hosts: ReadonlyMap<string, HostFacts>, world: Worl
 		// would stay held by that gate after its heartbeats have ended.
 		if (isHeldBy(facts.last, 'heartbeat')) return true;
 		const isFailed = verdict === 'recovery' || isUpNowhere(vector);
-		return isFailed && (!isHarmlesslyDown(facts, world) || isEvacuated(host, world.stored));
+		return isFailed && (heartbeatsMatter(facts, world) || isEvacuated(host, world.stored));
 	});
 }
 
