@@ -74,10 +74,11 @@ export class Cluster {
 	#failMembersWhileIsolated(agent: Agent): void {
 		const { controller, members } = agent;
 		if (this.#cloud.stoppedControllers.has(controller) || !this.links.isCut(controller)) return;
-		const next = this.#time.pick(this.#hosts.filter((host) => members.get(host)?.Status === alive));
+		const random = this.#time.drawsFor(`gossip ${agent.network} ${controller}`);
+		const next = random.pick(this.#hosts.filter((host) => members.get(host)?.Status === alive));
 		if (next === undefined) return;
 		this.deliverStatus(agent, next, failed);
-		this.#time.after(this.#time.between(4, 32), () => this.#failMembersWhileIsolated(agent));
+		this.#time.after(random.between(4, 32), () => this.#failMembersWhileIsolated(agent));
 	}
 
 	// Servers

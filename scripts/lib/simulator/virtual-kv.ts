@@ -193,7 +193,7 @@ export function createExpiringKv(time: Timeline, hasLeader: () => boolean): Virt
 		const restartWithLeader = (): void =>
 			hasLeader() ? startTtl(id, ttlSeconds) : time.after(1, restartWithLeader);
 		// Consul ends a session between one and two TTLs after its last renewal.
-		time.after(ttlSeconds * time.between(1, 2), () => {
+		time.after(ttlSeconds * time.drawsFor('session').between(1, 2), () => {
 			if (renewedAt.get(id) !== at) return;
 			if (hasLeader()) kv.expire(id);
 			else restartWithLeader();

@@ -16,9 +16,14 @@ const folder = 'test/simulated/search/stories';
 
 export const readStory = (file: string): StoryFile => JSON.parse(readFileSync(file, 'utf8'));
 
-export const keptFiles = (): string[] => readdirSync(folder).map((name) => join(folder, name));
+export const keptFiles = (): string[] =>
+	readdirSync(folder)
+		.sort()
+		.map((name) => join(folder, name));
 
-export const readOpenCases = (): (KnownCase & { readonly name: string; readonly file: string })[] =>
+export type OpenCase = KnownCase & { readonly name: string; readonly file: string };
+
+export const readOpenCases = (): OpenCase[] =>
 	Object.entries(openFaults).map(([name, fault]) => {
 		const file = join(folder, `../open-faults/${name}.json`);
 		return { ...fault, name, file, story: readStory(file) };
