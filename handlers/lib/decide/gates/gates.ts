@@ -19,6 +19,7 @@ import {
 	type World,
 } from '../../model/world.ts';
 import { isDrained } from '../host/drained.ts';
+import { fencingStatusOf, isContradicted } from '../host/fencing-status.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
@@ -264,14 +265,15 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 
 /**
  * Whether we have stopped the host's VMs, by a block in Ceph or by a power-off, so that the
- * recovery must be completed. A power-off does not count if it was never sent, or if it has failed
- * and a block in Ceph may follow.
+ * recovery must be completed. A power-off does not count if it was never sent, if it has failed and a
+ * block in Ceph may follow, or if its proof is contradicted, as by a BMC that is another host's.
  */
 const hasStoppedItsVms = (facts: HostFacts, world: World): boolean =>
 	hasConfirmedBlock(facts, world.stored) ||
 	(isPowerOffCommitted(facts.incident) &&
 		wasPowerOffSent(facts.incident) &&
-		!isWaitingForBlock(facts, world));
+		!isWaitingForBlock(facts, world) &&
+		!isContradicted(fencingStatusOf(facts, world)));
 
 /**
  * Evaluates the gates for a failed host, and returns the closed ones in the order of the table.
