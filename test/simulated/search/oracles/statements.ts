@@ -70,7 +70,7 @@ function judgeStatement(
 	judgeBy(hostClaims, oracle, age);
 	judgeBy(vmClaims, 'false-vms', allowedAgeOf(world, history('vms-readable')));
 	const wasTrue = statement.level !== 'info' && controllerClaims[statement.code as Code];
-	if (wasTrue && !wasTrue(world, age + lagSeconds))
+	if (wasTrue && !wasTrue(world, age + lagSeconds, statement))
 		verdicts.judge(`${oracle}/${statement.code}`, text, {
 			'history-lost-with-kv': () => history('kv-lost').was(age + lagSeconds),
 		});
