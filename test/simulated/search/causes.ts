@@ -50,20 +50,12 @@ export const isSerious = (harm: Harm): boolean =>
 	seriousOracles.some((oracle) => harm.startsWith(`${oracle}/`)) &&
 	!needlessOnFailedHost.includes(harm);
 
-/** One fault must do no harm at all. Several must do no serious harm, and end well if attended. */
-export const isIntolerable = ({ harm, story }: Case): boolean =>
-	story.steps.length === 1 || isSerious(harm) || harm.startsWith('bad-advice/');
-
-/** A host is powered off, blocked or reported when it must not be. `needless/revived` is about a VM. */
-const isFalseRecovery = (harm: Harm): boolean =>
-	harm.startsWith('needless/') && harm !== 'needless/revived' && isSerious(harm);
-
-/** Whether a shrunk story shows a fault that may not stay open. Other rare faults are listed in the manual. */
-export const blocksRelease = ({ harm, story }: Case): boolean =>
-	(story.steps.length === 1 && !story.steps[0]?.repeats) ||
-	harm.startsWith('throws/') ||
-	isFalseRecovery(harm) ||
-	(harm.startsWith('two-writers/') && story.setup.fencing !== 'none');
+/**
+ * Whether a harm fails the gate, and so cannot be an open fault. One fault must do no harm at all.
+ * Several must do no serious harm, and end well if attended. A fault that recurs counts as several.
+ */
+export const isIntolerable = ({ harm, story: { steps } }: Case): boolean =>
+	(steps.length === 1 && !steps[0]?.repeats) || isSerious(harm) || harm.startsWith('bad-advice/');
 
 /** Whether each verb can be given a place of its own, and no place stays empty. */
 function fillsPlaces(

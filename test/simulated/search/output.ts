@@ -49,11 +49,13 @@ export class Totals {
 	readonly openFaults: string[] = [];
 	readonly #harms: Harm[] = [];
 	readonly #excused: Excuse[] = [];
+	#harmful = 0;
 	readonly #startMs = performance.now();
 
 	add({ played }: Outcome, hasPassed: boolean): void {
 		this.results.push(hasPassed);
 		this.#harms.push(...played.violations.map(({ harm }) => harm));
+		if (played.violations.length > 0) this.#harmful++;
 		this.#excused.push(...played.excused);
 	}
 
@@ -67,6 +69,6 @@ export class Totals {
 		);
 		printCounts('Of these, by open fault:', this.openFaults);
 		const perSecond = (1000 * count) / (performance.now() - this.#startMs);
-		console.log(`${count} stories, ${perSecond.toFixed(1)} a second`);
+		console.log(`${count} stories, ${this.#harmful} with harm, ${perSecond.toFixed(1)} a second`);
 	}
 }

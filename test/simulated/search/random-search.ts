@@ -1,4 +1,4 @@
-/** Plays the random stories of a seed: to find new faults, or to measure the rate of each harm. */
+/** Plays the random stories of a seed: to find new faults, and to measure the rate of each harm. */
 
 import { type Case, findSameCause, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
@@ -19,6 +19,7 @@ export async function searchRandomly(
 	isFailure: (found: Case) => boolean,
 ): Promise<boolean[]> {
 	const [totals, openCases, kinds] = [new Totals(), readOpenCases(), new Set<string>()];
+	const clouds: string[] = [];
 	console.log(`Seed ${seed}, ${count} stories`);
 	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
 		let hasFailed = false;
@@ -38,23 +39,9 @@ export async function searchRandomly(
 			printFound(file, shrunk, harm);
 		}
 		totals.add(outcome, !hasFailed);
-	}
-	totals.print();
-	return totals.results;
-}
-
-/** Stores the harmful stories as they were drawn. Only a shrunk story can be matched to an open fault. */
-export async function measureRates(workers: Workers, seed: number, count: number): Promise<void> {
-	const [totals, clouds]: [Totals, string[]] = [new Totals(), []];
-	console.log(`Seed ${seed}, ${count} stories. The harmful ones go to ${outputFolder}/`);
-	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
-		const { story, played } = outcome;
-		for (const { harm } of played.violations)
-			storeStory(fileOf(seed, totals.results.length, harm), story);
-		totals.add(outcome, played.violations.length === 0);
-		clouds.push(cloudKindOf(story.setup));
+		clouds.push(cloudKindOf(outcome.story.setup));
 	}
 	printCounts('Stories by cloud:', clouds);
 	totals.print();
-	console.log(`${totals.results.filter(Boolean).length} of ${count} stories did no harm`);
+	return totals.results;
 }

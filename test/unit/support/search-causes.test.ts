@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { blocksRelease, findSameCause, isSerious } from '#test/simulated/search/causes.ts';
+import { findSameCause, isIntolerable, isSerious } from '#test/simulated/search/causes.ts';
 import { readOpenCases } from '#test/simulated/search/kept.ts';
 import type { Setup, Story } from '#test/simulated/search/story.ts';
 import { featuresFor, type VerbName } from '#test/simulated/search/vocabulary.ts';
@@ -56,22 +56,23 @@ test('an open fault with a text covers any story whose violation has that text',
 	assert.equal(findSameCause({ harm, story, text: 'Cause: no leader.' }, [known]), undefined);
 });
 
-for (const [harm, verbs, fencing, expected] of [
-	['false-event/host-back', ['crash'], 'none', true],
-	['throws/cycle', ['crash', 'pause'], 'none', true],
-	['needless/healthy-host', ['crash', 'pause'], 'none', true],
-	['two-writers/false-proof', ['crash', 'pause'], 'power-off', true],
-	['two-writers/no-page', ['crash', 'pause'], 'none', false],
-	['needless/revived', ['crash', 'pause'], 'power-off', false],
-	['silent-outage/host-runs', ['crash', 'pause'], 'power-off', false],
+for (const [harm, verbs, expected] of [
+	['false-event/host-back', ['crash'], true],
+	['false-event/host-back', ['crash', 'pause'], false],
+	['not-recovered/never-reported', ['crash', 'pause'], false],
+	['throws/cycle', ['crash', 'pause'], true],
+	['two-writers/no-page', ['crash', 'pause'], true],
+	['needless/revived', ['crash', 'pause'], true],
+	['silent-outage/host-runs', ['crash', 'pause'], true],
+	['false-vms/all-clear', ['crash', 'pause'], true],
 ] as const) {
-	test(`${harm} after [${verbs}] with fencing ${fencing} ${expected ? 'blocks a release' : 'may stay open'}`, () =>
-		assert.equal(blocksRelease({ harm, story: storyOf(verbs, fencing) }), expected));
+	test(`${harm} after [${verbs}] ${expected ? 'fails the gate' : 'may stay open'}`, () =>
+		assert.equal(isIntolerable({ harm, story: storyOf(verbs) }), expected));
 }
 
-test('no open fault blocks a release', () => {
+test('no open fault does a harm that fails the gate', () => {
 	for (const { name, story, harm, furtherHarms = [] } of readOpenCases())
-		assert.ok(![harm, ...furtherHarms].some((one) => blocksRelease({ harm: one, story })), name);
+		assert.ok(![harm, ...furtherHarms].some((one) => isIntolerable({ harm: one, story })), name);
 });
 
 test('each story in open-faults/ is on the list of open faults', () => {

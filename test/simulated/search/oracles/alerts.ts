@@ -4,7 +4,8 @@
  * host that has neither a VM nor an old copy.
  */
 
-import type { SentEvent, World } from '../world/world.ts';
+import type { World } from '../world/world.ts';
+import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
 import { hasWrongBmc } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
@@ -24,12 +25,9 @@ const runsOldCopyInSight = ({ history, nova }: World, host: string): boolean =>
 	history('has-old-copies', host).isTrue &&
 	(history('heard', host).isTrue || (history('reachable', host).isTrue && nova.canWrite(host)));
 
-function isOldCopyAlerted(world: World, host: string): boolean {
-	// The alert about a stray guest is that of the host which the VM has left.
-	const namesGuest = ({ code, text }: SentEvent) =>
-		code === 'evacuated-twice' && text.includes(host);
-	return world.lastEventOf(host)?.level === 'critical' || world.events.some(namesGuest);
-}
+const isOldCopyAlerted = (world: World, host: string): boolean =>
+	world.lastEventOf(host)?.level === 'critical' ||
+	oldCopiesOn(world, host).some((vm) => strayGuestAlertsOf(world, vm, host).length > 0);
 
 /** These ask for a look at the disks or for a guest, so only an operator can end them. */
 const codesOfPastHarm: readonly (string | null)[] = ['vms-run-twice', 'evacuated-twice'];

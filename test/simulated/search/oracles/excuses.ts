@@ -37,6 +37,11 @@ export const excuses = {
 	'forgotten-by-consul': controllerFails,
 	'reboot-of-a-server-in-maintenance': vmLimits,
 
+	// What Nova does not record
+	'guest-stops-just-after-its-move': vmLimits,
+	'all-guests-stop-after-an-outage': vmLimits,
+	'start-at-boot-is-not-logged': vmLimits,
+
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
 	'hold-has-timed-out': 'docs/rack-failure.md#what-it-can-do-wrong',

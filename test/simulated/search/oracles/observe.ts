@@ -34,6 +34,8 @@ export function recordConditions(world: World): void {
 		history('shown-alive', host).set(readsNova && history('heard', host).isTrue);
 		history('reachable', host).set(readable.some((one) => !cloud.networks.on(one).isCut(host)));
 		history('has-old-copies', host).set(nova.copiesOn(host).some((vm) => vm.host !== host));
+		history('has-no-guest', host).set(nova.copiesOn(host).length === 0);
+		for (const vm of nova.vms) history('guest', host, vm.id).set(vm.copies.has(host));
 		for (let count = 1; count <= maxCountedVms; count++)
 			history('vms-down', host, `${count}`).set((downCounts.get(host) ?? 0) >= count);
 	}

@@ -20,7 +20,7 @@ function allowedAgeOf({ now }: World, readable: Condition): number {
 	return now - readAt + maxAgeSeconds;
 }
 
-function excusesFor(world: World, name: string, host: string): Excuses {
+function excusesFor(world: World, name: string, host: string, { code }: Statement): Excuses {
 	const { history } = world;
 	const downSeconds = Math.max(
 		0,
@@ -33,7 +33,17 @@ function excusesFor(world: World, name: string, host: string): Excuses {
 		'no-quorum': () =>
 			name === 'power-off-claimed' && history('quorum').age < history('stopped', host).age,
 		'wrong-bmc': () => name.startsWith('power-off') && hasWrongBmc(world, host),
-		acknowledged: () => name === 'all-clear' && history('acknowledged', host).was(downSeconds),
+		'start-at-boot-is-not-logged': () =>
+			name === 'running-vms-called-down' &&
+			code === 'vms-stopped' &&
+			world.nova.resumesVms &&
+			history('unblock', host).was() &&
+			history('boot', host).beganAt < history('unblock', host).beganAt + maxAgeSeconds &&
+			history('nova-compute', host).beganAt > history('unblock', host).beganAt,
+		acknowledged: () =>
+			name === 'all-clear'
+				? history('acknowledged', host).was(downSeconds)
+				: name === 'all-clear-despite-old-copies' && history('acknowledged', host).was(),
 		'pause-or-maintenance': () =>
 			name === 'all-clear' && history('maintenance', host).was(maxAgeSeconds),
 		'reboot-of-a-server-in-maintenance': () =>
@@ -63,7 +73,11 @@ function judgeStatement(
 			if (!isMadeBy(statement)) continue;
 			for (const host of statement.hosts.filter((one) => world.hosts.includes(one)))
 				if (!wasTrue(world, host, age + lagSeconds, statement))
-					verdicts.judge(`${prefix}/${name}`, `${host}: ${text}`, excusesFor(world, name, host));
+					verdicts.judge(
+						`${prefix}/${name}`,
+						`${host}: ${text}`,
+						excusesFor(world, name, host, statement),
+					);
 		}
 	};
 	const age = allowedAgeOf(world, history('quorum'));
