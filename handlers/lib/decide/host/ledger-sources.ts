@@ -58,7 +58,8 @@ export const wallTimeMs = (at: UptimeSeconds, times: Times): EpochMs =>
 
 /**
  * Returns the ledger that this controller has stored. It is completed with any dates that are only
- * in this controller's view (its stored state of each host), as they are after an upgrade.
+ * in this controller's view (its stored state of each host). That happens in normal operation
+ * (`maskedEntry`), and if the ledger is missing or stale (`withDatesOfView`).
  */
 export function lastLedger(world: World): Ledger {
 	const { ledger, writtenAt } = storedLedger(world);
@@ -106,7 +107,8 @@ const shiftedBy = (shiftSeconds: number, outages: readonly Outage[]): Outage[] =
 /**
  * Rebuilds a ledger's dates from a view, which has copies of only the first and the latest.
  * `seen_at` is when the controller last observed all hosts before the outage, and is only
- * displayed.
+ * displayed. This is the fallback for a ledger that lacks these dates, be it this controller's or
+ * another's.
  */
 function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[] {
 	const { status, isPlanned } = state;
@@ -122,8 +124,11 @@ function datesInView(state: HostState, { first, latest }: OutageStarts): Outage[
 
 /**
  * Adds to a ledger's entry the dates in this controller's view that are later than all of the
- * entry's. Compat 0.5.0: that release keeps no ledger. So after an upgrade the ledger is missing,
- * and after a rollback and a second upgrade it is stale.
+ * entry's. The ledger lacks them if its key has been deleted, as an operator does with a malformed
+ * one. Without them, all failed hosts would be dated anew, and would seem to have failed together.
+ *
+ * This also covers the upgrade from 0.5.0, which keeps no ledger, and the stale ledger that a
+ * rollback to that release leaves behind.
  */
 function withDatesOfView(entry: LedgerEntry | undefined, state: HostState, world: World) {
 	// After a reboot the view's times since boot are void, and only its wall time of the failure is
@@ -140,7 +145,13 @@ function withDatesOfView(entry: LedgerEntry | undefined, state: HostState, world
 
 /**
  * Returns an entry for a masked host: one that has lost an agent, and would count as failed if its
- * reach checks did not pass. Compat 0.5.0: that release has this date only in its view, too.
+ * reach checks did not pass.
+ *
+ * `ledger.ts` suspects a host only for the networks that this controller can read. So if a host is
+ * masked on an unreadable network, as when a switch has cut off the controller too, only the view
+ * has that date. Without this entry, the outage would be dated when the network can be read again,
+ * or when the host loses another. The host would then seem to have failed later than the others
+ * behind that switch.
  */
 function maskedEntry(host: string, state: HostState, world: World): LedgerEntry | null {
 	const start = maskedSince(host, state, world);
@@ -179,7 +190,7 @@ function datesOfPeer(peer: string, view: View, host: string, world: World): Outa
 	if (boot?.boot_id !== view.bootId || !state || !starts) return [];
 	// These are the dates of the current outage, and of the unplanned failures shortly before it.
 	const recorded = ledger?.boot_id === view.bootId ? recentOutagesOf(ledger.hosts[host]) : [];
-	// Compat 0.5.0: that release has dates only in its view.
+	// A controller has its dates only in its view if its ledger is malformed, or if it runs 0.5.0.
 	const isCurrent = recorded.some(({ start }) => start >= starts.latest);
 	const dates = isCurrent ? recorded : datesInView(state, starts);
 	return shiftedBy(sinceBoot(boot.booted_at, world), dates);

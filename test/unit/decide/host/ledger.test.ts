@@ -62,6 +62,16 @@ for (const [what, cycles, dates] of [
 	});
 }
 
+test('a host that is masked on an unreadable network keeps that date when it fails', () => {
+	const reachChecks = { management: new Map([['n1', ['hostmonitor-reaches-storage-1']]]) };
+	const masked = withoutStorage({ ...healthyExcept({ n1: 'up/up/down' }), reachChecks });
+	const cycles = [
+		[0, masked],
+		[10, dead],
+	] as const;
+	assert.deepEqual(datesIn(planAfterTimeline(cycles)), [0]);
+});
+
 test('a controller that loses its view keeps its dates', () => {
 	const world = withLedgerOf(worldOf({ ...dead, at: 600 }), plan(worldOf(dead)));
 	assert.deepEqual(datesIn(plan(world)), [0]);
@@ -85,7 +95,7 @@ test('hosts that failed together stay held after a reboot with a wrong clock', (
 	}
 });
 
-test('after an upgrade, the dates come from the view', () => {
+test('a controller without a ledger takes the dates from its view', () => {
 	assert.deepEqual(datesIn(planFromView(dead, 600, plan(worldOf(dead)).view)), [0]);
 });
 
@@ -124,7 +134,7 @@ function withPeer(
 
 for (const [what, peer, dates] of [
 	["takes all dates of one that was there, by Masakari's clock", {}, [0, 100]],
-	['takes those in the view of an earlier release', { hasLedger: false }, [0, 100]],
+	['takes those in the view of one without a ledger', { hasLedger: false }, [0, 100]],
 	['takes none from one whose clock is unchecked', { isClockChecked: false }, [600]],
 	['takes none from one with another configuration', { digest: 'other' }, [600]],
 ] as const) {
