@@ -35,7 +35,11 @@ interface Rack {
 	readonly hasAllClear?: boolean;
 }
 
-/** Returns the rack whose common event replaces that of this trigger, or null if it needs its own. */
+/**
+ * Returns the rack whose common event replaces that of this trigger, or null if it needs its own.
+ * Without a common event, one alarm about a rack would be followed by two events for each of its
+ * hosts: one for the evacuation, and one for the return.
+ */
 export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): Rack | null {
 	const { kind, host, level, failedWith, commonMessage } = trigger;
 	if (!(failedWith || commonMessage) || host === null || level !== 'info') return null;

@@ -55,6 +55,9 @@ export function newStopsOn(listed: readonly ListedVm[], onHost: readonly Vm[]) {
 /**
  * Returns what has stopped the VMs that are newly stopped. The caller must leave the VMs that their
  * owners have stopped out of `listed`.
+ *
+ * Consul can lose a host that keeps running, as when its agents hang. If each stop counted as a
+ * reboot, `start_vms: auto` would then start a VM whose guest has shut itself down meanwhile.
  */
 export function judgeNewStops(
 	listed: readonly ListedVm[],

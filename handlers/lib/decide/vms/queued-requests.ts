@@ -37,6 +37,9 @@ export const mayStillArrive = (sentAt: EpochMs, source: string, world: Records):
 /**
  * Returns the list's `queued_requests` after a reading. A second attempt takes over the first one's
  * record, and leaves its own without a destination, so an entry keeps the date that it got first.
+ *
+ * These entries keep the list in KV and have its records read, even when all its VMs run again.
+ * Without them, a later replay would leave its VM in `REBUILD`, and no alert would say so.
  */
 export function queuedRequestsAfter(
 	list: VmList,
