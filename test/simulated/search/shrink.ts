@@ -55,6 +55,8 @@ function* simplerStories(story: Story, moments: readonly Moment[]): Generator<St
 		for (const simpler of simplerSteps(step)) yield { ...story, steps: steps.with(i, simpler) };
 	for (const i of setup.features.keys())
 		yield { ...story, setup: { ...setup, features: setup.features.toSpliced(i, 1) } };
+	const { waitSeconds, ...untold } = setup;
+	if (waitSeconds !== undefined) yield { ...story, setup: untold };
 	if (setup.controllers > 3) yield { ...story, setup: { ...setup, controllers: 3 } };
 	const hosts = Math.max(
 		minHosts,
