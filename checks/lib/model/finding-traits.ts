@@ -209,6 +209,10 @@ export const alertCodes: readonly Code[] = Object.keys(findingTraits)
 	.filter(isCode)
 	.filter((code) => eventGraceMs(code) !== null);
 
+/** Whether this alarm about a host says that it may run old copies of its VMs. */
+export const isAboutOldCopies = (code: string | null): boolean =>
+	code === 'host-blocked' || code === 'block-missing' || code === 'vms-run-twice';
+
 /** Whether this alarm about a host says that its VMs run. It then cannot stand in for one about down VMs. */
 export const saysThatVmsRun = (code: string | null): boolean =>
 	code === 'left-alone' || code === 'held-by-heartbeat' || code === 'agent-dead';
