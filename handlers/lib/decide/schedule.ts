@@ -101,13 +101,19 @@ const isWaitingForRack = ({ kind, host }: RecoveryStep, context: PlanContext): b
 /**
  * Whether a notification must wait until Nova has marked another host down that has just died. That
  * is needless if Masakari itself waits long enough, as it has to without fencing. The wait is limited,
- * because a rolling reboot takes one host down after the other.
+ * because a rolling reboot takes one host down after the other. It counts from the force-down or the
+ * proof, and without either from the end of the grace period.
  */
-function isWaitingForDeadHost({ kind, host: facts }: RecoveryStep, context: PlanContext): boolean {
-	const { settings, shared, now } = context;
+function isWaitingForDeadHost(
+	{ kind, host: facts }: RecoveryStep,
+	graceEnd: UptimeSeconds,
+	context: PlanContext,
+): boolean {
+	const { settings, shared, now, uptime } = context;
 	const { masakariWaitMs = settings.fencing.mode === 'none' ? Infinity : 0 } = settings;
 	const { nova, fencing } = facts.incident ?? {};
-	const waitedMs = now - (nova?.down_at ?? fencing?.proven_at ?? now);
+	const fencedAt = nova?.down_at ?? fencing?.proven_at;
+	const waitedMs = fencedAt === undefined ? (uptime - graceEnd) * 1000 : now - fencedAt;
 	if (kind !== 'notify' || Math.max(masakariWaitMs, waitedMs) >= timersMs.forceDownTimeout)
 		return false;
 	return shared.deadDestinations().some((other) => other !== facts.host);
@@ -152,7 +158,7 @@ export function scheduleRecovery(
 		isOutvoted ||
 		masakari === null ||
 		isWaitingForSilence(step, context) ||
-		isWaitingForDeadHost(step, context) ||
+		isWaitingForDeadHost(step, graceEnd, context) ||
 		isWaitingForRack(step, context);
 	const pollAt = needsPoll ? uptime + timers.votePoll : 0;
 
