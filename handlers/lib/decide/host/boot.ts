@@ -26,6 +26,20 @@ export function suggestsPowerLoss(state: HostState): boolean {
 }
 
 /**
+ * Returns the test of whether a host has failed together with one that has lost its power. An older
+ * or later power cut says nothing about it.
+ */
+export function sharesPowerLossIn(states: Iterable<HostState>): (state: HostState) => boolean {
+	const starts = [...states].filter(suggestsPowerLoss).map(lastOutageStart);
+	return (state) => {
+		const own = lastOutageStart(state);
+		return starts.some(
+			(start) => own === null || start === null || Math.abs(own - start) <= timers.stormWindow,
+		);
+	};
+}
+
+/**
  * Returns until when the host may be booting, or 0 if nothing suggests a boot. It may be booting if
  * any controller has seen its power return, or if none has read "on" since about its failure.
  */
