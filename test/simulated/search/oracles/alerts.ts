@@ -67,6 +67,10 @@ export function watchAlerts(world: World, verdicts: Verdicts): void {
 			...excusesOfAlerts(world, host),
 			'history-lost-with-kv': () => world.history('kv-lost').beganAt > alert.at,
 			'wrong-bmc': () => hasWrongBmc(world, host),
+			'blocked-host-may-be-cut-off': () =>
+				alert.code === 'host-blocked' &&
+				!world.history('running', host).isTrue &&
+				world.history('bmc-silent', host).was(maxUnalertedSeconds),
 		});
 		if (seconds > maxOutdatedSeconds)
 			verdicts.judge('needless-page/outlasts-its-cause', `${host}: ${alert.text.slice(0, 230)}`);

@@ -41,6 +41,7 @@ export const excuses = {
 	'guest-stops-just-after-its-move': vmLimits,
 	'all-guests-stop-after-an-outage': vmLimits,
 	'start-at-boot-is-not-logged': vmLimits,
+	'deadline-passes-before-nova-confirms': vmLimits,
 
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
@@ -55,6 +56,7 @@ export const excuses = {
 	// Proofs
 	'no-proof': notPoweredOff,
 	'switched-on-after-its-power-off': notPoweredOff,
+	'blocked-host-may-be-cut-off': 'docs/runbook.md#host-blocked',
 	'unblock-needs-ceph': 'docs/ceph-block.md#lift-a-block',
 	'kdump-needs-nova': kdump,
 	'outage-began-before-the-panic': kdump,

@@ -48,8 +48,9 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 		return;
 	}
 	const excuses = silenceExcuses(world, outage);
-	const isEvident =
-		isBack || (hasOnlyLostStorage(world, vm.host) && !joinsPagedOutage(world, since));
+	const isEvident = isBack
+		? !joinsPagedGroup(world, since, 'vms-stopped')
+		: hasOnlyLostStorage(world, vm.host) && !joinsPagedGroup(world, since, 'storage');
 	const isLate =
 		verdicts.countTick(key, excuses) > maxSilenceSeconds ||
 		(isEvident && verdicts.countTick(evidentKey, excuses) > maxEvidentSeconds);
@@ -63,15 +64,23 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 const hasOnlyLostStorage = (world: World, host: string): boolean =>
 	world.history('reachable', host).isTrue && !world.hasLink(host, 'storage');
 
-/** Whether a group that has lost its storage was just paged. Only the deadline names a host that joins it. */
-const joinsPagedOutage = (world: World, since: number): boolean =>
-	world.events.some(
-		({ at, kind, hosts }) =>
-			kind === 'host-waits' &&
+/** Whether a group with the same trouble was just paged. Only the deadline names a host that joins it. */
+const joinsPagedGroup = (
+	world: World,
+	since: number,
+	trouble: 'storage' | 'vms-stopped',
+): boolean =>
+	world.events.some(({ at, kind, code, hosts }) => {
+		const hasTrouble = (other: string) =>
+			trouble === 'storage'
+				? kind === 'host-waits' && !world.nova.canWrite(other)
+				: code === trouble;
+		return (
 			hosts.length > 1 &&
 			at > since - 600 &&
-			hosts.some((other) => isPaged(world, other) && !world.nova.canWrite(other)),
-	);
+			hosts.some((other) => isPaged(world, other) && hasTrouble(other))
+		);
+	});
 
 function silenceExcuses(world: World, outage: Outage): Excuses {
 	const { history, controllers, now } = world;

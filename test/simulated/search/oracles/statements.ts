@@ -6,7 +6,14 @@
 import type { Code, Finding } from '#checks/model/finding.ts';
 import type { Condition } from '../world/history.ts';
 import type { SentEvent, World } from '../world/world.ts';
-import { type Claim, controllerClaims, hostClaims, type Statement, vmClaims } from './claims.ts';
+import {
+	type Claim,
+	confirmationSeconds,
+	controllerClaims,
+	hostClaims,
+	type Statement,
+	vmClaims,
+} from './claims.ts';
 import { hasWrongBmc, outagesOf } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
@@ -33,6 +40,11 @@ function excusesFor(world: World, name: string, host: string, { code }: Statemen
 		'no-quorum': () =>
 			name === 'power-off-claimed' && history('quorum').age < history('stopped', host).age,
 		'wrong-bmc': () => name.startsWith('power-off') && hasWrongBmc(world, host),
+		'deadline-passes-before-nova-confirms': () =>
+			name === 'running-vms-called-down' &&
+			code === 'vms-down' &&
+			history('heard', host).age < confirmationSeconds &&
+			history('vms-down', host, '1').was(confirmationSeconds),
 		'start-at-boot-is-not-logged': () =>
 			name === 'running-vms-called-down' &&
 			code === 'vms-stopped' &&
