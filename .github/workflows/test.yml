@@ -44,7 +44,7 @@ jobs:
     name: ${{ matrix.command }}
     needs: plan
     runs-on: ubuntu-24.04
-    # On two slow cores, all pairs of faults take more than two hours.
+    # On two slow cores, a third of the pairs of faults takes more than two hours.
     timeout-minutes: 300
     strategy:
       fail-fast: false
