@@ -27,7 +27,15 @@ function allowedAgeOf({ now }: World, readable: Condition): number {
 	return now - readAt + maxAgeSeconds;
 }
 
-function excusesFor(world: World, name: string, host: string, { code }: Statement): Excuses {
+/** The deadline for VMs never passes sooner. */
+const deadlineSeconds = 480;
+
+function isLastAlertAcknowledged({ events, history }: World, host: string): boolean {
+	const alert = events.findLast(({ level, hosts }) => level === 'critical' && hosts.includes(host));
+	return history('acknowledged', host).beganAt > (alert?.at ?? Infinity) - maxAgeSeconds;
+}
+
+function excusesFor(world: World, name: string, host: string, { code, text }: Statement): Excuses {
 	const { history } = world;
 	const downSeconds = Math.max(
 		0,
@@ -44,10 +52,11 @@ function excusesFor(world: World, name: string, host: string, { code }: Statemen
 			name === 'running-vms-called-down' &&
 			code === 'vms-down' &&
 			history('heard', host).age < confirmationSeconds &&
-			history('vms-down', host, '1').was(confirmationSeconds),
+			history('vms-down', host, '1').was(confirmationSeconds) &&
+			world.now - history('vms-down', host, '1').beganAt > deadlineSeconds,
 		'start-at-boot-is-not-logged': () =>
 			name === 'running-vms-called-down' &&
-			code === 'vms-stopped' &&
+			text.includes('may have I/O errors') &&
 			world.nova.resumesVms &&
 			history('unblock', host).was() &&
 			history('boot', host).beganAt < history('unblock', host).beganAt + maxAgeSeconds &&
@@ -55,7 +64,7 @@ function excusesFor(world: World, name: string, host: string, { code }: Statemen
 		acknowledged: () =>
 			name === 'all-clear'
 				? history('acknowledged', host).was(downSeconds)
-				: name === 'all-clear-despite-old-copies' && history('acknowledged', host).was(),
+				: name === 'all-clear-despite-old-copies' && isLastAlertAcknowledged(world, host),
 		'pause-or-maintenance': () =>
 			name === 'all-clear' && history('maintenance', host).was(maxAgeSeconds),
 		'reboot-of-a-server-in-maintenance': () =>
