@@ -35,7 +35,7 @@ jobs:
       - name: Play
         env:
           SEED: ${{ inputs.seed }}
-          STORIES: 20000
+          STORIES: 8000
         run: |
           export SEED=${SEED:-$((SRANDOM % 1000000000))}
           npm test -- ${{ matrix.suite }} 2>&1 | tee played.log

@@ -40,17 +40,22 @@ export function readTrace(): AlertTrace {
 	);
 }
 
+/** Each of `others` takes away one equal line. */
+const without = (lines: readonly string[], others: readonly string[]) =>
+	others.reduce(
+		(left, line) => (left.includes(line) ? left.toSpliced(left.indexOf(line), 1) : left),
+		lines,
+	);
+
 /** Returns each story whose events differ, followed by its lost lines (`-`) and its new ones (`+`). */
 export function traceDiff(recorded: AlertTrace, current: AlertTrace): string[] {
 	return [...new Set([...recorded.keys(), ...current.keys()])].flatMap((name) => {
 		const [before, after] = [recorded.get(name), current.get(name)];
 		if (!before || !after) return `${name} is ${before ? 'no longer kept' : 'not recorded'}`;
 		if (before.join('\n') === after.join('\n')) return [];
-		return [
-			name,
-			...before.flatMap((line) => (after.includes(line) ? [] : `-${line}`)),
-			...after.flatMap((line) => (before.includes(line) ? [] : `+${line}`)),
-		];
+		const [lost, added] = [without(before, after), without(after, before)];
+		if (lost.length + added.length === 0) return `${name} has its events in another order`;
+		return [name, ...lost.map((line) => `-${line}`), ...added.map((line) => `+${line}`)];
 	});
 }
 

@@ -1,5 +1,6 @@
 /** Plays the same stories on a base and on the working tree, and lists those that have got worse. */
 
+import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { outputFolder, print, printCounts, storeStory } from '../output.ts';
 import { storyLines } from '../story.ts';
@@ -9,7 +10,9 @@ import { type Difference, differencesOf } from './differences.ts';
 import type { VmSeconds } from './impact.ts';
 import { type RecordedPlay, recordOf } from './record.ts';
 
-const folder = `${outputFolder}/compare`;
+/** Each selection has its own folder, so that a closer look at one story does not replace the list. */
+const folderOf = (selection: Selection) =>
+	`${outputFolder}/compare-${createHash('sha256').update(JSON.stringify(selection)).digest('hex').slice(0, 6)}`;
 
 /** The stories with these differences come first, in this order. */
 const worstKinds = ['new harm', 'new critical', 'lost critical', 'more two-writers', 'more down'];
@@ -42,6 +45,7 @@ export async function compare(workers: Workers, base: Base, selection: Selection
 	const worse = all
 		.filter(({ differences }) => differences.some(({ isWorse }) => isWorse))
 		.sort((a, b) => rankOf(a.differences) - rankOf(b.differences));
+	const folder = folderOf(selection);
 	rmSync(folder, { recursive: true, force: true });
 	for (const { index, story, differences } of worse) {
 		const file = `${folder}/${index + 1}.json`;
