@@ -165,6 +165,7 @@ test('a host with heartbeats after its power-off has the wrong BMC, and is not r
 	assert.deepEqual(requests(sandbox), []);
 	assert.deepEqual(holdsIn(sandbox), {
 		power: causeText({ kind: 'stored', text: reasons.offButSendsHeartbeats }),
+		heartbeat: causeText({ kind: 'sends-heartbeats' }),
 	});
 });
 
