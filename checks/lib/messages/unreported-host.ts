@@ -45,7 +45,11 @@ export function unreportedHostWording(
 ): Wording {
 	const { name, holds, progress, silent: isBmcUnreachable } = facts;
 	const summary = `${name} has failed, and is not evacuated yet: ${vmsText(situation.vms)}`;
-	const evidence = sentences(progressText(progress), localDisksText(facts.local_disks));
+	const isHeard = holds.slice(1).some(({ gate }) => gate === 'heartbeat');
+	const evidence = sentences(
+		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),
+		localDisksText(facts.local_disks),
+	);
 	const repairOrCutPower = (repair: string) =>
 		run(
 			`${repair}. Or cut the host's power. ${seenOffText(name)}${diskLossNote(situation)}`,
