@@ -71,11 +71,10 @@ export const hasRecentHeartbeat = (host: string, { heartbeats }: Tracked): boole
  * Whether the host's heartbeats go on, although we took the host to be off. That takes two
  * heartbeats, because the first may have been sent just before the power was cut.
  */
-export const areOngoing = ({ received = 0, missed = 0 }: Partial<Heartbeats> = {}): boolean =>
-	received >= 2 && missed === 0;
-
-export const keepsSendingHeartbeats = (host: string, { heartbeats }: Tracked): boolean =>
-	areOngoing(heartbeats.get(host));
+export function keepsSendingHeartbeats(host: string, { heartbeats }: Tracked): boolean {
+	const { received = 0, missed = 0 } = heartbeats.get(host) ?? {};
+	return received >= 2 && missed === 0;
+}
 
 /** Whether the host has missed this many heartbeats in a row, while Nova received those of others. */
 export const hasMissedHeartbeats = (host: string, { heartbeats }: Tracked, count = 1): boolean =>
