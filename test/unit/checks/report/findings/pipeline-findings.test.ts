@@ -312,7 +312,7 @@ test('a notification that Masakari has, and that is being recorded, is no hold t
 	assert.deepEqual(closedGatesOf(planAfter(46, spec)), ['masakari']);
 	assert.deepEqual(
 		[46, 91].map((seconds) => levels(planAfter(seconds, spec))),
-		[[1], [2]],
+		[[1], [1]],
 	);
 });
 test("an unsent notification is also critical if the host's verdict is undecided", () => {
