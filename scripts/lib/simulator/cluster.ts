@@ -70,6 +70,17 @@ export class Cluster {
 		if (this.leader === agent) this.#time.after(0.2, () => this.#syncCatalog(agent, host));
 	}
 
+	/** Spreads an old view in which a failed host is alive, until gossip has detected its failure again. */
+	revive(host: string, seconds: number): void {
+		const tellAll = (status: number) => {
+			if (this.gossipStatus.get(host) !== failed || !this.links.isCut(host)) return;
+			for (const agent of this.agents)
+				if (!this.links.isCut(agent.controller)) this.deliverStatus(agent, host, status);
+		};
+		tellAll(alive);
+		this.#time.after(seconds, () => tellAll(failed));
+	}
+
 	/** The gossip of an isolated server marks one host after another as failed. */
 	#failMembersWhileIsolated(agent: Agent): void {
 		const { controller, members } = agent;

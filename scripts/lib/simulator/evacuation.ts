@@ -51,8 +51,8 @@ export function addEarlierEvacuations(
 	}
 }
 
-function pickDestination(nova: VirtualNova, from: string): string | null {
-	const targets = nova.cloud.hosts
+function pickDestination(nova: VirtualNova, from: string, named?: string): string | null {
+	const targets = (named ? [named] : nova.cloud.hosts)
 		.filter((host) => host !== from && nova.isSchedulable(host) && !nova.fullHosts.has(host))
 		.filter((host) => !nova.picksOnlyWorkingHosts || nova.canStartVms(host));
 	return nova.cloud.randomOf(`scheduler ${from}`).pick(targets) ?? null;
@@ -73,15 +73,20 @@ interface Attempt {
 }
 
 function end(nova: VirtualNova, { record, to }: Attempt, status: Evacuation['status']): void {
-	Object.assign(record, { to, status, isAbandoned: false, updatedAt: nova.clockSeconds });
+	Object.assign(record, {
+		to: to ?? record.to,
+		status,
+		isAbandoned: false,
+		updatedAt: nova.clockSeconds,
+	});
 	nova.cloud.journal.emit('change', record.from);
 }
 
 /** Only a refused claim leaves the VM's state as it was. */
 function fail(nova: VirtualNova, attempt: Attempt, error: string): void {
 	const [{ request, to: host }, { vm }] = [attempt, attempt.record];
-	if (host)
-		vm.events.set(request, { name: 'compute_rebuild_instance', host, error, hasEnded: true });
+	const name = host ? 'compute_rebuild_instance' : 'rebuild_server';
+	vm.events.set(request, { name, host, error, hasEnded: true });
 	nova.failAction(vm, error === refusals.claim ? vm.state : 'error', error);
 	end(nova, attempt, host ? 'failed' : 'error');
 }
@@ -130,25 +135,33 @@ function begin(nova: VirtualNova, attempt: Attempt): void {
 		nova.update(vm, { task: 'rebuilding', power: 'no-guest' });
 		return;
 	}
-	Object.assign(record, { to, isAbandoned: false, status: to ? 'pre-migrating' : 'accepted' });
+	Object.assign(record, { isAbandoned: false }, to && { to, status: 'pre-migrating' });
 	const seconds = nova.cloud.randomOf(`scheduler ${from}`).between(0.6, 1) * nova.moveSeconds;
 	nova.cloud.time.after(seconds - hostLagSeconds, () => rebuild(nova, attempt));
 }
 
-/** Returns the HTTP status. Nova accepts it despite any task, even that of another evacuation. */
-export function evacuate(nova: VirtualNova, vm: VirtualVm, user: string): 200 | 400 | 409 {
+/**
+ * Returns the HTTP status. Nova accepts it despite any task, even that of another evacuation. A host that
+ * is `named` is written into the record at once, and then has to pass the scheduler like any other.
+ */
+export function evacuate(
+	nova: VirtualNova,
+	vm: VirtualVm,
+	user: string,
+	named?: string,
+): 200 | 400 | 409 {
 	const { host: from, state } = vm;
 	if (state !== 'active' && state !== 'stopped' && state !== 'error') return 409;
 	if (nova.isUp(from)) return 400;
 	const request = nova.logAction(vm, 'evacuate', user);
-	const own = addRecord(nova, vm, nova.clockSeconds);
+	const own = Object.assign(addRecord(nova, vm, nova.clockSeconds), { to: named ?? null });
 	nova.update(vm, { task: 'rebuilding' });
 	if (nova.hostsWithHangingEvacuations.has(from) || nova.isBrokerAway) return 200;
 	// The conductor takes any record that is `accepted`, which leaves this one open.
 	const isFree = (one: Evacuation) =>
 		one.vm === vm && one.from === from && one.isAbandoned && one.id > 0;
 	const record = nova.evacuations.find(isFree) ?? own;
-	const to = pickDestination(nova, from);
+	const to = pickDestination(nova, from, named);
 	const deliver = () => begin(nova, { record, request, to, wasStopped: state === 'stopped' });
 	if (to === null || nova.sendsHeartbeats(to)) deliver();
 	else nova.queuedRequests.push({ to, deliver });

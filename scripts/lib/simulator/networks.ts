@@ -169,6 +169,12 @@ export class Networks {
 		}
 	}
 
+	/** An agent that was frozen thaws, and its old view has a dead host alive for up to 9 s. */
+	revive(host: string, on = this.names): void {
+		const seconds = this.randomOf(host).between(5, 9);
+		for (const network of on) this.#cluster(network).revive(host, seconds);
+	}
+
 	/** Injects a false gossip status for a node, which is never refuted. */
 	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;

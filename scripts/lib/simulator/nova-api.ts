@@ -1,6 +1,7 @@
 /** Simulates Nova's API, as one process of a controller reaches it. */
 
 import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
+import { reasons } from '#core/messages/reasons.ts';
 import { type ComputeService, stoppedStatuses, type Vm } from '#core/model/openstack.ts';
 import { evacuate } from './evacuation.ts';
 import type { Process } from './process.ts';
@@ -20,9 +21,9 @@ export function openNovaApi(
 ): Nova {
 	const { time, hosts, networks, journal } = nova.cloud;
 	const describeService = (host: string): ComputeService => {
-		const { flags, updatedAt } = nova.serviceOf(host);
+		const { id, flags, updatedAt } = nova.serviceOf(host);
 		const updatedAtMs = time.epochMs + Math.floor(updatedAt) * 1000;
-		return { id: host, host, isUp: nova.isUp(host), ...flags, updatedAt: updatedAtMs };
+		return { id, host, isUp: nova.isUp(host), ...flags, updatedAt: updatedAtMs };
 	};
 	const isReached = () =>
 		!nova.isAway &&
@@ -84,7 +85,13 @@ export function openNovaApi(
 				return isListed(host) ? nova.vmsOn(host).map(describeVm) : [];
 			}),
 		readEvacuatedHosts: () =>
-			read(() => hosts.filter((host) => isListed(host) && nova.awaitsCleanUp(host))),
+			read(() => {
+				const done = nova.evacuations.filter(
+					({ from, status }) => status === 'done' && !nova.hostsInDownCell.has(from),
+				);
+				done.sort((a, b) => a.updatedAt - b.updatedAt);
+				return new Map(done.map(({ from, updatedAt }) => [from, msOf(updatedAt)]));
+			}),
 		readEvacuations: (host) =>
 			read(() => {
 				const own = nova.evacuations.filter(({ from }) => from === host && isListed(host));
@@ -120,7 +127,9 @@ export function openNovaApi(
 			requestAbout(id, ({ actions }) => {
 				return {
 					ok: true,
-					value: actions.map((action) => ({ ...action, at: msOf(action.at ?? 0) })),
+					value: actions.map(({ at = 0, changedAt = at, ...action }) => {
+						return { ...action, at: msOf(at), changedAt: msOf(changedAt) };
+					}),
 				};
 			}),
 		readActionEvents: (id, requestId) =>
@@ -131,11 +140,13 @@ export function openNovaApi(
 					? { ok: true, value: null }
 					: refusal(409),
 			),
-		evacuateVm: (id) =>
-			requestAbout(id, (vm) => {
+		evacuateVm: async (id, isStillAllowed = () => true) => {
+			if (!isStillAllowed()) return { ok: false, error: reasons.requestIsLate };
+			return await requestAbout(id, (vm) => {
 				const status = evacuate(nova, vm, user);
 				return status === 200 ? { ok: true, value: null } : refusal(status);
-			}),
+			});
+		},
 		forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
 		returnToService: ({ host }) => update('enable', host, inService),
 	};

@@ -17,6 +17,9 @@ import { type Evacuation, VirtualVm, type VmState } from './virtual-vm.ts';
 export type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
 
 interface Service {
+	readonly id: string;
+	/** It has not started yet, so Nova has no compute node for it. */
+	lacksNode?: boolean;
 	/** Whether nova-compute runs. */
 	isStarted: boolean;
 	/** Each start begins a new series of heartbeats. */
@@ -56,7 +59,7 @@ export class VirtualNova {
 	fullHosts: ReadonlySet<string> = new Set();
 	/** By host: the error with which it fails each evacuation, before it starts any guest. */
 	readonly rebuildErrors = new Map<string, string>();
-	/** The evacuations that wait for a destination which is not connected to the broker. */
+	/** The requests that wait for a host which is not connected to the broker. */
 	queuedRequests: { readonly to: string; readonly deliver: () => void }[] = [];
 	/** Each `VM HOST` whose rebuild has begun on that host, and does not end for now. */
 	readonly heldRebuilds = new Set<string>();
@@ -94,6 +97,7 @@ export class VirtualNova {
 		this.cloud = cloud;
 		for (const host of cloud.hosts) {
 			const service = {
+				id: host,
 				isStarted: true,
 				starts: 0,
 				flags: inService,
@@ -188,10 +192,17 @@ export class VirtualNova {
 	}
 
 	logAction(vm: VirtualVm, name: string, user: string | null): string {
-		const action = { name, user, at: this.clockSeconds, request: `req-${vm.actions.length}` };
+		const at = this.clockSeconds;
+		const action = { name, user, at, changedAt: at, request: `req-${vm.actions.length}` };
 		this.onAction(vm, action);
 		vm.actions.unshift(action);
 		return action.request;
+	}
+
+	/** Logs that a host has worked on a request. */
+	touchAction(vm: VirtualVm, request: string, { hasFailed = false } = {}): void {
+		const action = vm.actions.find((one) => one.request === request);
+		Object.assign(action ?? {}, { changedAt: this.clockSeconds }, hasFailed && { hasFailed });
 	}
 
 	/** Ends the VM's last start or evacuation with an error. */
@@ -236,6 +247,13 @@ export class VirtualNova {
 		service.updatedAt = this.clockSeconds;
 		this.cloud.journal.emit('change', host);
 		return true;
+	}
+
+	/** The records of its evacuations stay. If the host is installed again, it gets a new service. */
+	deleteService(host: string): void {
+		const { id, ...service } = this.serviceOf(host);
+		this.serviceOf(host).starts++;
+		this.#services.set(host, { ...service, id: `${id}+`, flags: inService, lacksNode: true });
 	}
 
 	/** Returns the requests that have waited for the host. */
@@ -296,7 +314,9 @@ export class VirtualNova {
 		[service.isStarted, service.starts] = [true, service.starts + 1];
 		// Nova's `INITIAL_REPORTING_DELAY`.
 		this.#reportEvery(host, 5);
-		this.#removeOldCopies(host);
+		// Without a compute node it completes no record.
+		if (!service.lacksNode) this.#removeOldCopies(host);
+		service.lacksNode = false;
 		for (const vm of this.vmsOn(host)) if (vm.task === 'migrating') this.update(vm, { task: null });
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);

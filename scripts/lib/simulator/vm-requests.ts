@@ -1,12 +1,15 @@
 /**
  * Simulates the requests that change one VM. Nova's API sets a task and logs the action at once. The
- * VM's nova-compute ends that task, so a host that is down leaves it there.
+ * VM's nova-compute ends that task, so a host that is down leaves it there. The request then waits in
+ * that host's queue, and the host takes it when it is back, even if the VM has moved meanwhile.
  */
 
 import type { VirtualNova } from './virtual-nova.ts';
 import type { VirtualVm, VmState } from './virtual-vm.ts';
 
 const workSeconds = 5;
+/** Nova's `sync_power_state_interval`. */
+const syncSeconds = 600;
 
 interface Rule {
 	/** The states in which Nova accepts it. Default: all, and despite any task. */
@@ -14,6 +17,8 @@ interface Rule {
 	/** Absent if the API does it alone. */
 	readonly task?: string;
 	readonly carryOut: (nova: VirtualNova, vm: VirtualVm) => void;
+	/** What the old host does with it after the VM has moved. By default the request only fails. */
+	readonly replay?: (nova: VirtualNova, vm: VirtualVm, oldHost: string) => void;
 }
 
 function start(nova: VirtualNova, vm: VirtualVm): void {
@@ -21,8 +26,26 @@ function start(nova: VirtualNova, vm: VirtualVm): void {
 	else nova.failAction(vm, vm.state === 'stopped' ? vm.state : 'error', 'Cannot access storage.');
 }
 
+const remove = (nova: VirtualNova, vm: VirtualVm) => nova.deleteVm(vm);
+
+/** nova-compute starts the guest first, and only then notices that the VM has lost its task. */
+function replayStart(nova: VirtualNova, vm: VirtualVm, oldHost: string): void {
+	if (nova.canWrite(oldHost)) vm.copies.set(oldHost, { isBroken: false });
+}
+
+/** The old host has no guest, and stores the VM as stopped. The new host then powers it off to match. */
+function replayStop(nova: VirtualNova, vm: VirtualVm): void {
+	if (vm.task) return;
+	nova.update(vm, { state: 'stopped', power: 'shut-down' });
+	nova.cloud.time.after(syncSeconds, () => {
+		if (vm.state !== 'stopped' || vm.task || !vm.copies.has(vm.host)) return;
+		nova.logAction(vm, 'stop', null);
+		nova.powerOff(vm);
+	});
+}
+
 const rules = {
-	start: { from: ['stopped'], task: 'powering-on', carryOut: start },
+	start: { from: ['stopped'], task: 'powering-on', carryOut: start, replay: replayStart },
 	reboot: {
 		from: ['active', 'stopped', 'error', 'paused', 'suspended'],
 		task: 'rebooting_hard',
@@ -32,6 +55,13 @@ const rules = {
 		from: ['active', 'error'],
 		task: 'powering-off',
 		carryOut: (nova, vm) => nova.powerOff(vm),
+		replay: replayStop,
+	},
+	rebuild: {
+		from: ['active', 'stopped', 'error'],
+		task: 'rebuilding',
+		carryOut: start,
+		replay: (nova, vm) => nova.update(vm, { task: 'rebuilding', power: 'no-guest' }),
 	},
 	suspend: {
 		from: ['active'],
@@ -58,7 +88,7 @@ const rules = {
 		carryOut: (nova, vm) =>
 			nova.update(vm, { state: vm.power === 'running' ? 'active' : 'stopped' }),
 	},
-	delete: { task: 'deleting', carryOut: (nova, vm) => nova.deleteVm(vm) },
+	delete: { task: 'deleting', carryOut: remove, replay: remove },
 	lock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: true }) },
 	unlock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: false }) },
 	resetState: { carryOut: (nova, vm) => nova.update(vm, { state: 'error', task: null }) },
@@ -73,22 +103,32 @@ export function requestOnVm(
 	name: VmRequest,
 	user: string,
 ): boolean {
-	const { from, task, carryOut }: Rule = rules[name];
+	const { from, task, carryOut, replay }: Rule = rules[name];
 	const isBusy = vm.task !== null && !(name === 'reboot' && vm.task === task);
 	if (vm.state === 'deleted' || (vm.isLocked && user === 'owner')) return false;
 	if (from && (isBusy || !from.includes(vm.state))) return false;
-	nova.logAction(vm, name, user);
+	const request = nova.logAction(vm, name, user);
 	if (user === 'owner' && task)
-		vm.stopper = name === 'reboot' || name === 'start' || name === 'resize' ? null : 'user';
+		vm.stopper = ['reboot', 'start', 'resize', 'rebuild'].includes(name) ? null : 'user';
 	// Nova deletes a VM without its host once that counts as down.
 	if (!task || (name === 'delete' && !nova.isUp(vm.host))) {
 		carryOut(nova, vm);
 		return true;
 	}
+	const [{ host }, lastMove] = [vm, vm.actions.find((one) => one.name === 'evacuate')];
+	const deliverLate = () => {
+		if (vm.host === host || vm.state === 'deleted') return;
+		nova.touchAction(vm, request, { hasFailed: name !== 'stop' });
+		replay?.(nova, vm, host);
+		nova.cloud.journal.emit('change', host);
+	};
+	if (!nova.sendsHeartbeats(host)) nova.queuedRequests.push({ to: host, deliver: deliverLate });
+	// When nova-compute starts, it takes up the tasks of its own VMs, also if its queue was emptied.
 	const deliver = () => {
-		if (vm.task !== task) return;
+		if (vm.task !== task || vm.actions.find((one) => one.name === 'evacuate') !== lastMove) return;
 		if (!nova.sendsHeartbeats(vm.host)) return nova.cloud.time.after(workSeconds, deliver);
 		nova.update(vm, { task: null });
+		nova.touchAction(vm, request);
 		carryOut(nova, vm);
 	};
 	nova.update(vm, { task });
