@@ -29,7 +29,12 @@ import {
 import { gates } from './gates/gates.ts';
 import { majorityDigest } from './host/vote.ts';
 import { blockableAddress } from './recovery/block.ts';
-import { earlyReturnOf, isRunningAgain, mustStayOff } from './recovery/early-return.ts';
+import {
+	earlyReturnOf,
+	isRunningAgain,
+	mayBeOldGossip,
+	mustStayOff,
+} from './recovery/early-return.ts';
 import type { StepOf } from './steps.ts';
 
 /**
@@ -129,7 +134,8 @@ export function earlyReturnStep(
 	// runs although the networks have had time to detect that power-off, it has booted once more.
 	const runsOnceMore =
 		Math.abs(now - (earlyReturn?.unmoved_at ?? now)) >= timersMs.powerOffDetection;
-	if (earlyReturn === undefined || runsOnceMore) return { kind: 'record-return', host, incident };
+	if (earlyReturn === undefined || runsOnceMore)
+		return { kind: 'record-return', host, incident, needsReading: mayBeOldGossip(facts, world) };
 	const isLeftOn = reasonNotToRefence(facts, incident, earlyReturn, world) !== null;
 	const isBlockNext =
 		(isLeftOn || hasBmcJustFailed(earlyReturn, now)) &&

@@ -60,7 +60,13 @@ export type Step =
 	/** Record in the history that gates held a host until it came back. */
 	| { readonly kind: 'record-held'; readonly host: string; readonly outage: HeldOutage }
 	/** Record that a fenced host runs again during its evacuation. */
-	| { readonly kind: 'record-return'; readonly host: string; readonly incident: Incident }
+	| {
+			readonly kind: 'record-return';
+			readonly host: string;
+			readonly incident: Incident;
+			/** Its BMC is read first, because only gossip has shown the host. */
+			readonly needsReading: boolean;
+	  }
 	/** Masakari lists our notification, although we have recorded no acceptance: record it now. */
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
 	/** Search Masakari for a notification whose POST has an unknown result. */

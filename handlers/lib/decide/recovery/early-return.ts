@@ -20,13 +20,16 @@ import {
 	isEvacuationOver,
 	type NotificationStatus,
 	nonPowerProofOf,
+	proofSourceOf,
 } from '../../model/incident.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import type { PowerOffResult, PowerReading } from '../../model/power.ts';
-import { timersMs } from '../../model/timers.ts';
-import type { Stored, World } from '../../model/world.ts';
-import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
+import { singleStoragePath } from '../../model/storage-paths.ts';
+import { timers, timersMs } from '../../model/timers.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { hasRecentHeartbeat, keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
+import { returnedAt } from '../host/state.ts';
 import { unreturnedIncident } from './return-to-service.ts';
 
 /** Whether the host was proven off, and Masakari may still move its VMs. This has no time limit. */
@@ -47,6 +50,19 @@ export function isRunningAgain(host: string, incident: Incident, world: World): 
 	const isSettled =
 		Math.abs(now - (incident.fencing?.proven_at ?? -Infinity)) >= timersMs.detectionSkew;
 	return (isSettled && isUpInCatalog(host, world)) || keepsSendingHeartbeats(host, world);
+}
+
+/**
+ * Whether nothing but gossip contradicts a BMC that has shown the host off. An agent that thaws spreads its
+ * old view, in which a host that has died meanwhile is alive, and Consul needs some seconds to correct that.
+ * So the BMC is asked again. If the host can reach its disks for longer, its BMC may be another host's.
+ */
+export function mayBeOldGossip({ host, incident, verdict, vector, last }: HostFacts, world: World) {
+	const { settings, uptime } = world;
+	if (!incident || proofSourceOf(incident) !== 'bmc' || hasRecentHeartbeat(host, world))
+		return false;
+	if (verdict === 'none') return uptime - (returnedAt(last) ?? uptime) < timers.detectionSkew;
+	return (settings.storagePaths ?? singleStoragePath).all.every((path) => vector[path] === 'down');
 }
 
 /** Returns the early return that belongs to this incident, if there is one. */

@@ -181,7 +181,8 @@ export function skipsStormReading(
 
 /**
  * Returns the hosts that have just become unreachable, and that no gate holds except the vote.
- * Each of their BMCs gets one series of readings, during the grace period.
+ * Each of their BMCs gets one series of readings, during the grace period. That includes a host which
+ * was being fenced and read as off, and whose grace period has begun anew because gossip had it alive.
  */
 export function bmcsToReadEarly(
 	hosts: ReadonlyMap<string, HostFacts>,
@@ -193,8 +194,10 @@ export function bmcsToReadEarly(
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
 		const { power, holds } = view.hosts.get(host) ?? emptyState;
 		const failedSince = graceStartOf(view.hosts.get(host));
-		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
-			return [];
+		if (verdict !== 'recovery' || !isUpNowhere(vector) || failedSince === null) return [];
+		const failedAt = world.now - (uptime - failedSince) * 1000;
+		const hasFailedAnew = incident?.fencing?.power === 'off' && incident.opened_at < failedAt;
+		if (incident && !(hasFailedAnew && awaitsNotification(world, host))) return [];
 		// A new series would replace the one that has just proven the host off.
 		if (hasLongBeenOff(power)) return [];
 		const isHeldAtMostByVote = holds.every(({ gate }) => gate === 'outvoted');
