@@ -57,3 +57,21 @@ test('only the evacuations from the time of a record can explain it', () => {
 	];
 	assert.deepEqual(requestsOf(record, log), ['own']);
 });
+
+const rejection = event('No valid host was found.', { name: 'rebuild_server', host: 'controller' });
+const rowsOfError: readonly (readonly [string, ActionEvent[], verdict: string])[] = [
+	['the scheduler has rejected the host that was named', [rejection], 'refused'],
+	['that host has begun another attempt', [rejection, conflict], 'suspect'],
+	['the scheduler has not failed', [{ ...rejection, error: null }], 'suspect'],
+	[
+		'the scheduler has not ended its event',
+		[{ ...rejection, ...unended, name: rejection.name }],
+		'under way',
+	],
+];
+
+for (const [what, events, verdict] of rowsOfError)
+	test(`a record with an error and a destination is ${verdict} if ${what}`, () => {
+		const { isHarmless, status } = withReason({ ...record, status: 'error' }, events, now);
+		assert.equal(isHarmless ? 'refused' : status === 'error' ? 'suspect' : 'under way', verdict);
+	});
