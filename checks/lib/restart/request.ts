@@ -144,11 +144,14 @@ export async function request(
 	step: Step,
 	context: RestartContext,
 	signal: AbortSignal,
+	isProofFresh?: () => boolean,
 ): Promise<Result> {
 	const { nova, clock } = context;
 	const { id, status } = step.vm;
 	const isEvacuation = step.decision.kind === 'evacuate';
-	const answer = await (isEvacuation ? nova.evacuateVm(id) : nova.startVm({ id, status }));
+	const answer = await (isEvacuation
+		? nova.evacuateVm(id, isProofFresh)
+		: nova.startVm({ id, status }));
 	// Before Zed, Nova evacuates no VM that has a task.
 	if (!answer.ok && answer.status === 409 && step.inNova?.task)
 		return stillDown({ kind: 'has-task', failure: answer });

@@ -25,6 +25,8 @@ export interface Mover {
 	readonly hasFreshPlan?: true;
 	/** Called right before a request to Nova. False stops the request. */
 	mayRequest(step: Step, batch: HostPlan): boolean | Promise<boolean>;
+	/** Called once more for an evacuation, after all that may delay its request. */
+	isProofFresh?(batch: HostPlan): boolean;
 	onOutcome(step: Step, outcome: Outcome): void;
 }
 
@@ -76,7 +78,7 @@ async function take(
 	if (!(await mover.lock.isHeld())) return stillDown({ kind: 'locked' });
 	mover.signal.throwIfAborted();
 	if (!(await mover.mayRequest(step, batch))) return stillDown({ kind: 'vetoed' });
-	return request(step, context, mover.signal);
+	return request(step, context, mover.signal, () => mover.isProofFresh?.(batch) ?? true);
 }
 
 /** Takes the plan's steps in their order. */

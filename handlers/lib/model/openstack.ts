@@ -113,6 +113,8 @@ export interface VmAction {
 	readonly user: string | null;
 	/** By Nova's clock. */
 	readonly at?: EpochMs;
+	/** When a service last worked on it. Absent before Nova 17 (Queens). */
+	readonly changedAt?: EpochMs;
 	readonly hasFailed?: true;
 	/** The id by which its events are read. */
 	readonly request?: string;

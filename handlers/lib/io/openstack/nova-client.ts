@@ -5,6 +5,7 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { EpochMs } from '../../base/time.ts';
+import { reasons } from '../../messages/reasons.ts';
 import {
 	type ActionEvent,
 	type ComputeService,
@@ -72,8 +73,8 @@ export interface Nova {
 	readVms(host: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Lists the evacuations from this host, including failed ones, newest first. */
 	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
-	/** Lists the hosts from which a VM was evacuated, and whose nova-compute has not started since. */
-	readEvacuatedHosts(): Promise<NovaResult<readonly string[]>>;
+	/** Lists the hosts that have a `done` record of an evacuation, each with the date of its newest. */
+	readEvacuatedHosts(): Promise<NovaResult<ReadonlyMap<string, EpochMs>>>;
 	/** Reads a VM on any host; null if it is deleted, or its cell is unreachable. */
 	readVm(id: string): Promise<NovaResult<Vm | null>>;
 	/**
@@ -89,9 +90,10 @@ export interface Nova {
 	startVm(vm: Pick<Vm, 'id' | 'status'>): Promise<NovaResult<null>>;
 	/**
 	 * Has Nova rebuild a VM on a host of its choice. Call it only if the VM's host is proven off, or
-	 * the VM would run twice. Nova accepts it even for a VM that is being evacuated.
+	 * the VM would run twice. Nova accepts it even for a VM that is being evacuated. `isStillAllowed` is
+	 * asked right before the request is sent, after any login and any test of the token.
 	 */
-	evacuateVm(id: string): Promise<NovaResult<null>>;
+	evacuateVm(id: string, isStillAllowed?: () => boolean): Promise<NovaResult<null>>;
 	/** Tests beforehand whether the token is fit for those two calls. A simulated Nova has no token. */
 	readTokenFault?(): Promise<TokenFault | 'unknown' | null>;
 }
@@ -106,6 +108,8 @@ export const stoppedVmsPerPage = 200;
 const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
 /** The first that detects shared storage by itself. From 2.95 on, an evacuated VM stays stopped. */
 const evacuationMicroversion = '2.14';
+/** The first that says when an action has last changed (Nova 17, Queens). */
+const actionDatesMicroversion = '2.58';
 /** The first that says why an event of an action has failed (Nova 21, Ussuri). */
 const eventDetailsMicroversion = '2.84';
 
@@ -123,6 +127,11 @@ function fixedMicroversionOf(method: Method, path: string): string | null {
  */
 export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova {
 	let version = byUuidMicroversion;
+	const microversionOf = (method: Method, path: string) =>
+		fixedMicroversionOf(method, path) ??
+		(path.endsWith('/os-instance-actions') && version === byUuidMicroversion
+			? actionDatesMicroversion
+			: version);
 
 	async function send(
 		{ headers, tls, nova: address }: Authorization,
@@ -136,7 +145,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			method,
 			headers: {
 				Accept: 'application/json',
-				'OpenStack-API-Version': `compute ${fixedMicroversionOf(method, path) ?? version}`,
+				'OpenStack-API-Version': `compute ${microversionOf(method, path)}`,
 				...(body && { 'Content-Type': 'application/json' }),
 				...headers,
 			},
@@ -162,6 +171,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		path: string,
 		parseBody: (json: unknown, key: string) => T,
 		body?: object,
+		isStillAllowed = () => true,
 	): Promise<NovaResult<T>> {
 		try {
 			const authorization = await (method === 'POST' ? authorizeAction() : authorize());
@@ -171,6 +181,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				method === 'POST' && (await readActionRefusal(body ?? {}, authorization, requestOptions));
 			// With the status that Nova has for a missing right.
 			if (refusal) return { ok: false, error: refusal, status: 403 };
+			if (!isStillAllowed()) return { ok: false, error: reasons.requestIsLate };
 			let response = await awaitOrRefreshCatalog(
 				authorization,
 				send(authorization, method, path, body),
@@ -206,8 +217,8 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	const updateByHost = ({ host }: ComputeService, path: string, fields: object = {}) =>
 		call('PUT', `/os-services/${path}`, ignoreBody, { host, binary: 'nova-compute', ...fields });
 
-	const actOn = (id: string, action: object) =>
-		call('POST', `/servers/${id}/action`, ignoreBody, action);
+	const actOn = (id: string, action: object, isStillAllowed?: () => boolean) =>
+		call('POST', `/servers/${id}/action`, ignoreBody, action, isStillAllowed);
 	const readServers = (filter: Readonly<Record<string, string>>) =>
 		read('/servers/detail', { ...filter, all_tenants: '1' }, parseVms);
 
@@ -253,7 +264,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			),
 		startVm: ({ id, status }) =>
 			actOn(id, status === 'SHUTOFF' ? { 'os-start': null } : { reboot: { type: 'HARD' } }),
-		evacuateVm: (id) => actOn(id, { evacuate: {} }),
+		evacuateVm: (id, isStillAllowed) => actOn(id, { evacuate: {} }, isStillAllowed),
 		readTokenFault: async () => {
 			const authorization = await authorizeAction().catch(() => null);
 			return authorization?.roles ? readTokenFault(authorization, requestOptions) : 'unknown';

@@ -5,6 +5,7 @@
 
 import { maxTextLength } from '../../base/limits.ts';
 import * as shape from '../../base/shape.ts';
+import type { EpochMs } from '../../base/time.ts';
 import type {
 	ActionEvent,
 	ComputeService,
@@ -70,6 +71,7 @@ const action = shape.object({
 	action: shape.orNull(shape.text),
 	user_id: shape.orNull(shape.text),
 	start_time: shape.optional(anything),
+	updated_at: shape.optional(anything),
 	/** `Error` if it has failed. */
 	message: shape.optional(anything),
 	request_id: shape.optional(anything),
@@ -157,10 +159,12 @@ export const parseActions: Parse<VmAction[]> = (value, key) =>
 	parseActionList(value, key).instanceActions.map((raw) => {
 		const { action, user_id, message } = raw;
 		const [at, request] = [timeOf(raw.start_time), textOf(raw.request_id)];
+		const changedAt = timeOf(raw.updated_at);
 		return {
 			name: action ?? '',
 			user: user_id,
 			...(at && { at }),
+			...(changedAt && { changedAt }),
 			...(message === 'Error' && { hasFailed: true }),
 			...(request && { request }),
 		};
@@ -186,7 +190,11 @@ export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>
 			return [{ id, vm, status: status ?? 'unknown', to, ...dates }];
 		});
 
-/** `GET /os-migrations`: each host that a VM has left, once. */
-export const parseSourceHosts: Parse<string[]> = (value, key) => [
-	...new Set(parseMigrationList(value, key).migrations.flatMap((row) => row.source_compute ?? [])),
-];
+/** `GET /os-migrations`: for each host that a VM has left, when its records last changed. */
+export const parseSourceHosts: Parse<Map<string, EpochMs>> = (value, key) => {
+	const rows = parseMigrationList(value, key).migrations.flatMap(
+		({ source_compute, updated_at }) =>
+			source_compute ? [[source_compute, timeOf(updated_at) ?? 0] as const] : [],
+	);
+	return new Map(rows.sort(([, a], [, b]) => a - b));
+};

@@ -218,6 +218,12 @@ const notAdminFailure = {
 const start = (nova: Nova) => nova.startVm({ id: vm.id, status: 'SHUTOFF' });
 const reboot = (nova: Nova) => nova.startVm({ id: vm.id, status: 'ERROR' });
 const evacuate = (nova: Nova) => nova.evacuateVm(vm.id);
+
+test('an evacuation is not sent if its proof has expired by the time of the request', async (t) => {
+	const { nova, requests } = await open(t, 96, { [actionCall]: [200, undefined] });
+	assert.deepEqual([(await nova.evacuateVm(vm.id, () => false)).ok, requests], [false, []]);
+});
+
 for (const [what, act, status, body] of [
 	['a start', start, 202, '{"os-start":null}'],
 	['a start from ERROR', reboot, 202, '{"reboot":{"type":"HARD"}}'],
