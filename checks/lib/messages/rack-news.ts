@@ -24,12 +24,15 @@ export function withReturnStep(text: string, facts: ReturnFacts | undefined): Me
 	const warning = isAnyUnfenced
 		? 'make sure that each evacuated host is off before you repair its links, or its VMs run twice. Then, '
 		: '';
+	const queues = isAnyDown
+		? ' Before they boot, purge their queues in RabbitMQ: the command below says how and why, with --dry-run.'
+		: '';
 	const condition = isAnyDown
 		? `once the hosts are repaired${hasFencing ? '' : ' and up'}`
 		: 'if the hosts are fit to run VMs';
 	return {
 		fix,
-		text: `${text} Still out of service: ${countText(names.length, 'host')}. Next: ${warning}${condition}, run: ${fix}`,
+		text: `${text} Still out of service: ${countText(names.length, 'host')}.${queues} Next: ${warning}${condition}, run: ${fix}`,
 	};
 }
 

@@ -61,6 +61,16 @@ export interface HoldEndFacts {
 	readonly in_the_way?: readonly string[];
 }
 
+/** A VM that Nova has been rebuilding for too long. */
+export interface HangingRebuild {
+	readonly id: string;
+	/** The destinations that have begun it. Without any, its request may wait for one of `queues`. */
+	readonly hosts: readonly string[];
+	readonly queues: readonly string[];
+	/** Nova has no record of an evacuation, so the VM's owner has asked for it. */
+	readonly by_owner?: true;
+}
+
 /** A host of which Masakari has accepted a notification. */
 export type NotifiedHostFacts = AboutHost<{
 	/** Somebody else has moved its VMs, and we have not notified Masakari. */
@@ -82,15 +92,24 @@ export type NotifiedHostFacts = AboutHost<{
 	only_stopped?: true;
 	/** `evacuate_vms: auto` is at work on the VMs that are left, or needs an operator for some. */
 	auto_evacuation?: 'trying' | 'stopped';
+	/** The first of its VMs whose rebuild hangs. */
+	hanging?: HangingRebuild & { readonly name: string };
 	/** An operator has acknowledged that its recovery has failed or stalled. */
 	acknowledged?: true;
 }>;
 
 /**
  * How far the recovery of VMs has come that have been down for too long. `unheard`: only the host's
- * earlier heartbeats hold it. `left`: the host is back, or its evacuation is over.
+ * earlier heartbeats hold it. `unconfirmed`: the host is back, and Nova has not checked its VMs yet. `left`:
+ * nothing more is to be expected.
  */
-export type DownVmsStage = 'unreported' | 'unheard' | 'evacuating' | 'left';
+export type DownVmsStage =
+	| 'unreported'
+	| 'unheard'
+	| 'evacuating'
+	| 'unconfirmed'
+	| 'starting'
+	| 'left';
 
 export interface RetryQueue {
 	/** The host on which Masakari is working. */
@@ -228,6 +247,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	'host-blocked': AboutHost<{
 		address: string;
 		meant_for?: string;
+		/** Its old copies are gone, and somebody has enabled it in Nova. */
+		schedulable?: true;
 		unreported?: true;
 		/** Ceph did not answer the request, and has not been read since. */
 		unconfirmed?: true;

@@ -4,6 +4,7 @@ import { evaluateHost } from '../decide/host/evaluate.ts';
 import { earlyReturnOf } from '../decide/recovery/early-return.ts';
 import { unreturnedIncident } from '../decide/recovery/return-to-service.ts';
 import { isOpenEvacuation } from '../decide/vms/evacuations.ts';
+import { recordsOfService } from '../decide/vms/old-copies.ts';
 import type { Surroundings } from '../decide/vms/restart.ts';
 import type { Nova, NovaResult } from '../io/openstack/nova-client.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -39,16 +40,18 @@ export async function readSurroundings(
 	const hosts = [...hostsInKv(world.stored)].filter(
 		(host) => isUpAfterEvacuation(host, world) || (countsSuspects && isSuspected(host, world)),
 	);
-	const names = hosts.flatMap(
-		(host) => services.byHost.get(host)?.host ?? vmListOf(host, world.stored)?.name ?? [],
-	);
-	const answers = await mapWithLimit(names, maxParallelRequests, async (name) => {
-		return [name, await nova.readEvacuations(name)] as const;
+	const named = hosts.flatMap((host) => {
+		const service = services.byHost.get(host);
+		const name = service?.host ?? vmListOf(host, world.stored)?.name;
+		return name === undefined ? [] : { name, service };
+	});
+	const answers = await mapWithLimit(named, maxParallelRequests, async (one) => {
+		return { ...one, records: await nova.readEvacuations(one.name) };
 	});
 	const liveOldCopies = new Map<string, string>();
-	for (const [name, records] of answers) {
+	for (const { name, service, records } of answers) {
 		if (!records.ok) return records;
-		for (const record of records.value.toReversed()) {
+		for (const record of recordsOfService(records.value, service, world.stored).toReversed()) {
 			if (record.status === 'done' || isOpenEvacuation(record)) liveOldCopies.set(record.vm, name);
 			else if (record.status === 'completed' && liveOldCopies.get(record.vm) === name)
 				liveOldCopies.delete(record.vm);

@@ -7,6 +7,12 @@ import type { Context } from '../context.ts';
 import { isStartEnabled, isStoppedByOutage } from '../decide/vms/auto-start.ts';
 import { currentEvacuations, withHarmlessMarked } from '../decide/vms/evacuations.ts';
 import { searchesLocks } from '../decide/vms/masakari-activity.ts';
+import {
+	departuresIn,
+	mayHaveOldRequests,
+	replayedActionOf,
+	vmsWithPossibleReplay,
+} from '../decide/vms/old-requests.ts';
 import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
 import { mayBeRefused, requestsOf, withReason } from '../decide/vms/refusals.ts';
 import { harmlessRecords } from '../decide/vms/stray-guests.ts';
@@ -131,7 +137,8 @@ function mayBeEvacuated(
 ): boolean {
 	const isUntouched = (vm: Vm) => !['moving', 'broken'].includes(vmConditionOf(vm));
 	const untouched = new Set(onHost.filter(isUntouched).map(({ id }) => id));
-	return !!(moves ?? queued_requests) || vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
+	if (moves || queued_requests) return true;
+	return vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
 }
 
 /** Reads the host's service, its VMs, their evacuations, the VMs that have moved, and action logs. */
@@ -160,12 +167,15 @@ export async function readVms(
 	const mayBeTooEarly = isFirstReading && firstAnswer.ok && firstAnswer.value.length === 0;
 	const onHost = mayBeTooEarly ? await nova.readVms(name) : firstAnswer;
 	if (!onHost.ok) return failed(onHost);
-	const records =
-		recordsOfRecovery || (mayBeEvacuated(list, onHost.value) && (await nova.readEvacuations(name)));
+	const isEvacuated = recordsOfRecovery !== false || mayBeEvacuated(list, onHost.value);
+	const needsRecords = isEvacuated || list.has_unread_queue;
+	const records = recordsOfRecovery || (needsRecords && (await nova.readEvacuations(name)));
 	if (records && !records.ok) return failed(records);
-	const evacuations = records
-		? await readCurrentRecords(records.value, list, circumstances, context)
-		: [];
+	// The queue may still be that of the host's previous outage, whose records are not this one's.
+	const evacuations =
+		records && isEvacuated
+			? await readCurrentRecords(records.value, list, circumstances, context)
+			: [];
 	const needsAllMoved = isFirstReading || searchesLocks(list, circumstances);
 	const wanted = new Set([
 		...[...vms.filter(isUnsettled), ...(list.locked ?? [])].map(({ id }) => id),
@@ -180,10 +190,12 @@ export async function readVms(
 	// request. The VM would otherwise count as evacuated, and Nova's outdated `ACTIVE` as true.
 	if ([...elsewhere.values()].some((vm) => isStillOn(found.service.host, vm)))
 		return failed({ ok: false, error: `Nova has listed only some of the VMs on ${name}` });
-	const reading = { ...found, onHost: onHost.value, evacuations, elsewhere };
+	const departures = records && mayHaveOldRequests(list) ? departuresIn(records.value, list) : [];
+	const reading = { ...found, onHost: onHost.value, evacuations, departures, elsewhere };
 	const logged = new Set([
 		...nextToStart(list, context),
 		...logsToRead(list, reading, circumstances),
+		...vmsWithPossibleReplay(departures, list),
 	]);
 	const logs = await readEach(
 		[...logged].filter((id) => elsewhere.get(id) !== null),
@@ -201,5 +213,13 @@ export async function readVms(
 	// A first reading that lacks a VM would leave it off the list for good.
 	if (isFirstReading && elsewhere.size < wanted.size)
 		return failed({ ok: false, error: `Nova does not list the VMs that have left ${name}` });
+	// A VM that was stopped when the host failed is on no list, and its alert needs its name.
+	const replayed = departures.flatMap((record) =>
+		replayedActionOf(record, logs.get(record.vm) ?? [], list) && !elsewhere.has(record.vm)
+			? record.vm
+			: [],
+	);
+	for (const [id, vm] of await readEach(replayed, nova.readVm, context))
+		if (vm) elsewhere.set(id, vm);
 	return { ok: true, value: { ...reading, logs } };
 }

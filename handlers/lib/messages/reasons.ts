@@ -95,6 +95,7 @@ export const reasons = {
 	neverProvenOff: 'it was evacuated without being powered off',
 	evacuationOver: 'its evacuation has ended, or began over two hours ago',
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
+	requestIsLate: 'OpenStack is so slow that the proof of fencing has expired before the request',
 	novaIsSlow: 'Nova is slow, and another process waits for its answer',
 	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',

@@ -19,6 +19,7 @@ import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
+import { readWaitingStartRefusal } from './return-queue.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
@@ -138,10 +139,12 @@ export async function takePowerStep(
 	operator: OperatorContext,
 	{
 		mayPowerCycle,
+		isQueueEmpty,
 		starting,
 		isDryRun = false,
 	}: {
 		readonly mayPowerCycle: boolean;
+		readonly isQueueEmpty: boolean;
 		readonly isDryRun?: boolean;
 		readonly starting: StartingHosts;
 	},
@@ -167,6 +170,8 @@ export async function takePowerStep(
 		return wait('it has power, but is not back. Check its console and its links.');
 	const objection = await readMovingObjection(host, world, operator);
 	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
+	const danger = isQueueEmpty ? null : await readWaitingStartRefusal(host, world, operator);
+	if (danger !== null) return refuse(danger);
 
 	if (power.kind === 'on') {
 		const cycleRefusal = powerCycleRefusal(host, world);

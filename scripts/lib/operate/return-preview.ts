@@ -23,12 +23,13 @@ export async function previewReturn(
 	hosts: readonly string[],
 	world: World,
 	operator: OperatorContext,
-	powersOn: boolean,
+	{ powersOn, isQueueEmpty }: { readonly powersOn: boolean; readonly isQueueEmpty: boolean },
 ): Promise<Result> {
 	const readStep = async (host: string): Promise<PowerStep> => {
 		if (powersOn)
 			return takePowerStep(host, world, operator, {
 				mayPowerCycle: false,
+				isQueueEmpty,
 				isDryRun: true,
 				starting: new Map(),
 			});

@@ -73,13 +73,15 @@ test('the pauses of evacuate_vms grow while there is no room, and after a day it
 	assert.match(alerts()[1] ?? '', /cannot bring all its VMs back without you/);
 });
 
-test('after an hour without room, twenty VMs have left few records, and begin to move within five minutes', async () => {
+test('after hours without room, twenty VMs leave few further records, and begin to move within five minutes', async () => {
 	const { wait, requests, makeRoom, until, copies, cloud } = await afterMasakariGaveUp({
 		vmCount: 20,
 	});
-	await wait(3600);
+	while (cloud.nova.evacuations.length < 500) await wait(600);
+	const before = requests().length;
+	await wait(1800);
 	const inVain = requests().length;
-	assert.ok(inVain <= 20, `${inVain} requests`);
+	assert.ok(inVain - before <= 10, `${inVain - before} requests`);
 	// The worst moment is just after an attempt.
 	await until(() => requests().length > inVain);
 	makeRoom();
@@ -95,13 +97,86 @@ test('after an hour without room, twenty VMs have left few records, and begin to
 	assert.equal(waits.length, 20);
 });
 
-test('while there is no room, each round tries one VM of each flavor, and they take turns', async () => {
-	const { own, until, requests } = await afterMasakariGaveUp({ vmCount: 4 });
-	for (const vm of own.slice(2)) vm.flavor = 'large';
-	await until(() => requests().length === 4);
-	const tried = requests().map(({ vm }) => vm);
-	assert.notEqual(tried[0]?.flavor, tried[1]?.flavor);
-	assert.equal(new Set(tried).size, 4);
+test('while there is no room, each VM has its turn in each round', async () => {
+	const { own, until, wait, requests } = await afterMasakariGaveUp({ vmCount: 4 });
+	await wait(900);
+	const before = requests().length;
+	await until(() => requests().length > before);
+	await wait(300);
+	const tried = requests()
+		.slice(before)
+		.map(({ vm }) => vm);
+	assert.deepEqual(new Set(tried), new Set(own));
+});
+
+test('a VM that is planned again is not evacuated after another has failed on its destination', async () => {
+	const { cloud, own, makeRoom, until, wait, requests } = await afterMasakariGaveUp({ vmCount: 3 });
+	const { nova } = cloud;
+	nova.answerSeconds = 2;
+	makeRoom('n02');
+	await until(() => own.some(({ host }) => host === 'n02'));
+	const [spoiled, changed = assert.fail()] = own.filter(({ host }) => host === 'n01');
+	nova.rebuildErrors.set('n02', 'The request you have made requires authentication.');
+	nova.moveSeconds = 1;
+	// Between the batch's plan and its last look at this VM, an owner locks it.
+	nova.onListing = () =>
+		cloud.time.after(1, () => nova.update(changed, { isLocked: !changed.isLocked }));
+	await until(() => requests().some(({ vm }) => vm === spoiled));
+	nova.onListing = () => {};
+	await wait(300);
+	assert.ok(!requests().some(({ vm }) => vm === changed));
+});
+
+const hangs: Readonly<Record<string, readonly [(story: Story) => unknown, RegExp]>> = {
+	'its destination dies just before the request': [
+		({ cloud, makeRoom }) => {
+			makeRoom('n02');
+			cloud.nova.onAction = () => cloud.machine('n02').enter('off');
+		},
+		/a host that failed just then: n02\. .*purge_queue compute\.n02 .*--state error vm1/,
+	],
+	'its destination reboots during the rebuild': [
+		async ({ cloud, makeRoom, until }) => {
+			makeRoom('n02');
+			await until(() => cloud.nova.evacuations.some(({ to }) => to === 'n02'));
+			cloud.machine('n02').stopFor('hung', 30);
+		},
+		/hangs on n02\. .*check with virsh/,
+	],
+	'its owner rebuilds it on the dead host': [
+		({ cloud, own }) => own.map((vm) => requestOnVm(cloud.nova, vm, 'rebuild', 'owner')),
+		/is no evacuation, and waits for n01.*--state error vm1/,
+	],
+};
+for (const [what, [happen, step]] of Object.entries(hangs))
+	test(`a VM that stays in REBUILD because ${what} is told within ten minutes`, async () => {
+		const story = await afterMasakariGaveUp({
+			vmCount: 1,
+			hostCount: 5,
+			otherSettings: { storm: { at_once: 9 } },
+		});
+		const { cloud, own, until, wait, alerts, run } = story;
+		for (const vm of cloud.nova.vms.filter(({ host }) => host !== 'n01')) cloud.nova.deleteVm(vm);
+		// It is forced down long before the request.
+		cloud.machine('n05').enter('off');
+		await wait(150);
+		await until(() => own[0]?.status === 'ERROR');
+		await happen(story);
+		await until(() => own[0]?.status === 'REBUILD');
+		await wait(570);
+		assert.match(alerts().at(-1) ?? '', step);
+		assert.match((await run(restartVms, 'n01')).text, step);
+	});
+
+test('a VM for which Nova has rejected a named host is evacuated without an alert about a stray guest', async () => {
+	const { cloud, own, makeRoom, wait, until, copies, alerts } = await afterMasakariGaveUp({
+		vmCount: 1,
+	});
+	evacuate(cloud.nova, own[0] ?? assert.fail(), 'admin', 'n02');
+	await wait(120);
+	makeRoom();
+	await until(() => copies()[0] === 1);
+	assert.equal(alerts().length, 1);
 });
 
 test('a VM whose rebuild hangs holds no other, also if those find room only later', async () => {
@@ -159,6 +234,15 @@ test('the VMs that found no room are started on their host once it is back in se
 		own.map((vm) => [...vm.copies.keys()]),
 		[['n01'], ['n01']],
 	);
+});
+
+test('no further alert comes while the VMs of a host that return has started are about to run', async () => {
+	const { cloud, wait, run, copies, alerts } = await afterMasakariGaveUp();
+	cloud.machine('n01').bootSeconds = 60;
+	await wait(300);
+	assert.ok((await run(returnHost, 'n01 --power-on')).ok);
+	await wait(240);
+	assert.deepEqual([copies(), alerts().slice(1)], [[1, 1], []]);
 });
 
 test('no VM is sent while Nova has a host up that has just died', async () => {

@@ -111,3 +111,15 @@ test('status does not pass over VMs that Nova has yet to confirm', async () => {
 	await wait(95);
 	assert.match((await run(status)).text, /Nova has yet to confirm that 2 VMs run again/);
 });
+
+test('no alert denies that hostmonitor starts the VMs of a host that boots around their deadline', async () => {
+	for (let upAt = 380; upAt <= 520; upAt += 35) {
+		const story = await startCloud({ fencing: 'none', features: ['auto-start'] });
+		const { cloud, wait, pages, copies } = story;
+		[cloud.nova.fullHosts, cloud.engine.waitSeconds] = [new Set(cloud.hosts), 180];
+		cloud.machine('n01').fail('hung', 20, upAt);
+		await wait(750);
+		assert.deepEqual(copies(), [1, 1]);
+		for (const { text } of pages()) assert.doesNotMatch(text, /Nothing is known|does not start/);
+	}
+});

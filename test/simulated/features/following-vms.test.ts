@@ -95,7 +95,10 @@ test('a request to a dead destination is followed beyond the outage, and its rep
 	nova.startCompute('n01');
 	assert.ok((await run(returnHost, 'n01')).ok);
 	await wait(3600);
-	assert.match((await run(returnHost, 'n02 --power-on')).text, /^n02: warning: .* of vm1\./);
+	assert.match(
+		(await run(returnHost, 'n02 --power-on')).text,
+		/^n02: warning: .*purge_queue compute\.n02/,
+	);
 	await wait(120);
 	assert.equal(vm.status, 'REBUILD');
 	assert.match(pages().at(-1)?.text ?? '', /was replayed.*server set --state active vm1/);

@@ -39,6 +39,8 @@ export interface Verb {
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const byOwner = { on: 'host', playedWith: ['several-vms', 'auto-start'] } as const;
+const lostPower = { on: 'host', lasts: [200, 900, 0.35], needs: 'running', opens: true } as const;
+const lostWithRequest = { ...lostPower, playedWith: ['several-vms'] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
 const verbs = {
@@ -65,6 +67,13 @@ const verbs = {
 		opens: true,
 		requires: ['fencing'],
 	},
+	// An owner's request reaches Nova just afterwards, and waits in the host's queue.
+	'power-loss-before-a-start': lostWithRequest,
+	'power-loss-before-a-stop': lostWithRequest,
+	// `gossip-revives-host` follows after the step's seconds.
+	'power-loss-before-old-gossip': { ...lostPower, seconds: [20, 120] },
+	// An agent thaws that was frozen since before the host's death.
+	'gossip-revives-host': { on: 'host', needs: 'dead', networks: [networks, networks, management] },
 	'link-down': {
 		on: 'host',
 		rack: 0.4,
@@ -183,6 +192,7 @@ const verbs = {
 	// Owners, each with one VM of the step's host
 	'owner-stops-vm': byOwner,
 	'owner-reboots-vm': byOwner,
+	'owner-rebuilds-vm': byOwner,
 	'owner-deletes-vm': byOwner,
 	'guest-shuts-down': { ...byOwner, needs: 'running' },
 } satisfies Record<string, Verb>;

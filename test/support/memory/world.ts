@@ -236,6 +236,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			links: kvEntries(contents.links),
 			listed: {},
 			'no-spare': {},
+			evacuated: {},
 			'old-copies': {},
 			outages: {},
 			'service-names': {},

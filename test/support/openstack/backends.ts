@@ -158,6 +158,22 @@ export async function createRabbit(site: Site): Promise<Service> {
 	});
 }
 
+/** Runs a line of shell on the broker's node, where `rabbitmqctl` needs no options. */
+export function runOnBroker(site: Site, line: string): Promise<string> {
+	const dir = site.path('rabbit');
+	// The node is called `localhost`, but listens only on the site's address.
+	const inetrc = `{host, {${site.address.replaceAll('.', ',')}}, ["localhost"]}.\n{hosts_file, ""}.\n{lookup, [file]}.\n`;
+	writeFileSync(join(dir, 'inetrc'), inetrc);
+	return site.run(withParentDeathSignal(['sh', '-ec', line], 'KILL', 'rabbitmq'), {
+		PATH: '/usr/lib/rabbitmq/bin:/usr/bin:/bin',
+		HOME: dir,
+		ERL_INETRC: join(dir, 'inetrc'),
+		ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.cloudNumber),
+		RABBITMQ_NODENAME: `hostmonitor-${site.cloudNumber}@localhost`,
+		RABBITMQ_CONF_ENV_FILE: `${dir}/none`,
+	});
+}
+
 // Common parts of the services' configuration files
 
 /** The sections of an INI file. An undefined value omits the option. */

@@ -212,6 +212,12 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'weekly',
 		...onRealNova('three-controllers', 14, 3),
 	},
+	'forty-vms/queues': {
+		proves:
+			'Requests that wait in RabbitMQ, old gossip and a reinstalled host harm no VM unannounced, and cause no false alert',
+		tier: 'weekly',
+		...onRealNova('queues', 14, 1),
+	},
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",

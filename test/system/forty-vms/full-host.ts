@@ -114,3 +114,21 @@ export async function failWithoutRoom(lab: Lab): Promise<void> {
 	await untilStatus(lab, 'failed');
 	await untilPage(lab, 'recovery-failed');
 }
+
+export async function failUntilMasakariGivesUp(lab: Lab): Promise<void> {
+	await lab.crash();
+	await untilStatus(lab, 'failed');
+}
+
+export const untilPageSays = (lab: Lab, pattern: RegExp) =>
+	lab.until(`${pattern}`, () => pagesOf(lab).find(({ text }) => pattern.test(text)));
+
+export const untilRecords = (lab: Lab, count: number, status: string) =>
+	lab.until(
+		`${count} records ${status}`,
+		async () =>
+			(await lab.readEvacuations()).filter((one) => one.status === status).length >= count,
+	);
+
+export const untilGuests = (lab: Lab, ...hosts: readonly string[]) =>
+	lab.until(`guests on ${hosts}`, async () => `${(await readGuests(lab)).sort()}` === `${hosts}`);

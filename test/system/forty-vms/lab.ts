@@ -45,6 +45,7 @@ export const settingsOf = ({ masakariWaitSeconds, evacuatesVms }: LabSetup) => (
 
 /** An owner makes these requests, apart from `resetState`, by which an administrator sets `ERROR`. */
 export type Request =
+	| 'start'
 	| 'stop'
 	| 'reboot'
 	| 'delete'

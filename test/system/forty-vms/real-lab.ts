@@ -138,6 +138,7 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 			`update notifications set status = '${status}' where ${ofHost}`,
 		));
 	const bodies: Partial<Record<Request, object>> = {
+		start: { 'os-start': null },
 		stop: { 'os-stop': null },
 		reboot: { reboot: { type: 'HARD' } },
 		resize: { resize: { flavorRef: `${host}-large` } },

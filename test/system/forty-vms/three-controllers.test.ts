@@ -6,21 +6,25 @@
 
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
-import { textAt } from '#test/support/openstack/real-keystone.ts';
 import {
+	failUntilMasakariGivesUp,
 	pagesOf,
 	readGuests,
 	untilAllClear,
 	untilBooted,
 	untilFirstAttemptFailed,
+	untilGuests,
 	untilPage,
+	untilPageSays,
+	untilRecords,
 	untilState,
 	untilStatus,
 	withVms,
 } from './full-host.ts';
 import type { LabSetup } from './lab.ts';
 import { openRealCloud } from './real-cloud.ts';
-import { openLab, type RealLab } from './real-lab.ts';
+import { openLab } from './real-lab.ts';
+import { crashAsNovaChooses, createServerGroup } from './real-steps.ts';
 
 /** Only one story uses `s3`. */
 const setup: LabSetup = {
@@ -34,38 +38,6 @@ const setup: LabSetup = {
 };
 
 const openHostWithVms = (host: string, count = 1) => withVms(openLab(host, setup), count);
-
-async function failUntilMasakariGivesUp(lab: RealLab): Promise<void> {
-	await lab.crash();
-	await untilStatus(lab, 'failed');
-}
-
-const untilPageSays = (lab: RealLab, pattern: RegExp) =>
-	lab.until(`${pattern}`, () => pagesOf(lab).find(({ text }) => pattern.test(text)));
-
-const untilRecords = (lab: RealLab, count: number, status: string) =>
-	lab.until(
-		`${count} records ${status}`,
-		async () =>
-			(await lab.readEvacuations()).filter((one) => one.status === status).length >= count,
-	);
-
-const untilGuests = (lab: RealLab, ...hosts: readonly string[]) =>
-	lab.until(`guests on ${hosts}`, async () => `${(await readGuests(lab)).sort()}` === `${hosts}`);
-
-/** Cuts a spare's power at the last moment before Nova sends it an evacuation, however slow this machine is. */
-async function crashAsNovaChooses(spare: string, lab: RealLab): Promise<void> {
-	const { sql, service } = lab.real.openstack;
-	const heartbeat = `update services set last_seen_up = now() at time zone 'utc' where host = '${spare}'`;
-	const allocation = `select 1 from allocations a join resource_providers p on p.id = a.resource_provider_id
-		where p.name = '${spare}'`;
-	await service(`nova-compute-${spare}`).kill();
-	await lab.until(`${spare} chosen`, async () => {
-		await sql('nova', heartbeat);
-		return (await sql('placement', allocation))[0];
-	});
-	await lab.crash(spare);
-}
 
 describe('with evacuate_vms: auto on three controllers', { concurrency: true }, () => {
 	before(async () => (await openRealCloud(setup)).openstack.service('masakari-engine').kill());
@@ -110,14 +82,7 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 	});
 
 	test('a VM that a destination has refused for its server group is tried again, and no stray guest is suspected', async () => {
-		const { openstack, tokens } = await openRealCloud(setup);
-		const created = await openstack.rest(
-			'POST',
-			`${openstack.novaUrl}/os-server-groups`,
-			{ server_group: { name: 'apart', policies: ['anti-affinity'] } },
-			{ 'x-auth-token': tokens.get('bank') ?? assert.fail() },
-		);
-		const group = textAt(created, 'server_group', 'id');
+		const group = await createServerGroup(await openRealCloud(setup), 'anti-affinity');
 		const [first, second] = [await openLab('n4', setup), await openLab('n5', setup)];
 		for (const lab of [first, second]) {
 			await lab.createVms('db', 'bank', 1, group);

@@ -7,5 +7,6 @@ import './block.test.ts';
 import './dark-rack.test.ts';
 import './rack-switch.test.ts';
 import './stray-guest.test.ts';
+import './old-request.test.ts';
 // Last, because the services that it starts would slow the others down.
 import './customers.test.ts';

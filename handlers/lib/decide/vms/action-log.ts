@@ -54,7 +54,8 @@ const causesByAction: ReadonlyMap<string, StopCause> = new Map([
 	['rescue', 'pause'],
 ]);
 
-const isBefore = ({ at = Infinity }: VmAction, outageAt: EpochMs) => at < outageAt - detectionMs;
+export const isBefore = ({ at = Infinity }: VmAction, outageAt: EpochMs) =>
+	at < outageAt - detectionMs;
 
 /**
  * Whether the action at `index` directly follows an action called `name` of the same user, within

@@ -2,16 +2,17 @@
  * Follows the evacuations that no destination has taken yet.
  *
  * Nova has a host up for a minute after its death, and may choose it as a destination. The request then
- * waits in that host's queue, and Nova's record stays `accepted` and names no host. A second attempt
+ * waits in that host's queue, and Nova's record stays `accepted`. A second attempt
  * can move the VM. But when the dead host boots, it takes the old request, fails, and leaves the
  * running VM in `REBUILD`, so that its owner can neither stop nor reboot it.
  */
 
 import type { EpochMs } from '../../base/time.ts';
-import { vmLists } from '../../model/stored-vm-lists.ts';
+import { recoveryOf, vmLists } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { ListedVm, QueuedRequest, VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
 import type { Circumstances, VmReading } from './reading.ts';
 
 /** A destination that works has written its name into the record within this time. */
@@ -52,7 +53,7 @@ export function queuedRequestsAfter(
 		// The failed host marks such a record as `completed` when it boots.
 		const record = evacuations.findLast(
 			({ vm, to, status }) =>
-				vm === id && to === null && ['accepted', 'completed'].includes(status),
+				vm === id && (status === 'accepted' || (status === 'completed' && to === null)),
 		);
 		const at = record && (last.find((entry) => entry.id === id)?.at ?? record.createdAt);
 		const isOnItsWay = state === 'moving' && now - (at ?? now) < maxDeliveryMs;
@@ -62,12 +63,17 @@ export function queuedRequestsAfter(
 	return [...ofEarlierOutages, ...current].filter(({ at }) => mayArrive(at));
 }
 
-/** Returns the requests that this host may carry out when its nova-compute starts. */
-export const requestsQueuedFor = (host: string, world: Records): QueuedRequest[] =>
-	vmLists(world.stored).flatMap(([source, { queued_requests = [], overlaps = [] }]) =>
-		queued_requests.filter(
-			({ id, at }) =>
-				!overlaps.some((entry) => entry.id === id && entry.is_replayed) &&
-				hostsThatMayHold(at, source, world).some(([other]) => other === host),
-		),
-	);
+/**
+ * Returns the names in Nova of those hosts whose queues an operator should empty. Nova sends nothing to a
+ * host that is drained or forced down, and a host that runs has read its queue.
+ */
+export function queuesThatMayHold(sentAt: EpochMs, source: string, world: World): string[] {
+	const { stored, settings } = world;
+	return hostsThatMayHold(sentAt, source, world).flatMap(([host, list]) => {
+		const { down_at = Infinity } = recoveryOf(host, list, stored)?.record.nova ?? {};
+		const wasExcluded = list.is_drained || down_at < sentAt - timersMs.clockSkew;
+		const { vector } = evaluateHost(host, world);
+		const runs = list.is_doubtful || vector[settings.heartbeatNetwork ?? ''] === 'up';
+		return wasExcluded || runs ? [] : list.name;
+	});
+}

@@ -13,6 +13,8 @@ export interface VmReading {
 	 * be any.
 	 */
 	readonly evacuations: readonly Evacuation[];
+	/** The records of the VMs for which a request may have waited in the host's queue (`old-requests.ts`). */
+	readonly departures?: readonly Evacuation[];
 	/**
 	 * By id, the VMs that have left the host, and null for a VM that was deleted. A VM that is
 	 * missing here was not read.

@@ -1,23 +1,21 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
+import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
 import { retryQueueOf } from '#checks/report/findings/retry-queue.ts';
 import { expiryAdvice } from '#checks/restart/masakari-work.ts';
 import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
 import type { DownCause } from '#checks/restart/request.ts';
 import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
-import { hostsThatMayHold } from '#core/decide/vms/queued-requests.ts';
+import { queuesThatMayHold } from '#core/decide/vms/queued-requests.ts';
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
-import { countText, fixes, nameListText } from '#core/messages/text.ts';
+import { capitalize, countText, fixes } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
 import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
 import { strayBindingsText } from './repair-texts.ts';
 
-const resetCommand = (id: string) => `openstack server set --state error ${id}`;
-const evacuateCommand = (id: string) =>
-	`openstack --os-compute-api-version 2.14 server evacuate ${id}`;
 const resetText = (id: string): string =>
 	`run \`${resetCommand(id)}\`, and then this command again.`;
 const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`;
@@ -27,25 +25,19 @@ function movingText(
 	{ of: { facts, list, reading }, world }: HostPlan,
 ): string {
 	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
-	const hosts = printable([...new Set(open.flatMap(({ to }) => to ?? []))].join(' and '));
+	const hosts = [...new Set(open.flatMap(({ to }) => to ?? []))];
 	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
-	const deadHost = open
-		.flatMap(({ to }) => to ?? [])
-		.find((to) => hostByNovaName(to, world)?.verdict === 'recovery');
+	const deadHost = hosts.find((to) => hostByNovaName(to, world)?.verdict === 'recovery');
 	// If fencing has not proven that host off by then, the operator gets the steps below.
 	if (leftMs > 0 && deadHost) return deadDestinationText(deadHost);
 	if (leftMs > 0)
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
 	if (on)
 		return `its rebuild on or from ${printable(on)} hangs. To see where, run: openstack server event list ${id}`;
-	const holders = hostsThatMayHold(open[0]?.createdAt ?? 0, facts.host, world).map(
-		([, one]) => one,
-	);
-	if (!hosts && holders.length > 0)
-		return `its request probably waits in the queue of a host that failed just then: ${nameListText(holders.map(({ name }) => name))}. That host would carry it out when it boots. So first run \`${holders.map(fixes.purgeQueue).join(' && ')}\` on a node of RabbitMQ. Then ${resetText(id)}`;
-	if (!hosts)
-		return `its rebuild hangs in Nova, and no host has begun this attempt. Once nova-conductor, nova-scheduler and RabbitMQ work, ${resetText(id)}`;
-	return `its rebuild hangs on ${hosts}. Unless that host is off, restart its nova-compute, and check with virsh that it has no guest of this VM. Only then, and if ${list.name} is off and the owner has not stopped the VM, run \`${resetCommand(id)} && ${evacuateCommand(id)}\`. Acknowledge the alert evacuated-twice that follows.`;
+	const queues = queuesThatMayHold(open[0]?.createdAt ?? 0, facts.host, world);
+	const rebuild = { id, hosts, queues, ...(open.length === 0 && { by_owner: true as const }) };
+	const [why, step] = hangingRebuildTexts(rebuild, list.name, 'this command again');
+	return printable(`${why} ${capitalize(step)}`, Infinity);
 }
 
 const deadDestinationText = (host: string): string =>

@@ -3,7 +3,13 @@
 import type { Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 
-export const powerFaults: readonly VerbName[] = ['power-loss', 'power-loss-with-bmc'];
+export const powerFaults: readonly VerbName[] = [
+	'power-loss',
+	'power-loss-with-bmc',
+	'power-loss-before-a-start',
+	'power-loss-before-a-stop',
+	'power-loss-before-old-gossip',
+];
 export const linkFaults: readonly VerbName[] = [
 	'link-down',
 	'switch-down-with-bmcs',

@@ -176,10 +176,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
-	[
-		/rabbitmqctl purge_queue compute\.(n\d\d)/,
-		({ world }, host = '') => world.nova.purgeQueue(host),
-	],
+	[/on a node of RabbitMQ, run `(.*?)`, or with kolla-ansible `.*?`/, purgeQueues],
+	[/purge its queue in RabbitMQ: `hostmonitor (return n\d\d --dry-run)` says how/, askHowToPurge],
 	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
@@ -204,11 +202,22 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		runAgain,
 	],
 	[/still down in (\d+) min, run this command again/, runAgain],
+	[/this command again with --yes/, ({ run, command }) => run(`${command} --yes`)],
 	[/try again|this command again/, (task) => runAgain(task)],
 	// This is no refusal, and has its own page.
 	[/^no leader$/, (task) => runAgain(task)],
 	[/^wait\b|keep \S+ off|leave \S+ on/, wait],
 ];
+
+function purgeQueues({ world }: Task, text = '') {
+	for (const [, host = ''] of text.matchAll(/compute\.(n\d\d)/g)) world.nova.purgeQueue(host);
+}
+
+/** That command also says that the host is not back yet, which is no step. */
+async function askHowToPurge(task: Task, line = '') {
+	const [, ...words] = line.split(' ');
+	purgeQueues(task, (await task.world.commandWithOutput(['return', ...words])).text);
+}
 
 function resetWorkingVms({ world: { nova }, text }: Task) {
 	for (const vm of nova.vms)

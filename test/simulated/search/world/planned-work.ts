@@ -1,7 +1,6 @@
 /** The verbs for an operator's work that takes several steps: moving VMs, and retiring a host. */
 
 import { migrateLive } from '#cli/simulator/live-migration.ts';
-import { inService } from '#cli/simulator/virtual-nova.ts';
 import { rackSize } from '../story.ts';
 import type { World } from './world.ts';
 
@@ -86,8 +85,7 @@ export async function removeFromOpenStack(world: World, host: string): Promise<v
 		!world.isEvacuating();
 	if (!(await tryUntil(world, canRemove))) return;
 	cloud.absentHosts.add(host);
-	// Nova's record of the service is deleted, and its flags with it.
-	nova.serviceOf(host).flags = inService;
+	nova.deleteService(host);
 	cloud.journal.emit('change', host);
 	cloud.journal.emit('happening', 'removed', host);
 }

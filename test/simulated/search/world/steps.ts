@@ -3,6 +3,7 @@
 import { addEarlierEvacuations, refusals } from '#cli/simulator/evacuation.ts';
 import type { FaultKind } from '#cli/simulator/links.ts';
 import type { MachineState } from '#cli/simulator/machine.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import { requestOnVm, type VmRequest } from '#cli/simulator/vm-requests.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
@@ -129,11 +130,34 @@ function replaceKv(world: World, change: () => void, orders: readonly Condition[
 	world.applyFaults();
 }
 
+const isNovaReached = ({ nova }: World, host: string) => !nova.isAway && nova.isListed(host);
+
 const byOwner = (request: VmRequest): Effect =>
-	once(({ nova }, name) => {
-		const vm = nova.vmsOn(name).find(({ stopper }) => !stopper);
-		if (vm && !nova.isAway && nova.isListed(name)) requestOnVm(nova, vm, request, 'owner');
+	once((world, name) => {
+		const vm = world.nova.vmsOn(name).find(({ stopper }) => !stopper);
+		if (vm && isNovaReached(world, name)) requestOnVm(world.nova, vm, request, 'owner');
 	});
+
+/** Masakari stops a VM after its move unless it was running. So that start is lost, and the owner repeats it. */
+function startUntilItRuns({ nova, cloud }: World, vm: VirtualVm): void {
+	const { host } = vm;
+	const look = () => {
+		if (vm.state === 'deleted' || (vm.host === host && vm.copies.has(host))) return;
+		const isReady = vm.host !== host && !vm.isLocked && !nova.isAway;
+		if (isReady && (vm.state === 'active' || requestOnVm(nova, vm, 'start', 'owner'))) return;
+		vm.stopper = 'user';
+		cloud.time.after(1, look);
+	};
+	requestOnVm(nova, vm, 'start', 'owner');
+	look();
+}
+
+function reviveByGossip(world: World, name: string, on: readonly string[] = networks): void {
+	if (world.machine(name).state === 'running') return;
+	world.note(`old gossip has ${name} alive`);
+	world.history('revived-by-gossip', name).mark();
+	world.cloud.networks.revive(name, on);
+}
 
 export const effects: Readonly<Record<VerbName, Effect>> = {
 	crash,
@@ -141,6 +165,23 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		world.machine(name).state === 'running' ? stopKernel(world, name, 'dumping') : undefined,
 	'power-loss': (world, name) => losePower(world, name),
 	'power-loss-with-bmc': (world, name) => losePower(world, name, world.history('bmc-silent', name)),
+	'power-loss-before-a-start': (world, name) => {
+		const vm = world.nova.vmsOn(name).find(({ state, task }) => state === 'active' && !task);
+		if (vm) world.nova.stopVm(vm);
+		const end = losePower(world, name);
+		if (vm && isNovaReached(world, name)) startUntilItRuns(world, vm);
+		return end;
+	},
+	'power-loss-before-a-stop': (world, name, step) => {
+		const end = losePower(world, name);
+		byOwner('stop')(world, name, step);
+		return end;
+	},
+	'power-loss-before-old-gossip': (world, name, { seconds = 0 }) => {
+		world.cloud.time.after(seconds, () => reviveByGossip(world, name));
+		return losePower(world, name);
+	},
+	'gossip-revives-host': (world, name, step) => void reviveByGossip(world, name, step.networks),
 	'link-down': linkDown,
 	'switch-down-with-bmcs': (world, name, step) =>
 		holding(world, [world.history('bmc-silent', name)], linkDown(world, name, step)),
@@ -333,6 +374,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 
 	'owner-stops-vm': byOwner('stop'),
 	'owner-reboots-vm': byOwner('reboot'),
+	'owner-rebuilds-vm': byOwner('rebuild'),
 	'owner-deletes-vm': byOwner('delete'),
 	'guest-shuts-down': once(({ nova }, name) => {
 		const vm = nova

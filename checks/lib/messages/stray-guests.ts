@@ -1,0 +1,69 @@
+/** The message template for VMs that may have a second guest, or that a replayed request has spoiled. */
+
+import { startsGuest } from '#core/decide/vms/old-requests.ts';
+import { fixes, nameListText, shellQuote } from '#core/messages/text.ts';
+import type { StrayGuest } from '#core/model/vm-list.ts';
+import type { HostFindingFacts } from '../model/finding-facts.ts';
+import { sentences, type Templates, vmsText, type Wording } from './parts.ts';
+
+const namesText = (strays: readonly StrayGuest[]): string =>
+	nameListText(
+		strays.map(({ name, id, action }) => `${name} (${id})${action ? `: ${action}` : ''}`),
+	);
+
+function strayGuestsWording({
+	name,
+	overlaps: strays,
+}: HostFindingFacts['evacuated-twice']): Wording {
+	const hosts = nameListText([...new Set(strays.flatMap((one) => one.hosts))]);
+	const [only] = strays.length === 1 ? strays : [];
+	const fix = fixes.acknowledge({ name });
+	const id = only ? shellQuote(only.id) : 'ID';
+	const look = `on ${hosts}, look for the guest with \`virsh domstate ${id}\``;
+	const resetState = `openstack server set --state active ${id}`;
+	const replayed = strays.filter(({ is_replayed }) => is_replayed);
+	const spoiled = replayed.filter(({ action }) => !startsGuest(action));
+	if (spoiled.length === strays.length) {
+		const isStopped = strays.some(({ action }) => action === 'stop');
+		return {
+			summary: `An old ${strays.some(({ action }) => action) ? 'request to' : 'evacuation from'} ${name} was replayed: ${vmsText(strays.length, 'stuck in Nova')}`,
+			evidence: namesText(strays),
+			outlook: isStopped
+				? 'Nova powers off their guests within 10 min, and you must then start them.'
+				: 'Their guests probably run, but cannot be stopped or rebooted.',
+			next: `${look}, and remove any with \`virsh destroy\`. Only then, and if the VM works, run: ${resetState} && ${fix}`,
+			fix,
+			details: `A host has booted, and has taken the request from its queue. Start a VM that is off with \`openstack server start ${id}\`, and then run: ${fix}`,
+		};
+	}
+	const wording = {
+		outlook: 'Nova never stops such a guest. hostmonitor neither starts nor evacuates these VMs.',
+		next: `${look}. If Nova has the VM on another host, remove that guest with \`virsh destroy\`. Only then, run: ${fix}`,
+		fix,
+		details: sentences(
+			'Two guests of one VM corrupt its disk. If you have found two, check that disk.',
+			spoiled.length > 0 &&
+				`Nova has replayed an old request for ${namesText(spoiled)}. If such a VM works, run \`${resetState}\`.`,
+		),
+	};
+	if (strays.some(({ action }) => startsGuest(action)))
+		return {
+			summary: `An old request to ${name} was replayed: ${vmsText(strays.length, 'may be running twice')}`,
+			evidence: namesText(strays),
+			...wording,
+		};
+	return {
+		summary: strays.some((one) => one.hosts.length > 1)
+			? `Evacuations from ${name} have overlapped: ${vmsText(strays.length, 'may be running twice')}`
+			: `An evacuation from ${name} failed halfway: ${vmsText(strays.length, 'may have a stray guest')}`,
+		evidence: nameListText(
+			strays.map((vm) => `${vm.name} (${vm.id}) went to ${vm.hosts.join(' and ')}`),
+		),
+		...wording,
+	};
+}
+
+/** By finding code. */
+export const strayGuestMessages = {
+	'evacuated-twice': strayGuestsWording,
+} satisfies Partial<Templates<HostFindingFacts>>;

@@ -1,0 +1,73 @@
+/**
+ * Finds the requests that have waited for a failed host, and whose VMs have been evacuated since (I23).
+ *
+ * RabbitMQ keeps a request to a dead host in that host's queue, and nova-compute carries it out when it
+ * starts, without looking where the VM is now. A start then gives the VM a second guest, and a stop makes
+ * Nova power the VM off on its new host. Only the VM's action log shows that: an action from before the
+ * evacuation has changed after it.
+ */
+
+import type { EpochMs } from '../../base/time.ts';
+import type { Evacuation, VmAction } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { VmList } from '../../model/vm-list.ts';
+import { type ActionLog, isBefore } from './action-log.ts';
+import type { VmReading } from './reading.ts';
+
+/**
+ * nova-compute starts a guest for the first kind, and stores a wrong state for the second, before it
+ * checks the VM's task. A reboot checks the task first, and so does no harm.
+ */
+const guestStartingActions = ['start', 'resume', 'rescue', 'unrescue', 'restore', 'unshelve'];
+const stateChangingActions = ['stop', 'suspend', 'shelve', 'rebuild'];
+
+export const startsGuest = (action: string | undefined): boolean =>
+	guestStartingActions.includes(action ?? '');
+
+/** Nova's clock may be behind ours. */
+const earliestDateOf = ({ at }: VmList): EpochMs => at - timersMs.maxFutureTime;
+
+/**
+ * Returns the records of the VMs that have left the host, unless its nova-compute has started between
+ * their move and this outage. That start has emptied the queue, and has completed their records.
+ */
+export const departuresIn = (records: readonly Evacuation[], list: VmList): Evacuation[] =>
+	records.filter(
+		({ status, updatedAt = 0 }) =>
+			status === 'done' || (status === 'completed' && updatedAt >= earliestDateOf(list)),
+	);
+
+/** Whether the host may hold old requests, or may have taken some since the last complete look. */
+export const mayHaveOldRequests = ({ has_unread_queue, heard_at }: VmList): boolean =>
+	!!has_unread_queue || heard_at === undefined;
+
+/** Returns the VMs whose action logs can show by now that the host has taken an old request. */
+export const vmsWithPossibleReplay = (departures: readonly Evacuation[], list: VmList): string[] =>
+	departures.flatMap(({ vm, status }) =>
+		status === 'completed' || list.heard_at !== undefined ? vm : [],
+	);
+
+/** Whether the host has yet to take its queue, or not all logs have been read since it did. */
+export function hasUnreadQueue(list: VmList, { departures = [], logs }: VmReading, now: EpochMs) {
+	const hasHadTime = now - (list.heard_at ?? Infinity) >= timersMs.powerStateSync;
+	return departures.some(({ vm }) => !hasHadTime || !logs.has(vm));
+}
+
+const requestsBefore = ({ createdAt = -Infinity }: Evacuation, log: ActionLog): VmAction[] =>
+	log.filter(({ user, at = Infinity }) => user !== null && at <= createdAt);
+
+/** Returns the name of the most harmful request that the host has taken after this move of a VM. */
+export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmList) {
+	const movedAt = Math.max(record.createdAt ?? Infinity, earliestDateOf(list));
+	const names = requestsBefore(record, log).flatMap(({ name, changedAt = 0 }) =>
+		changedAt > movedAt ? name : [],
+	);
+	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
+}
+
+/** Whether a request that would start a guest was sent to the host in its outage, and has not been taken. */
+export const hasWaitingStart = (record: Evacuation, log: ActionLog, outageAt: EpochMs): boolean =>
+	requestsBefore(record, log).some(
+		(action) =>
+			startsGuest(action.name) && !isBefore(action, outageAt) && action.changedAt === action.at,
+	);

@@ -1,0 +1,198 @@
+/** What outlasts an evacuated host: the requests in its queue, other agents' view of it, its records in Nova, and its block. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { forget } from '#cli/operate/forget.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { startCloud } from './operated-cloud.ts';
+
+type Variant = Parameters<typeof startCloud>[0];
+
+/** n01 loses its power, and Nova accepts this request for its first VM. Returns once that VM has moved. */
+async function afterEvacuation(request?: 'start' | 'stop' | 'reboot', variant: Variant = {}) {
+	const story = await startCloud(variant);
+	const { cloud, own, until, wait, events } = story;
+	const [{ nova }, vm = assert.fail()] = [cloud, own[0]];
+	vm.name = 'db';
+	await wait(100);
+	if (request === 'start') nova.stopVm(vm);
+	cloud.machine('n01').enter('off');
+	if (request) assert.ok(requestOnVm(nova, vm, request, 'owner'));
+	await until(() => events.some(({ kind }) => kind === 'host-recovered'));
+	if (vm.state === 'stopped') requestOnVm(nova, vm, 'start', 'owner');
+	await wait(90);
+	const boot = async (seconds = 300) => {
+		cloud.machine('n01').enter('running');
+		await wait(seconds);
+	};
+	return { ...story, vm, boot };
+}
+
+test('a start that has waited for a dead host gets one alert, which lasts until it is acknowledged', async () => {
+	const { vm, boot, wait, run, pages, events } = await afterEvacuation('start');
+	assert.match(events[0]?.text ?? '', /Next: before it boots, purge its queue in RabbitMQ/);
+	await boot(150);
+	assert.equal(vm.copies.size, 2);
+	assert.match(
+		pages()[0]?.text ?? '',
+		/may be running twice\. db \(vm1\): start\..* on n01, look for/,
+	);
+	await wait(1200);
+	assert.deepEqual([pages().length, events.at(-1)?.level], [1, 'critical']);
+	vm.copies.delete('n01');
+	assert.ok((await run(acknowledge, 'n01')).ok);
+	await wait(900);
+	assert.deepEqual([pages().length, events.at(-1)?.level], [1, 'info']);
+});
+
+test('a waiting start gets its alert also if nova-compute starts long after its host, or Nova is away meanwhile', async () => {
+	const { cloud, vm, boot, wait, pages } = await afterEvacuation('start');
+	const { nova } = cloud;
+	await boot(10);
+	nova.isBrokerAway = true;
+	await wait(1800);
+	[nova.isBrokerAway, nova.isAway] = [false, true];
+	await wait(600);
+	nova.isAway = false;
+	await wait(120);
+	assert.equal(vm.copies.size, 2);
+	assert.ok(pages().some(({ code }) => code === 'evacuated-twice'));
+});
+
+test('a waiting stop gets an alert before Nova powers the VM off, and a waiting reboot gets none', async () => {
+	const stopped = await afterEvacuation('stop');
+	await stopped.boot(150);
+	assert.deepEqual([stopped.vm.status, stopped.vm.copies.size], ['SHUTOFF', 1]);
+	assert.match(stopped.pages()[0]?.text ?? '', /powers off their guests.*--state active vm1/);
+	const rebooted = await afterEvacuation('reboot');
+	await rebooted.boot();
+	assert.deepEqual(rebooted.pages(), []);
+});
+
+test('return --power-on refuses a host with a waiting start, until the operator has emptied its queue', async () => {
+	const { cloud, vm, run, wait, pages } = await afterEvacuation('start');
+	const refused = await run(returnHost, 'n01 --power-on');
+	assert.match(
+		refused.text,
+		/a start of the VM vm1 may wait.*purge_queue compute\.n01.*with --yes/,
+	);
+	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
+	cloud.nova.purgeQueue('n01');
+	assert.ok((await run(returnHost, 'n01 --power-on --yes')).ok);
+	await wait(300);
+	assert.deepEqual([vm.copies.size, pages()], [1, []]);
+});
+
+/** n01 hangs, and no other host has room. */
+async function withoutRoom() {
+	const story = await startCloud({ otherSettings: { evacuate_vms: 'auto', vm_disks: 'shared' } });
+	story.cloud.nova.fullHosts = new Set(story.cloud.hosts);
+	story.cloud.machine('n01').fail('hung', 20);
+	return story;
+}
+
+for (const networks of [['management', 'tenant', 'storage'], ['management'], ['storage']])
+	test(`old gossip on ${networks} causes no alert during an evacuation, or while its VMs wait for room`, async () => {
+		const { cloud, until, wait, pages, copies } = await withoutRoom();
+		for (const status of ['error', 'failed']) {
+			await until(() => cloud.masakari.rows[0]?.status === status);
+			cloud.networks.revive('n01', networks);
+			await wait(30);
+		}
+		await wait(300);
+		cloud.nova.fullHosts = new Set();
+		await until(() => copies().every((count) => count === 1));
+		assert.deepEqual(
+			pages().map(({ code }) => code),
+			['recovery-failed'],
+		);
+	});
+
+test('old gossip gives a host that is being fenced no second grace period', async () => {
+	const { cloud, until, wait } = await startCloud({ features: ['long-grace'] });
+	const reach = (reaches: boolean) => {
+		for (const one of cloud.controllers) one.reachesMasakari = reaches;
+	};
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => cloud.machine('n01').state === 'off');
+	reach(false);
+	await wait(12);
+	cloud.networks.revive('n01');
+	reach(true);
+	await wait(45);
+	assert.equal(cloud.masakari.rows.length, 1);
+});
+
+test('a host that is reinstalled after its evacuation causes no alert, and its former VMs are started after a reboot', async () => {
+	const story = await afterEvacuation(undefined, { features: ['auto-start', 'long-grace'] });
+	const { cloud, vm, run, boot, wait, pages } = story;
+	cloud.networks.removeHost('n01');
+	assert.ok((await run(forget, 'n01')).ok);
+	cloud.nova.deleteService('n01');
+	await boot(600);
+	assert.ok(cloud.nova.awaitsCleanUp('n01'));
+	cloud.machine(vm.host).stopFor('hung', 60);
+	await wait(400);
+	assert.deepEqual([vm.copies.size, pages()], [1, []]);
+});
+
+const reinstallations: Readonly<
+	Record<string, (story: Awaited<ReturnType<typeof afterEvacuation>>) => unknown>
+> = {
+	'without forget': () => {},
+	'before hostmonitor was installed': async ({ cloud: { kv, nova }, boot }) => {
+		await boot(1200);
+		assert.ok(nova.awaitsCleanUp('n01'));
+		for (const { Key, ModifyIndex } of kv.readAll().entries) kv.deleteCas(Key, ModifyIndex);
+	},
+};
+for (const [what, happen] of Object.entries(reinstallations))
+	test(`a host that was reinstalled ${what} causes no alert`, async () => {
+		const story = await afterEvacuation();
+		story.cloud.nova.deleteService('n01');
+		await happen(story);
+		await story.boot(600);
+		assert.deepEqual(story.pages(), []);
+	});
+
+test('a forgotten host that boots causes no alert before its nova-compute has had time to start', async () => {
+	const { cloud, run, boot, wait, pages } = await afterEvacuation();
+	cloud.networks.removeHost('n01');
+	assert.ok((await run(forget, 'n01')).ok);
+	await wait(300);
+	await boot();
+	assert.deepEqual(pages(), []);
+});
+
+test('a reinstalled host that is evacuated while it runs gets its alert', async () => {
+	const { cloud, boot, wait, run, pages } = await afterEvacuation();
+	const { nova, networks, time } = cloud;
+	nova.deleteService('n01');
+	await boot(600);
+	assert.ok((await run(returnHost, 'n01')).ok);
+	const vm = nova.addVm('n01');
+	networks.cut('n01', time.seconds, Infinity, ['management']);
+	await wait(120);
+	assert.equal(evacuate(nova, vm, 'admin'), 200);
+	await wait(150);
+	assert.equal(pages()[0]?.code, 'vms-run-twice');
+});
+
+test('a blocked host that is repaired, and enabled with openstack, gets an alert that names return', async () => {
+	const { cloud, until, wait, run, pages, events } = await startCloud({ features: ['block'] });
+	await wait(100);
+	cloud.power.bmcReading = () => 'nothing';
+	cloud.machine('n01').enter('off');
+	await until(() => events.some(({ kind }) => kind === 'host-recovered'));
+	cloud.machine('n01').enter('running');
+	await wait(300);
+	const before = pages().length;
+	cloud.nova.editService('n01');
+	await wait(240);
+	assert.match(pages()[before]?.text ?? '', /It is enabled in Nova.* run: hostmonitor return n01/);
+	assert.ok((await run(returnHost, 'n01')).ok);
+	await until(() => events.at(-1)?.level === 'info');
+});
