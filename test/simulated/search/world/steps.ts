@@ -155,7 +155,6 @@ function startUntilItRuns({ nova, cloud }: World, vm: VirtualVm): void {
 function reviveByGossip(world: World, name: string, on: readonly string[] = networks): void {
 	if (world.machine(name).state === 'running') return;
 	world.note(`old gossip has ${name} alive`);
-	world.history('revived-by-gossip', name).mark();
 	world.cloud.networks.revive(name, on);
 }
 
