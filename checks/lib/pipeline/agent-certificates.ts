@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { messageOf } from '#core/base/errors.ts';
 import { pemBlocks, readPem } from '#core/io/http/certificates.ts';
 import type { Config } from '#core/schema/files/config.ts';
-import type { AgentFacts } from '../report/findings/agents-findings.ts';
+import type { AgentFacts } from '../report/findings/protection/agents-findings.ts';
 
 /** Returns when the certificate in this file expires (ms since the epoch), or an error message. */
 export async function readCertificateExpiry(path: string): Promise<number | string> {

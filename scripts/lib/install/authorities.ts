@@ -7,7 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { caWarnDays } from '#checks/report/findings/agents-findings.ts';
+import { caWarnDays } from '#checks/report/findings/protection/agents-findings.ts';
 import { ConfigError, messageOf } from '#core/base/errors.ts';
 import { countText } from '#core/messages/text.ts';
 import { type Config, digest } from '#core/schema/files/config.ts';

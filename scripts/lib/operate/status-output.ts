@@ -7,7 +7,7 @@ import { levelNames } from '#checks/messages/findings.ts';
 import { groupNamesText } from '#checks/messages/groups.ts';
 import { goLiveStep } from '#checks/messages/holds.ts';
 import { type Finding, type GroupFacts, levels } from '#checks/model/finding.ts';
-import { withHostGroups } from '#checks/report/findings/host-groups.ts';
+import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
 import {
 	mixedModesText,
 	type Note,

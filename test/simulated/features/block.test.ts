@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkCeph } from '#checks/fencing/check-ceph.ts';
 import { returnToService } from '#checks/masakari/return-host.ts';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { addressToBlock } from '#core/decide/recovery/block.ts';

@@ -2,9 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mergeBmcFaults } from '#checks/report/findings/fencing-findings.ts';
-import { cloudSizeFindings, limitFindings } from '#checks/report/findings/limit-findings.ts';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
+import { mergeBmcFaults } from '#checks/report/findings/protection/fencing-findings.ts';
+import {
+	cloudSizeFindings,
+	limitFindings,
+} from '#checks/report/findings/protection/limit-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import type { QueuedEvent } from '#checks/model/event.ts';
-import { withHostGroups } from '#checks/report/findings/host-groups.ts';
+import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
 import { readRepositoryFile } from '#cli/repository.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { findingsOf } from '#cli/simulator/idle-cycles.ts';

@@ -1,7 +1,7 @@
 /** What `status`, `vms` and `history` would print after a cycle. Their own functions make it. */
 
 import type { Finding } from '#checks/model/finding.ts';
-import { withHostGroups } from '#checks/report/findings/host-groups.ts';
+import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
 import { groupFindings } from '#checks/report/status/overview.ts';
 import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
 import { powerOf, whatHappensNext } from '#cli/operate/affected.ts';

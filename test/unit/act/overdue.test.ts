@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,

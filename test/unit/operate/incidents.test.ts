@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';

@@ -7,7 +7,7 @@
 import type { Announcement } from '#core/decide/gates/storm-notice.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
-import { stormRecoveryMs } from '../../report/findings/host-levels.ts';
+import { stormRecoveryMs } from '../../report/findings/hosts/host-levels.ts';
 import type { EventObservation } from './event-triggers.ts';
 import { hostsOfEvent, hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
 import type { EventTrigger } from './trigger.ts';

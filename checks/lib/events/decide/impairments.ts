@@ -21,15 +21,15 @@ import {
 	findingTraits,
 	sourceOf,
 } from '../../model/finding-traits.ts';
-import { isDownForMostHosts } from '../../report/findings/cut-off-hosts.ts';
 import { finding } from '../../report/findings/findings.ts';
-import { fullDiskFindings } from '../../report/findings/limit-findings.ts';
+import { isDownForMostHosts } from '../../report/findings/hosts/cut-off-hosts.ts';
+import { fullDiskFindings } from '../../report/findings/protection/limit-findings.ts';
+import { silentControllerFindings } from '../../report/findings/protection/silent-controllers.ts';
 import {
 	needsProtection,
 	publishedCodes,
 	publishedLifetimeMs,
 } from '../../report/findings/published-findings.ts';
-import { silentControllerFindings } from '../../report/findings/silent-controllers.ts';
 import { unfenceableFinding } from '../../report/status/protection.ts';
 
 /** An `undecided` one sends neither an event nor an all-clear: another failure explains or hides it. */

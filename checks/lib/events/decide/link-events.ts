@@ -8,7 +8,7 @@ import { hostIdOf } from '#core/model/names.ts';
 import { linkRepairedMessage } from '../../messages/links.ts';
 import type { QueuedEvent } from '../../model/event.ts';
 import type { Finding } from '../../model/finding.ts';
-import { groupedLinkFindings, isLinkFinding } from '../../report/findings/link-findings.ts';
+import { groupedLinkFindings, isLinkFinding } from '../../report/findings/hosts/link-findings.ts';
 import { isRepaired } from '../../report/links/blame.ts';
 import { reportsOn } from '../../report/links/reports.ts';
 import { type EventTrigger, followUpDelayMs, triggerOf } from './trigger.ts';

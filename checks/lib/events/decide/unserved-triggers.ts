@@ -3,7 +3,7 @@
 import { unservedVmsText } from '../../messages/lost-network.ts';
 import { lineOf, sentences } from '../../messages/parts.ts';
 import type { UnservedVm } from '../../model/finding.ts';
-import { hasUnrecoveredVms } from '../../report/findings/unserved-vms.ts';
+import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
 import type { EventTrigger } from './trigger.ts';
 
 /**

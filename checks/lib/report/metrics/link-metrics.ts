@@ -1,7 +1,7 @@
 /** The metrics about links: those that the controllers agree on, and those of this one's sweeps. */
 
 import { levelNames } from '../../messages/findings.ts';
-import { groupedLinkFindings, type LinkFinding } from '../findings/link-findings.ts';
+import { groupedLinkFindings, type LinkFinding } from '../findings/hosts/link-findings.ts';
 import { medianRoundTripMs, type Pings } from '../links/pings.ts';
 import type { Metric, MetricName, Sample } from './prometheus.ts';
 

@@ -1,7 +1,7 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
 import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
-import { retryQueueOf } from '#checks/report/findings/retry-queue.ts';
+import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
 import { expiryAdvice } from '#checks/restart/masakari-work.ts';
 import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
 import type { DownCause } from '#checks/restart/request.ts';

@@ -2,7 +2,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withServicesForAlerts } from '#checks/events/nova-services.ts';
-import { unmonitoredFindings, wrongNameFindings } from '#checks/report/findings/coverage.ts';
+import {
+	unmonitoredFindings,
+	wrongNameFindings,
+} from '#checks/report/findings/protection/coverage.ts';
 import { inModeOfCloud } from '#checks/report/status/what-if.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
 import { failedAtMs, isLastKnownFailed } from '#core/decide/host/state.ts';

@@ -2,7 +2,7 @@
 
 import { currentSweep } from '#checks/masakari/unseen-outages.ts';
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
-import { unservedVmsOf } from '#checks/report/findings/unserved-vms.ts';
+import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
 import {
 	type DownVm,
 	downVmsIn,

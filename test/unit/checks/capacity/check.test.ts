@@ -15,8 +15,8 @@ import {
 	renewCapacityReport,
 } from '#checks/capacity/check.ts';
 import { capacityText } from '#checks/messages/capacity.ts';
-import { shortageFindings } from '#checks/report/findings/capacity-findings.ts';
-import { decideNovaImpairments } from '#checks/report/findings/nova-impairments.ts';
+import { shortageFindings } from '#checks/report/findings/protection/capacity-findings.ts';
+import { decideNovaImpairments } from '#checks/report/findings/protection/nova-impairments.ts';
 import { readForecastOfDownHosts, requestForecast } from '#core/io/forecast-file.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import { defaultCapacitySettings } from '#test/support/memory/capacity.ts';

@@ -16,7 +16,7 @@ import { finding } from '#checks/report/findings/findings.ts';
 import {
 	decideMasakariFindings,
 	notifierFaults,
-} from '#checks/report/findings/masakari-findings.ts';
+} from '#checks/report/findings/protection/masakari-findings.ts';
 import { sweepMetrics } from '#checks/report/metrics/link-metrics.ts';
 import { checkRunMetrics, decideMetrics, masakariMetrics } from '#checks/report/metrics/metrics.ts';
 import { metricsText } from '#checks/report/metrics/prometheus.ts';

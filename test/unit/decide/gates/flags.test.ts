@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { levels } from '#checks/model/finding.ts';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { evaluateGates, votesOnRecovery } from '#core/decide/gates/gates.ts';
 import { decideLoginNeed } from '#core/decide/needs.ts';
 import { contextOf, type Plan, plan } from '#core/decide/plan.ts';

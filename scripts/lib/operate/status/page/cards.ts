@@ -7,10 +7,10 @@
 import { groupNamesText } from '#checks/messages/groups.ts';
 import type { Finding, Situation } from '#checks/model/finding.ts';
 import { currentOutageOf } from '#checks/report/findings/current-outage.ts';
-import { groupsByTime } from '#checks/report/findings/host-groups.ts';
-import { isAboutUnrecoveredHost } from '#checks/report/findings/pipeline-findings.ts';
+import { groupsByTime } from '#checks/report/findings/pipeline/host-groups.ts';
+import { isAboutUnrecoveredHost } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { cloudSituation, inSituation } from '#checks/report/findings/situation.ts';
-import { unservedVmsFor, unservedVmsOf } from '#checks/report/findings/unserved-vms.ts';
+import { unservedVmsFor, unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
 import type { FindingGroup } from '#checks/report/status/overview.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { capitalize, countText } from '#core/messages/text.ts';

@@ -2,7 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AgentFacts, agentSecurityFindings } from '#checks/report/findings/agents-findings.ts';
+import {
+	type AgentFacts,
+	agentSecurityFindings,
+} from '#checks/report/findings/protection/agents-findings.ts';
 import { now, readsOf } from '#test/support/memory/world.ts';
 
 const network = 'storage';

@@ -2,8 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { otherMonitorFindings, unmonitoredFindings } from '#checks/report/findings/coverage.ts';
-import { decideNovaImpairments } from '#checks/report/findings/nova-impairments.ts';
+import {
+	otherMonitorFindings,
+	unmonitoredFindings,
+} from '#checks/report/findings/protection/coverage.ts';
+import { decideNovaImpairments } from '#checks/report/findings/protection/nova-impairments.ts';
 import {
 	masakariOf,
 	notificationRowOf,

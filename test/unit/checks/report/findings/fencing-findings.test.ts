@@ -16,7 +16,7 @@ import {
 	nextBmcProgress,
 	pollingOrder,
 	unreadBmcFindings,
-} from '#checks/report/findings/fencing-findings.ts';
+} from '#checks/report/findings/protection/fencing-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { readBmcs } from '#core/act/read-power.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
-import { withHostGroups } from '#checks/report/findings/host-groups.ts';
-import { linkFindings } from '#checks/report/findings/link-findings.ts';
-import { decidePipelineFindings } from '#checks/report/findings/pipeline-findings.ts';
+import { linkFindings } from '#checks/report/findings/hosts/link-findings.ts';
+import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
+import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { statusOutput } from '#cli/operate/status-output.ts';
 import { defaultMatrix } from '#core/model/matrix.ts';

@@ -13,7 +13,7 @@ import {
 	incidentsToLookUp,
 	type NotificationLookUp,
 	unknownNotificationFindings,
-} from '#checks/report/findings/masakari-findings.ts';
+} from '#checks/report/findings/protection/masakari-findings.ts';
 import type { KnownPermission, MasakariFacts, SegmentHost } from '#core/model/openstack.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import { fc } from '#test/support/fast-check.ts';

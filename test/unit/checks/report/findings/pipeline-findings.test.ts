@@ -6,7 +6,7 @@ import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import {
 	countMonitored,
 	decidePipelineFindings,
-} from '#checks/report/findings/pipeline-findings.ts';
+} from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { countFailedAndHeld, type FailureCounts } from '#core/decide/view.ts';
 import { summarizeFinding } from '#test/support/findings.ts';

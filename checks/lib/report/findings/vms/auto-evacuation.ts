@@ -9,8 +9,8 @@ import type { Incident } from '#core/model/incident.ts';
 import { allStrayGuests, recoveryOf, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { hangingVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import type { NotifiedHostFacts } from '../../model/finding-facts.ts';
-import { hasTriedTooLong, vmsToEvacuate } from '../../outage/auto-evacuation.ts';
+import type { NotifiedHostFacts } from '../../../model/finding-facts.ts';
+import { hasTriedTooLong, vmsToEvacuate } from '../../../outage/auto-evacuation.ts';
 import { confirmationMs } from './deadline.ts';
 
 /** A round reads the BMC or Ceph again, so a host that has run and is off again is no obstacle. */

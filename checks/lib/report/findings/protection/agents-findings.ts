@@ -4,8 +4,8 @@
  */
 
 import type { NetworkReadings } from '#core/model/health.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 /** The security-related facts about this controller's agents. */
 export interface AgentFacts {

@@ -25,12 +25,12 @@ import {
 	type VmList,
 } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import type { DownVmsStage } from '../../model/finding-facts.ts';
-import { saysThatVmsRun } from '../../model/finding-traits.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import type { DownVmsStage } from '../../../model/finding-facts.ts';
+import { saysThatVmsRun } from '../../../model/finding-traits.ts';
+import { finding } from '../findings.ts';
 import { autoEvacuationState } from './auto-evacuation.ts';
 import { confirmationMs, headStartMs, isHeldBack, isOverdue } from './deadline.ts';
-import { finding } from './findings.ts';
 
 /** `start_vms: auto` may make no progress for this long before it pages. */
 const maxStartPauseMs = 180_000;

@@ -6,9 +6,9 @@ import { isProbeSkipped } from '#core/decide/host/probes.ts';
 import { maxHostsWithHeartbeats, neededHeartbeats } from '#core/decide/host/stored-heartbeats.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { World } from '#core/model/world.ts';
-import type { CycleLimit } from '../../model/cloud-facts.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import type { CycleLimit } from '../../../model/cloud-facts.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 /** Returns for each limit how many hosts it has left out, or less than one if none. */
 function countLeftOut({ hosts, holds, view, ledger, ledgerToStore, world }: Plan) {

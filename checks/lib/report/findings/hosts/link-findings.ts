@@ -8,11 +8,11 @@ import { linkLimits, stallsTcp } from '#core/model/links.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
-import { linkGroupWording } from '../../messages/links.ts';
-import { reworded } from '../../messages/parts.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { badLinks } from '../links/blame.ts';
-import { finding } from './findings.ts';
+import { linkGroupWording } from '../../../messages/links.ts';
+import { reworded } from '../../../messages/parts.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { badLinks } from '../../links/blame.ts';
+import { finding } from '../findings.ts';
 
 export type LinkFinding = Finding<'link-degraded'>;
 

@@ -11,8 +11,8 @@ import {
 } from '#core/decide/host/reach-checks.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { isInForce, pausesInForce, type World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 /** Returns the hosts that are up on the hub and have reach checks, with the networks that they miss. */
 function checkedHosts(world: World) {

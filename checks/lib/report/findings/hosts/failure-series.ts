@@ -14,8 +14,8 @@ import {
 import { baselineOf, vmLists, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 /** So many hosts within this time are a series. */
 const [minHosts, periodMs] = [3, 86_400_000];

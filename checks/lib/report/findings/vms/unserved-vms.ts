@@ -11,10 +11,10 @@ import { stallsTcp } from '#core/model/links.ts';
 import { downVmsOn, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import { pausesInForce } from '#core/model/world.ts';
-import { sparesVms } from '../../messages/parts.ts';
-import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
-import { badLinks } from '../links/blame.ts';
-import { networkWithoutVms } from './situation.ts';
+import { sparesVms } from '../../../messages/parts.ts';
+import { type Finding, levels, type UnservedVm } from '../../../model/finding.ts';
+import { badLinks } from '../../links/blame.ts';
+import { networkWithoutVms } from '../situation.ts';
 
 type Trouble = Pick<UnservedVm, 'destination' | 'cause'> & { readonly since: EpochMs };
 

@@ -22,9 +22,9 @@ import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { showsEmptyHost } from '#core/model/vm-list.ts';
 import type { Stored, World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { hadNoVms } from '../../outage/empty-hosts.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { hadNoVms } from '../../../outage/empty-hosts.ts';
+import { finding } from '../findings.ts';
 
 /** For a blocked host that is back. One that has booted runs no old copy, which Nova shows within minutes. */
 function cleanUpOf(host: string, { stored, now }: World): 'done' | 'awaited' | null {

@@ -6,7 +6,7 @@
 
 import { expandRanges } from '#core/model/host-match.ts';
 import type { Settings } from '#core/model/settings.ts';
-import type { EntryFault } from '../../model/cloud-facts.ts';
+import type { EntryFault } from '../../../model/cloud-facts.ts';
 
 /** Anything but a wildcard, or a character of a host name that Masakari accepts. */
 const foreignCharacter = /[^A-Za-z0-9._*?-]/u;

@@ -10,8 +10,8 @@ import { hostMatcher, includedHosts, rekeyByHost } from '#core/model/host-match.
 import { hostIdOf, mayBeOneHost } from '#core/model/names.ts';
 import type { ComputeService, MasakariFacts } from '#core/model/openstack.ts';
 import type { Stored, World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 type ReadableMasakari = Extract<MasakariFacts, { ok: true }>;
 

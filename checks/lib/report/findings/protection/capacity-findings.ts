@@ -4,9 +4,9 @@
  */
 
 import { timersMs } from '#core/model/timers.ts';
-import type { CapacityReport, UnknownReason } from '../../model/capacity.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import type { CapacityReport, UnknownReason } from '../../../model/capacity.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 export const reportWithoutForecast = (
 	reason: UnknownReason,

@@ -8,7 +8,7 @@ import { lostAtOf, masakariWaitMsOf, maxMoveMs } from '#core/decide/vms/masakari
 import type { Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
-import type { RetryQueue } from '../../model/finding-facts.ts';
+import type { RetryQueue } from '../../../model/finding-facts.ts';
 
 /** Masakari's default `host_failure_recovery_threads`. */
 const vmsAtOnce = 3;

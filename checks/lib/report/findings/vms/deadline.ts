@@ -12,7 +12,7 @@ import { mayHaveDownVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import { awaitsListing, unconfirmedSinceMs, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '#core/model/world.ts';
-import { isRetired } from '../../outage/empty-hosts.ts';
+import { isRetired } from '../../../outage/empty-hosts.ts';
 import { postponementOf } from './postponed-recovery.ts';
 
 /** The alarms that have a better step get this long to go out before `vms-down` does. */

@@ -17,28 +17,28 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { gateCodes } from '#core/model/hold.ts';
 import { escapeForKey, hostIdOf } from '#core/model/names.ts';
 import { isInForce, pausesInForce, type Stored, type World } from '#core/model/world.ts';
-import { type Code, type Finding, levels } from '../../model/finding.ts';
-import { recordedStageOf } from '../../outage/stage.ts';
-import { blockedHostFindings } from './block-findings.ts';
-import { cutOffFindings } from './cut-off-hosts.ts';
-import { unlessHostIsEmpty, withoutNeedlessRecovery } from './empty-hosts.ts';
-import { failureSeriesFindings } from './failure-series.ts';
-import { finding, worstFirst } from './findings.ts';
-import { withHoldEnd } from './hold-ends.ts';
-import { faultyHostEntries } from './host-entries.ts';
-import { hostFindingWithoutIncident } from './host-findings.ts';
+import { type Code, type Finding, levels } from '../../../model/finding.ts';
+import { recordedStageOf } from '../../../outage/stage.ts';
+import { finding, worstFirst } from '../findings.ts';
+import { cutOffFindings } from '../hosts/cut-off-hosts.ts';
+import { failureSeriesFindings } from '../hosts/failure-series.ts';
+import { withHoldEnd } from '../hosts/hold-ends.ts';
+import { hostFindingWithoutIncident } from '../hosts/host-findings.ts';
+import { withLinkFindings } from '../hosts/link-findings.ts';
+import { minLossSeconds, withCutOffRacksCritical } from '../hosts/lost-networks.ts';
+import { faultyHostEntries } from '../protection/host-entries.ts';
+import { limitFindings } from '../protection/limit-findings.ts';
+import { blockedHostFindings } from '../recovery/block-findings.ts';
+import { unlessHostIsEmpty, withoutNeedlessRecovery } from '../recovery/empty-hosts.ts';
 import {
 	earlyReturnFindings,
 	incidentFinding,
 	oldCopyFindings,
 	recoveryFinding,
-} from './incident-findings.ts';
-import { limitFindings } from './limit-findings.ts';
-import { withLinkFindings } from './link-findings.ts';
-import { minLossSeconds, withCutOffRacksCritical } from './lost-networks.ts';
-import { cloudSituation, inSituation } from './situation.ts';
-import { unservedVmsFor, unservedVmsOf, withDestinationsCritical } from './unserved-vms.ts';
-import { vmFindings } from './vm-findings.ts';
+} from '../recovery/incident-findings.ts';
+import { cloudSituation, inSituation } from '../situation.ts';
+import { unservedVmsFor, unservedVmsOf, withDestinationsCritical } from '../vms/unserved-vms.ts';
+import { vmFindings } from '../vms/vm-findings.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */
 const maxLockMs = 120_000;

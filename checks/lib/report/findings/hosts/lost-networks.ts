@@ -10,8 +10,8 @@ import type { Plan } from '#core/decide/plan.ts';
 import type { Vector } from '#core/model/health.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { pausesInForce } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { networkWithoutVms } from './situation.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { networkWithoutVms } from '../situation.ts';
 
 /** A boot, the restart of an agent and a converging spanning tree are over within this time. */
 export const minLossSeconds: Seconds = 180;

@@ -2,8 +2,8 @@
 
 import { controllersWithoutView } from '#core/decide/host/vote.ts';
 import type { World } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 export function silentControllerFindings(world: World): Finding<'controller-silent'>[] {
 	const hub = world.reads[world.settings.hub];

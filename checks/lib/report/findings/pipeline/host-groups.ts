@@ -17,16 +17,16 @@ import { currentOutagesOf } from '#core/model/ledger.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
 import { rackNameOf } from '#core/model/racks.ts';
 import { timers } from '#core/model/timers.ts';
-import { sameFindingWording, stormWording } from '../../messages/groups.ts';
-import { withHoldEndOutlook } from '../../messages/hold-remedies.ts';
-import { localDisksText, reworded, sentences } from '../../messages/parts.ts';
-import { type Finding, type GroupFacts, levels } from '../../model/finding.ts';
-import { problemKey } from './findings.ts';
-import { flappingFindingOr } from './flapping.ts';
-import { holdEndsOf, withHoldEnd } from './hold-ends.ts';
-import { isLinkFinding, linkGroupFinding } from './link-findings.ts';
+import { sameFindingWording, stormWording } from '../../../messages/groups.ts';
+import { withHoldEndOutlook } from '../../../messages/hold-remedies.ts';
+import { localDisksText, reworded, sentences } from '../../../messages/parts.ts';
+import { type Finding, type GroupFacts, levels } from '../../../model/finding.ts';
+import { problemKey } from '../findings.ts';
+import { flappingFindingOr } from '../hosts/flapping.ts';
+import { holdEndsOf, withHoldEnd } from '../hosts/hold-ends.ts';
+import { isLinkFinding, linkGroupFinding } from '../hosts/link-findings.ts';
+import { affectedVms, cloudSituation, isDownOnlyInConsul } from '../situation.ts';
 import { isAboutUnrecoveredHost } from './pipeline-findings.ts';
-import { affectedVms, cloudSituation, isDownOnlyInConsul } from './situation.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
 export type Members = readonly [Finding, ...Finding[]];

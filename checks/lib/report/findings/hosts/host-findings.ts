@@ -31,9 +31,9 @@ import {
 	type SharedWorld,
 	type World,
 } from '#core/model/world.ts';
-import { type Finding, type Level, levels } from '../../model/finding.ts';
-import type { HeldHostFacts } from '../../model/finding-facts.ts';
-import { finding } from './findings.ts';
+import { type Finding, type Level, levels } from '../../../model/finding.ts';
+import type { HeldHostFacts } from '../../../model/finding-facts.ts';
+import { finding } from '../findings.ts';
 import { flappingFindingOr } from './flapping.ts';
 import { holdEndFactsOf } from './hold-ends.ts';
 import { holdTimingOf } from './hold-timing.ts';

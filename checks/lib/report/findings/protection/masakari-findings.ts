@@ -27,10 +27,10 @@ import {
 	type Stored,
 	type World,
 } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { credentialsExpireSoon } from '../../model/permission.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
+import { credentialsExpireSoon } from '../../../model/permission.ts';
+import { finding } from '../findings.ts';
 import { isForgottenHost } from './coverage.ts';
-import { finding } from './findings.ts';
 
 /** The parts of the world that Masakari's data is compared with. */
 type ObservedCloud = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;

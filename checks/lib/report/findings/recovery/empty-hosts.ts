@@ -5,12 +5,12 @@ import { isPlannedOutage } from '#core/decide/host/probes.ts';
 import { isUnhealthyAfterOwnShutdown } from '#core/decide/host/shutdown.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import { emptyHostStep, reworded } from '../../messages/parts.ts';
-import { type Code, type Finding, levels } from '../../model/finding.ts';
-import { countIfAllMoved, isEmptyHost } from '../../outage/empty-hosts.ts';
-import { stageOf } from '../../outage/stage.ts';
-import { finding } from './findings.ts';
-import { isFencingAnnounced } from './hold-ends.ts';
+import { emptyHostStep, reworded } from '../../../messages/parts.ts';
+import { type Code, type Finding, levels } from '../../../model/finding.ts';
+import { countIfAllMoved, isEmptyHost } from '../../../outage/empty-hosts.ts';
+import { stageOf } from '../../../outage/stage.ts';
+import { finding } from '../findings.ts';
+import { isFencingAnnounced } from '../hosts/hold-ends.ts';
 import { proofFactOf } from './incident-findings.ts';
 
 /** If the BMC is another host's, we may have cut the power of that host. */

@@ -3,10 +3,10 @@
 import type { EpochMs } from '#core/base/time.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { StormHoldEnd } from '#core/model/storm-hold-end.ts';
-import { withHoldEndOutlook } from '../../messages/hold-remedies.ts';
-import { reworded } from '../../messages/parts.ts';
-import type { Finding } from '../../model/finding.ts';
-import type { HoldEndFacts } from '../../model/finding-facts.ts';
+import { withHoldEndOutlook } from '../../../messages/hold-remedies.ts';
+import { reworded } from '../../../messages/parts.ts';
+import type { Finding } from '../../../model/finding.ts';
+import type { HoldEndFacts } from '../../../model/finding-facts.ts';
 
 export const holdEndMs = ({ at }: StormHoldEnd, { world }: Plan): EpochMs =>
 	Math.round(world.now + (at - world.uptime) * 1000);

@@ -5,11 +5,11 @@
 
 import type { TokenFault } from '#core/model/openstack.ts';
 import type { World } from '#core/model/world.ts';
-import type { CapacityReport } from '../../model/capacity.ts';
-import { type Code, type Finding, levels } from '../../model/finding.ts';
+import type { CapacityReport } from '../../../model/capacity.ts';
+import { type Code, type Finding, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 import { shortageFindings } from './capacity-findings.ts';
 import { unmonitoredFindings } from './coverage.ts';
-import { finding } from './findings.ts';
 
 export const tokenFaultFinding = (tokenFault: TokenFault) =>
 	finding('nova-refuses', levels.warning, { request: 'POST /servers/ID/action', tokenFault });

@@ -9,7 +9,7 @@ import type { ShownHold } from '#core/model/hold.ts';
 import { closedIncidentsOf } from '#core/model/incident.ts';
 import { currentOutagesOf, isConfirmed } from '#core/model/ledger.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
-import type { HoldTiming } from '../../model/finding-facts.ts';
+import type { HoldTiming } from '../../../model/finding-facts.ts';
 
 /** Times are rounded to the minute, because a check's output must not change with each run. */
 const toMinute = (round: (minutes: number) => number, at: EpochMs): EpochMs =>

@@ -28,10 +28,10 @@ import {
 	type World,
 	withoutFailures,
 } from '#core/model/world.ts';
-import { type Level, levels } from '../../model/finding.ts';
-import { isRetired } from '../../outage/empty-hosts.ts';
-import { isOverdue } from './deadline.ts';
-import { postponementOf } from './postponed-recovery.ts';
+import { type Level, levels } from '../../../model/finding.ts';
+import { isRetired } from '../../../outage/empty-hosts.ts';
+import { isOverdue } from '../vms/deadline.ts';
+import { postponementOf } from '../vms/postponed-recovery.ts';
 
 /**
  * A host without VMs that left Consul and has not returned is a warning, and then critical, after

@@ -14,8 +14,8 @@ import type { PowerReading } from '#core/model/power.ts';
 import type { EnabledFencing } from '#core/model/settings.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import type { Period } from '#core/model/world.ts';
-import { type Finding, type Level, levels } from '../../model/finding.ts';
-import { finding } from './findings.ts';
+import { type Finding, type Level, levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 /** The power reading of each host; null if time ran out, so that it is left to a later run. */
 type BmcReadings = ReadonlyMap<string, PowerReading | null>;

@@ -35,19 +35,19 @@ import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { downVmsOf, type ListedVm } from '#core/model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '#core/model/world.ts';
-import { type Finding, levels } from '../../model/finding.ts';
+import { type Finding, levels } from '../../../model/finding.ts';
 import type {
 	EarlyReturnFacts,
 	IncidentProgress,
 	NotifiedHostFacts,
 	RetryQueue,
-} from '../../model/finding-facts.ts';
-import { hasRunDuringEvacuation, type Stage, stageOf } from '../../outage/stage.ts';
-import { autoEvacuationState, hangingRebuildOf } from './auto-evacuation.ts';
-import { finding } from './findings.ts';
-import { hasFailedRepeatedly } from './flapping.ts';
-import { affectedNetworksOf, remedyFactsOf } from './host-findings.ts';
-import { failedHostLevel } from './host-levels.ts';
+} from '../../../model/finding-facts.ts';
+import { hasRunDuringEvacuation, type Stage, stageOf } from '../../../outage/stage.ts';
+import { finding } from '../findings.ts';
+import { hasFailedRepeatedly } from '../hosts/flapping.ts';
+import { affectedNetworksOf, remedyFactsOf } from '../hosts/host-findings.ts';
+import { failedHostLevel } from '../hosts/host-levels.ts';
+import { autoEvacuationState, hangingRebuildOf } from '../vms/auto-evacuation.ts';
 import { retryQueueOf } from './retry-queue.ts';
 
 interface Circumstances {
