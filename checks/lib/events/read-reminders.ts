@@ -3,7 +3,7 @@
 import type { Context } from '#core/context.ts';
 import type { World } from '#core/model/world.ts';
 import { failureReasonOf, readServices } from '#core/observe/nova.ts';
-import type { EventObservation } from './decide/event-triggers.ts';
+import type { EventObservation } from './decide/observation.ts';
 import { dueReminders, type Reminder, reminderCodes } from './decide/reminders.ts';
 import { queueInKv } from './send-events.ts';
 

@@ -3,12 +3,16 @@
 import { countText, type Message, shellQuote } from '#core/messages/text.ts';
 import { groupNamesText } from './groups.ts';
 
-/** About those of the hosts that their recovery has left out of service. */
+/** A host that its recovery has left out of service. */
+export interface UnreturnedHost {
+	readonly name: string;
+	readonly isDown: boolean;
+	/** It is down without a proof, so it may still run the old copies of its VMs. */
+	readonly isUnfenced: boolean;
+}
+
 export interface ReturnFacts {
-	readonly names: readonly string[];
-	readonly isAnyDown: boolean;
-	/** A host is down without a proof, so it may still run the old copies of its VMs. */
-	readonly isAnyUnfenced: boolean;
+	readonly unreturned: readonly UnreturnedHost[];
 	readonly hasFencing: boolean;
 }
 
@@ -16,12 +20,13 @@ export interface ReturnFacts {
 const maxHostsLength = 700;
 
 /** Completes a text with the step that returns its hosts to service, if any needs that. */
-export function withReturnStep(text: string, facts: ReturnFacts | undefined): Message {
-	if (!facts?.names.length) return { text, fix: null };
-	const { names, isAnyDown, isAnyUnfenced, hasFencing } = facts;
+export function withReturnStep(text: string, { unreturned, hasFencing }: ReturnFacts): Message {
+	if (unreturned.length === 0) return { text, fix: null };
+	const names = unreturned.map(({ name }) => name).sort();
+	const isAnyDown = unreturned.some(({ isDown }) => isDown);
 	const hosts = names.map(shellQuote).join(' ');
 	const fix = `hostmonitor return ${hosts.length > maxHostsLength ? 'HOST…' : hosts}${isAnyDown && hasFencing ? ' --power-on' : ''}`;
-	const warning = isAnyUnfenced
+	const warning = unreturned.some(({ isUnfenced }) => isUnfenced)
 		? 'make sure that each evacuated host is off before you repair its links, or its VMs run twice. Then, '
 		: '';
 	const queues = isAnyDown
@@ -36,14 +41,14 @@ export function withReturnStep(text: string, facts: ReturnFacts | undefined): Me
 	};
 }
 
-export const rackEvacuatedMessage = (hosts: readonly string[], facts?: ReturnFacts): Message =>
+export const rackEvacuatedMessage = (hosts: readonly string[], facts: ReturnFacts): Message =>
 	withReturnStep(
 		`${hosts.length} hosts failed together, and have been evacuated: ${groupNamesText(hosts)}.`,
 		facts,
 	);
 
-export const rackBackMessage = (hosts: readonly string[], facts?: ReturnFacts): Message =>
+export const rackBackMessage = (hosts: readonly string[], facts: ReturnFacts): Message =>
 	withReturnStep(
-		`${hosts.length} hosts are up again${facts?.names.length === 0 ? ', and in service' : ''}: ${groupNamesText(hosts)}.`,
+		`${hosts.length} hosts are up again${facts.unreturned.length === 0 ? ', and in service' : ''}: ${groupNamesText(hosts)}.`,
 		facts,
 	);

@@ -383,11 +383,7 @@ const triggerOf = (host: string, more: Partial<EventTrigger> = {}): EventTrigger
 const queueAfter = (triggers: readonly EventTrigger[], before: readonly QueuedEvent[] = []) =>
 	[0, 60, 120].reduce(
 		(queue, seconds) =>
-			decideQueue(
-				queue,
-				{ triggers, isBack: () => false },
-				{ self: 'c1', now: now + seconds * 1000 },
-			),
+			decideQueue(queue, { triggers, hosts: null }, { self: 'c1', now: now + seconds * 1000 }),
 		before,
 	);
 

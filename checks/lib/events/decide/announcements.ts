@@ -8,8 +8,8 @@ import type { Announcement } from '#core/decide/gates/storm-notice.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { stormRecoveryMs } from '../../report/findings/hosts/host-levels.ts';
-import type { EventObservation } from './event-triggers.ts';
 import { hostsOfEvent, hostsOfTrigger, isOpenGroupEvent, withEnded } from './group-events.ts';
+import type { EventObservation } from './observation.ts';
 import type { EventTrigger } from './trigger.ts';
 
 /** A receiver that fails puts the fencing off for at most this long: it may run on those very hosts. */
@@ -53,7 +53,7 @@ function lastAlarmsIn(queue: EventQueue): Map<string, QueuedEvent> {
  */
 export function withOutdatedAnnouncementsEnded(
 	queue: EventQueue,
-	{ triggers, isFencingCalledOff }: EventObservation,
+	{ triggers, hosts }: EventObservation,
 	now: number,
 ): EventQueue {
 	const lastAlarms = lastAlarmsIn(queue);
@@ -64,7 +64,7 @@ export function withOutdatedAnnouncementsEnded(
 		if (!last.announced?.includes(host)) return at !== undefined;
 		if (at !== undefined && at > (last.recovers_at ?? last.at) + stormRecoveryMs) return true;
 		const isOverdue = now >= (last.recovers_at ?? Infinity) + stormRecoveryMs;
-		return level === 'critical' && (isOverdue || !!isFencingCalledOff?.(host));
+		return level === 'critical' && (isOverdue || !!hosts?.summaryOf(host).isFencingCalledOff);
 	};
 	const outdated = new Set(
 		triggers

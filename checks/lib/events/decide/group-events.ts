@@ -9,8 +9,14 @@
 import { groupEndMessage } from '../../messages/groups.ts';
 import { withReturnStep } from '../../messages/rack-news.ts';
 import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
-import type { EventObservation } from './event-triggers.ts';
-import type { HostProgress } from './host-progress.ts';
+import type { HostProgress } from './host-summary.ts';
+import {
+	type EventObservation,
+	hostsToJudge,
+	type ObservedHosts,
+	progressOf,
+	returnFactsOf,
+} from './observation.ts';
 import { type EventTrigger, followUpDelayMs } from './trigger.ts';
 
 /** For this long after an event, running hosts that lose the same network join it without another. */
@@ -152,10 +158,10 @@ export function progressOfGroup(
 	observation: EventObservation,
 ): Progress | null {
 	const { triggers } = observation;
-	const { kind, group, seen_by } = event;
+	const { kind, code, group } = event;
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
-		if (!observation.progressFor || event.code === 'host-blocked') return null;
+		if (!observation.hosts || code === 'host-blocked') return null;
 		// Such an event covers its hosts for as long as they have their trigger. Its all-clear comes
 		// from `lapsed-alarms.ts`.
 		const current = new Set(
@@ -166,30 +172,27 @@ export function progressOfGroup(
 			allClear: null,
 		};
 	}
-	const progressOf = observation.progressFor?.(seen_by, event.code);
-	if (!progressOf) return null;
-	const progress = new Map([...group.hosts, ...group.ended].map((h) => [h, progressOf(h)]));
-	const hostsThatAre = hostsThatAreIn(progress);
+	const observed = hostsToJudge(event, observation);
+	if (!observed) return null;
+	const named = [...group.hosts, ...group.ended];
+	const hostsThatAre = hostsThatAreAmong(named, code, observed);
 	const back = hostsThatAre('back');
 	// If the others are back for good, the hosts that are still down have faults of their own.
-	const isCauseRepaired =
-		2 * back.length >= progress.size && hostsThatAre('returning').length === 0;
+	const isCauseRepaired = 2 * back.length >= named.length && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
 	const id = outageIdOf(event);
-	const ofOutage = new Map(progress);
-	for (const host of openAlarmsOf(id, queue).flatMap(hostsOfEvent))
-		ofOutage.set(host, ofOutage.get(host) ?? progressOf(host));
-	const allClear = groupAllClear(id, event.code, ofOutage, observation);
+	const ofOutage = new Set([...named, ...openAlarmsOf(id, queue).flatMap(hostsOfEvent)]);
+	const allClear = groupAllClear(id, code, [...ofOutage], observed);
 	return {
 		event: withEnded(event, (host) => !down.has(host), { mayClose: allClear !== null }),
 		allClear,
 	};
 }
 
-const hostsThatAreIn =
-	(progress: ReadonlyMap<string, HostProgress>) =>
+const hostsThatAreAmong =
+	(hosts: readonly string[], code: string | null, observed: ObservedHosts) =>
 	(...wanted: HostProgress[]) =>
-		[...progress].flatMap(([host, state]) => (wanted.includes(state) ? [host] : []));
+		hosts.filter((host) => wanted.includes(progressOf(host, code, observed)));
 
 const unfinished: readonly HostProgress[] = ['failed', 'returning', 'unsettled'];
 
@@ -197,10 +200,10 @@ const unfinished: readonly HostProgress[] = ['failed', 'returning', 'unsettled']
 export function groupAllClear(
 	id: string,
 	code: string | null,
-	progress: ReadonlyMap<string, HostProgress>,
-	{ returnFactsOf }: EventObservation,
+	hosts: readonly string[],
+	observed: ObservedHosts,
 ): EventTrigger | null {
-	const hostsThatAre = hostsThatAreIn(progress);
+	const hostsThatAre = hostsThatAreAmong(hosts, code, observed);
 	if (hostsThatAre(...unfinished).length > 0) return null;
 	const [back, evacuated] = [hostsThatAre('back'), hostsThatAre('evacuated')];
 	const ending = { back, evacuated, excluded: hostsThatAre('excluded', 'removed') };
@@ -210,8 +213,11 @@ export function groupAllClear(
 		level: 'info',
 		code: null,
 		host: null,
-		...withReturnStep(groupEndMessage(ending, code).text, returnFactsOf?.([...back, ...evacuated])),
-		group: { hosts: [...progress.keys()], ends: id },
+		...withReturnStep(
+			groupEndMessage(ending, code).text,
+			returnFactsOf([...back, ...evacuated], observed),
+		),
+		group: { hosts, ends: id },
 	};
 }
 

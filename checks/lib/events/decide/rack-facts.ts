@@ -1,11 +1,7 @@
-/** Takes from the incidents what the common events of a rack need (`rack-news.ts`). */
-
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { failureTimeMs, hostOfRecord, type Incident, proofSourceOf } from '#core/model/incident.ts';
+import { failureTimeMs, hostOfRecord, type Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
-import type { ReturnFacts } from '../../messages/rack-news.ts';
 import { otherDamageText } from '../../messages/vms.ts';
 import type { EventTrigger } from './trigger.ts';
 
@@ -31,14 +27,3 @@ export const sharedWithRack = (
 	otherDamageText([vmListOf(host, world.stored)])
 		? {}
 		: { failedWith: () => hostsFailedWith(incident, world) };
-
-export function returnFactsOf(hosts: readonly string[], { stored, settings }: World): ReturnFacts {
-	const incidents = hosts.flatMap((host) => unreturnedIncident(host, stored) ?? []);
-	const down = incidents.filter((incident) => !('closed_at' in incident));
-	return {
-		names: incidents.map(({ name }) => name).sort(),
-		isAnyDown: down.length > 0,
-		isAnyUnfenced: down.some((incident) => !proofSourceOf(incident)),
-		hasFencing: settings.fencing.mode !== 'none',
-	};
-}

@@ -6,9 +6,8 @@
 
 import { timersMs } from '#core/model/timers.ts';
 import { rackBackMessage, rackEvacuatedMessage } from '../../messages/rack-news.ts';
-import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
+import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { eventAfterTry } from './delivery.ts';
-import type { EventObservation } from './event-triggers.ts';
 import {
 	coversAny,
 	hostsOfEvent,
@@ -16,7 +15,8 @@ import {
 	isOpenOutage,
 	outageIdOf,
 } from './group-events.ts';
-import type { HostProgress } from './host-progress.ts';
+import type { HostProgress } from './host-summary.ts';
+import { type ObservedHosts, returnFactsOf } from './observation.ts';
 import {
 	type EventTrigger,
 	followUpDelayMs,
@@ -92,13 +92,13 @@ interface Waiting {
 function isComplete(
 	{ hosts }: Rack,
 	waiting: readonly Waiting[],
-	observation: EventObservation,
-	{ self, now }: CycleStamp,
+	observed: ObservedHosts,
+	now: number,
 ): boolean {
 	const agesMs = waiting.map(({ event }) => Math.abs(now - event.at));
 	if (Math.max(...agesMs) >= timersMs.boot) return true;
 	const missing = hosts.filter((host) => !waiting.some(({ event }) => event.host === host));
-	const progress = missing.map((host) => observation.progressFor?.(self, null)?.(host));
+	const progress = missing.map((host) => observed.summaryOf(host).progress);
 	// A host that is still down may be booting. But its evacuation may wait for an operator.
 	const awaited: readonly HostProgress[] =
 		waiting[0]?.event.kind === 'host-back'
@@ -113,11 +113,10 @@ function isComplete(
 export function withRackNewsMerged(
 	queue: EventQueue,
 	triggers: readonly EventTrigger[],
-	observation: EventObservation,
-	stamp: CycleStamp,
+	observed: ObservedHosts,
+	now: number,
 	create: (trigger: EventTrigger) => QueuedEvent,
 ): EventQueue {
-	const { now } = stamp;
 	const young = new Map(
 		queue.flatMap((event) => (event.state === 'young' ? [[event.id, event]] : [])),
 	);
@@ -135,7 +134,7 @@ export function withRackNewsMerged(
 	const replaced = new Map<QueuedEvent, QueuedEvent>();
 	const added: QueuedEvent[] = [];
 	for (const { rack, waiting } of racks.values()) {
-		if (!rack.hasAllClear && !isComplete(rack, waiting, observation, stamp)) continue;
+		if (!rack.hasAllClear && !isComplete(rack, waiting, observed, now)) continue;
 		const isTold = rack.hasAllClear && !waiting[0]?.trigger.commonMessage;
 		const isAlone = waiting.length === 1 && !isTold;
 		for (const { event, trigger } of waiting)
@@ -144,16 +143,16 @@ export function withRackNewsMerged(
 				isAlone ? { ...create(trigger), state: 'due' } : eventAfterTry(event, null, now),
 			);
 		if (!isAlone && !isTold)
-			added.push({ ...create(commonTrigger(waiting, observation)), state: 'due', ongoing: null });
+			added.push({ ...create(commonTrigger(waiting, observed)), state: 'due', ongoing: null });
 	}
 	return [...queue.map((event) => replaced.get(event) ?? event), ...added];
 }
 
-function commonTrigger(waiting: readonly Waiting[], observation: EventObservation): EventTrigger {
+function commonTrigger(waiting: readonly Waiting[], observed: ObservedHosts): EventTrigger {
 	const hosts = waiting.flatMap(({ event }) => event.host ?? []).sort();
 	const { kind = 'host-back', commonMessage } = waiting[0]?.trigger ?? {};
 	const messageOf = kind === 'host-back' ? rackBackMessage : rackEvacuatedMessage;
-	const message = commonMessage?.(hosts) ?? messageOf(hosts, observation.returnFactsOf?.(hosts));
+	const message = commonMessage?.(hosts) ?? messageOf(hosts, returnFactsOf(hosts, observed));
 	return {
 		kind,
 		about: ['group', hosts[0] ?? ''],

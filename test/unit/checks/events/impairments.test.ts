@@ -48,7 +48,7 @@ async function openCloud() {
 					const observation = {
 						triggers: controllerTriggers(impairments),
 						controllerAlerts: alertStatesOf(impairments),
-						isBack: () => false,
+						hosts: null,
 					};
 					await queueAndSendEvents(queue, observation, {
 						self,

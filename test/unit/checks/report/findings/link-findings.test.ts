@@ -148,7 +148,10 @@ test('status shows the link as degraded, and beside it that the host is about to
 });
 
 test('a host with a bad link is not back, and one in maintenance has no event', () => {
-	assert.equal(decideTriggers(planAfter(40, withAgreed({}))).isBack('n1', 'c1'), false);
+	assert.equal(
+		decideTriggers(planAfter(40, withAgreed({}))).hosts?.summaryOf('n1').isHealthy,
+		false,
+	);
 	const inMaintenance = withAgreed({ kv: { maintenance: { n1: overrideOf() } } });
 	assert.deepEqual(decideTriggers(planAfter(40, inMaintenance)).links?.triggers, []);
 });

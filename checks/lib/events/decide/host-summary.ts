@@ -1,0 +1,164 @@
+/** Says all that the event queue needs to know about a host, so that no all-clear is sent too early. */
+
+import type { EpochMs } from '#core/base/time.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
+import { phaseOf, returnedAt } from '#core/decide/host/state.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { isAboutToBeLifted, mayBeFenced } from '#core/decide/recovery/block.ts';
+import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { isUpNowhere } from '#core/model/health.ts';
+import { proofSourceOf } from '#core/model/incident.ts';
+import { addressIn } from '#core/model/snapshot.ts';
+import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { downVmsOf, movedVmsOf } from '#core/model/vm-list.ts';
+import type { HostFacts, World } from '#core/model/world.ts';
+import type { UnreturnedHost } from '../../messages/rack-news.ts';
+import { otherDamageText } from '../../messages/vms.ts';
+import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
+import { isEmptyHost } from '../../outage/empty-hosts.ts';
+import { isReported, stageOf } from '../../outage/stage.ts';
+import { hasFailedRepeatedly } from '../../report/findings/hosts/flapping.ts';
+import { isFencingAnnounced } from '../../report/findings/hosts/hold-ends.ts';
+import { hasAbandonedVms } from '../../report/findings/vms/auto-evacuation.ts';
+import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
+import { lacksNetwork } from './network-triggers.ts';
+import { recoveryFailureCodes } from './recovery-triggers.ts';
+
+/**
+ * What became of a host. `returning`: it is back, but not for long enough. `unsettled`: its evacuation is
+ * running, or its VMs need an operator. `excluded`: it is down in a maintenance, or its VMs are down and
+ * acknowledged. `removed`: it is no longer monitored.
+ */
+export type HostProgress =
+	| 'failed'
+	| 'returning'
+	| 'unsettled'
+	| 'back'
+	| 'evacuated'
+	| 'excluded'
+	| 'removed';
+
+export interface HostSummary {
+	readonly progress: HostProgress;
+	/** Its outage is over as far as the matrix and its incident go. It may still lack a network. */
+	readonly isUp: boolean;
+	readonly lacksNetwork: boolean;
+	/** It has failed, so that an event about an earlier return would mislead. */
+	readonly isFailed: boolean;
+	/** It has been healthy on all networks for long enough, and none of its VMs may be harmed. */
+	readonly isHealthy: boolean;
+	/** It has no VM that should run. */
+	readonly isEmpty: boolean;
+	/** Its VMs need an operator, also if the event about that is not due yet. */
+	readonly hasAlarm: boolean;
+	/** `evacuate_vms` no longer works on its VMs that are down, and no trigger says so. */
+	readonly hasAbandonedVms: boolean;
+	/** An obstacle has ended the announcement of its fencing, or allows none. */
+	readonly isFencingCalledOff: boolean;
+	/** When the last outage of its VMs began. */
+	readonly outageAt: EpochMs | undefined;
+	/** Set if a recovery has left it out of service, which each of its all-clears must say. */
+	readonly unreturned: UnreturnedHost | undefined;
+	/** Names the VMs that its outage has harmed, and that its all-clear must mention. */
+	readonly damageText: string;
+}
+
+/** What one cycle has found about all hosts. */
+interface Circumstances {
+	readonly plan: Plan;
+	readonly vmAlerts: readonly Finding[];
+	readonly unserved: readonly UnservedVm[];
+	readonly withBadLink: ReadonlySet<string>;
+}
+
+/** The check `masakari` runs every minute, and looks for old copies on the hosts that are back. */
+const oldCopiesCheckMs = 90_000;
+
+/** VMs may have left a host that was not proven off, so that it may have come back with old copies. */
+export function oldCopiesWaitMs(host: string, { stored }: World): number {
+	const incident = unreturnedIncident(host, stored);
+	const hasLostVms = movedVmsOf(vmListOf(host, stored)).length > 0;
+	return hasLostVms && !(incident && proofSourceOf(incident)) ? oldCopiesCheckMs : 0;
+}
+
+/** Whether the VMs of the finding's host need an operator, or may soon, so that no all-clear may be sent. */
+export function isVmAlert({ level, code, why }: Finding): boolean {
+	if (level === levels.warning)
+		return code === 'vms-run-twice' || (code === 'host-blocked' && why.clean_up === 'awaited');
+	return code === 'vms-stopped' || code === 'vms-down' || recoveryFailureCodes.includes(code);
+}
+
+export function isFailed(host: string, { hosts, world }: Plan): boolean {
+	const { verdict = 'none', vector = {} } = hosts.get(host) ?? {};
+	const isLost =
+		world.snapshots[world.settings.hub]?.down[host] !== undefined || isUpNowhere(vector);
+	return verdict === 'recovery' || (verdict === 'undecided' && isLost);
+}
+
+/** Returns null if the host's outage is over. */
+function progressOfOutage(facts: HostFacts, hasVmAlert: boolean, plan: Plan): HostProgress | null {
+	const [{ host, verdict, incident, maintenance }, { world }] = [facts, plan];
+	const stage = stageOf(facts, world);
+	if (stage && isReported(stage) && !isFencingAnnounced(host, plan)) {
+		const isFinal = stage.kind === 'evacuated' || stage.reason === 'failed';
+		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert;
+		if (!isSettled || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
+		return downVmsOf(vmListOf(host, world.stored)).length > 0 ? 'excluded' : 'evacuated';
+	}
+	if (!incident && verdict === 'none') return null;
+	const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
+	const needsOperator = mayBeFenced(facts, world.stored) && !incident?.acknowledged;
+	if (!isListed) return 'removed';
+	return maintenance && !needsOperator ? 'excluded' : 'failed';
+}
+
+function isHealthy({ host, incident, verdict }: HostFacts, { plan, withBadLink }: Circumstances) {
+	const { view, world } = plan;
+	if (incident || verdict !== 'none' || mayHaveHarmedVms(host, world.stored)) return false;
+	// A host that may be flapping has to complete its cooldown.
+	if (lacksNetwork(host, plan) || hasFailedRepeatedly(host, plan) || withBadLink.has(host))
+		return false;
+	// A crash kernel refuses probes too (I15).
+	if (!isUpInCatalog(host, world)) return false;
+	const backForMs = (world.uptime - (returnedAt(view.hosts.get(host)) ?? -Infinity)) * 1000;
+	return backForMs >= world.settings.confirmMs + oldCopiesWaitMs(host, world);
+}
+
+function unreturnedHostOf(host: string, { stored }: World): UnreturnedHost | undefined {
+	const incident = unreturnedIncident(host, stored);
+	if (!incident) return undefined;
+	const isDown = !('closed_at' in incident);
+	return { name: incident.name, isDown, isUnfenced: isDown && !proofSourceOf(incident) };
+}
+
+export function summarizeHost(host: string, circumstances: Circumstances): HostSummary {
+	const { plan, vmAlerts, unserved } = circumstances;
+	const { hosts, view, world, stormHoldEnds } = plan;
+	const { stored } = world;
+	const [facts, list] = [hosts.get(host) ?? evaluateHost(host, world), vmListOf(host, stored)];
+	const hasVmAlert = vmAlerts.some((found) => found.host === host);
+	// The VMs of a host that is back may have I/O errors, which is recorded when its block is lifted.
+	const block = !facts.incident && stored.annotations.blocked[host]?.value;
+	const hasAlarm = hasVmAlert || (!!block && isAboutToBeLifted(host, block, world));
+	const ofOutage = hasUnrecoveredVms(host, unserved)
+		? 'unsettled'
+		: progressOfOutage(facts, hasVmAlert, plan);
+	const ofVms = hasAlarm || mayHaveHarmedVms(host, stored) ? 'unsettled' : 'back';
+	const isReturning = phaseOf(view.hosts.get(host), world.uptime) === 'cooldown';
+	const holdEnd = stormHoldEnds.byHost.get(host);
+	return {
+		progress: ofOutage ?? (isReturning ? 'returning' : ofVms),
+		isUp: ofOutage === null,
+		lacksNetwork: lacksNetwork(host, plan),
+		isFailed: isFailed(host, plan),
+		isHealthy: isHealthy(facts, circumstances),
+		isEmpty: isEmptyHost(facts, world),
+		hasAlarm,
+		hasAbandonedVms: hasAbandonedVms(host, world),
+		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
+		outageAt: list?.at,
+		unreturned: unreturnedHostOf(host, world),
+		damageText: otherDamageText([list]),
+	};
+}
