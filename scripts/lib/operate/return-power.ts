@@ -168,9 +168,10 @@ export async function takePowerStep(
 		);
 	if (power.kind === 'on' && !needsPowerCycle)
 		return wait('it has power, but is not back. Check its console and its links.');
+	const danger = isQueueEmpty ? null : await readWaitingStartRefusal(host, world, operator);
+	// This is read last, so that it is fresh at the power-on.
 	const objection = await readMovingObjection(host, world, operator);
 	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
-	const danger = isQueueEmpty ? null : await readWaitingStartRefusal(host, world, operator);
 	if (danger !== null) return refuse(danger);
 
 	if (power.kind === 'on') {

@@ -99,8 +99,10 @@ for (const networks of [['management', 'tenant', 'storage'], ['management'], ['s
 		const { cloud, until, wait, pages, copies } = await withoutRoom();
 		for (const status of ['error', 'failed']) {
 			await until(() => cloud.masakari.rows[0]?.status === status);
-			cloud.networks.revive('n01', networks);
-			await wait(30);
+			for (const seconds of [35, 30]) {
+				cloud.networks.revive('n01', networks);
+				await wait(seconds);
+			}
 		}
 		await wait(300);
 		cloud.nova.fullHosts = new Set();
@@ -179,6 +181,20 @@ test('a reinstalled host that is evacuated while it runs gets its alert', async 
 	assert.equal(evacuate(nova, vm, 'admin'), 200);
 	await wait(150);
 	assert.equal(pages()[0]?.code, 'vms-run-twice');
+});
+
+test('the alert about old copies outlasts an outage of their cell', async () => {
+	const { cloud, own, wait, events } = await startCloud({});
+	const { nova, networks, time } = cloud;
+	networks.cut('n01', time.seconds, time.seconds + 300, ['management']);
+	await wait(120);
+	assert.equal(evacuate(nova, own[0] ?? assert.fail(), 'admin'), 200);
+	await wait(1800);
+	nova.hostsInDownCell.add('n01');
+	await wait(180);
+	nova.hostsInDownCell.clear();
+	await wait(300);
+	assert.equal(events.findLast(({ host }) => host === 'n01')?.code, 'vms-run-twice');
 });
 
 test('a blocked host that is repaired, and enabled with openstack, gets an alert that names return', async () => {

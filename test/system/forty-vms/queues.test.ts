@@ -149,6 +149,11 @@ describe('after the death of a host', { concurrency: true }, () => {
 		const reviveBy = async (frozen: string) => {
 			const revived = untilHealth('passing');
 			cloud.host(frozen).resume();
+			// It would exchange its view with a random member now, but most of them are dead in this suite.
+			await cloud
+				.host(frozen)
+				.agent('storage')
+				.runConsul('join', controller.agent('storage').address);
 			await revived;
 			await untilHealth('critical');
 		};

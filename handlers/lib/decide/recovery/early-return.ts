@@ -61,7 +61,9 @@ export function mayBeOldGossip({ host, incident, verdict, vector, last }: HostFa
 	const { settings, uptime } = world;
 	if (!incident || proofSourceOf(incident) !== 'bmc' || hasRecentHeartbeat(host, world))
 		return false;
-	if (verdict === 'none') return uptime - (returnedAt(last) ?? uptime) < timers.detectionSkew;
+	// The view has yet to record this return, and may have an earlier one.
+	const upSince = last?.status.kind === 'failed' ? uptime : (returnedAt(last) ?? uptime);
+	if (verdict === 'none') return uptime - upSince < timers.detectionSkew;
 	return (settings.storagePaths ?? singleStoragePath).all.every((path) => vector[path] === 'down');
 }
 

@@ -171,3 +171,8 @@ export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boole
 		);
 	return evacuations.some((record) => record.status === 'done' && !hasLaterCompletedRecord(record));
 }
+
+/** Returns the hosts that have begun one of these open evacuations. An `accepted` record may only name its host. */
+export const destinationsOf = (open: readonly Evacuation[]): string[] => [
+	...new Set(open.flatMap(({ to, status }) => (status !== 'accepted' && to) || [])),
+];

@@ -127,11 +127,12 @@ function fixedMicroversionOf(method: Method, path: string): string | null {
  */
 export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova {
 	let version = byUuidMicroversion;
+	let hasActionDates = true;
+	const wantsActionDates = (path: string) =>
+		hasActionDates && path.endsWith('/os-instance-actions');
 	const microversionOf = (method: Method, path: string) =>
 		fixedMicroversionOf(method, path) ??
-		(path.endsWith('/os-instance-actions') && version === byUuidMicroversion
-			? actionDatesMicroversion
-			: version);
+		(wantsActionDates(path) ? actionDatesMicroversion : version);
 
 	async function send(
 		{ headers, tls, nova: address }: Authorization,
@@ -182,10 +183,15 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			// With the status that Nova has for a missing right.
 			if (refusal) return { ok: false, error: refusal, status: 403 };
 			if (!isStillAllowed()) return { ok: false, error: reasons.requestIsLate };
+			const asksForDates = wantsActionDates(path);
 			let response = await awaitOrRefreshCatalog(
 				authorization,
 				send(authorization, method, path, body),
 			);
+			if (response.status === 406 && asksForDates) {
+				hasActionDates = false;
+				response = await send(authorization, method, path, body);
+			}
 			if (
 				response.status === 406 &&
 				!fixedMicroversionOf(method, path) &&

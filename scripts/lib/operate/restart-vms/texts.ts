@@ -2,11 +2,11 @@
 
 import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
 import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
+import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
 import { expiryAdvice } from '#checks/restart/masakari-work.ts';
 import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
 import type { DownCause } from '#checks/restart/request.ts';
-import { openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
-import { queuesThatMayHold } from '#core/decide/vms/queued-requests.ts';
+import { destinationsOf, openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
@@ -25,7 +25,7 @@ function movingText(
 	{ of: { facts, list, reading }, world }: HostPlan,
 ): string {
 	const open = openEvacuationsOf(id, reading?.evacuations ?? []);
-	const hosts = [...new Set(open.flatMap(({ to }) => to ?? []))];
+	const hosts = destinationsOf(open);
 	const leftMs = (open[0]?.createdAt ?? inNova?.updatedAt ?? 0) + timersMs.rebuild - world.now;
 	const deadHost = hosts.find((to) => hostByNovaName(to, world)?.verdict === 'recovery');
 	// If fencing has not proven that host off by then, the operator gets the steps below.
@@ -34,8 +34,8 @@ function movingText(
 		return `Nova is moving it. If it is still down in ${minutesText(leftMs)}, run this command again.`;
 	if (on)
 		return `its rebuild on or from ${printable(on)} hangs. To see where, run: openstack server event list ${id}`;
-	const queues = queuesThatMayHold(open[0]?.createdAt ?? 0, facts.host, world);
-	const rebuild = { id, hosts, queues, ...(open.length === 0 && { by_owner: true as const }) };
+	const sentAt = open[0] && (open[0].createdAt ?? 0);
+	const rebuild = { id, hosts, ...waitOfRebuild(id, sentAt, facts.host, world) };
 	const [why, step] = hangingRebuildTexts(rebuild, list.name, 'this command again');
 	return printable(`${why} ${capitalize(step)}`, Infinity);
 }

@@ -1,5 +1,6 @@
 /** Decides what the alert about a failed evacuation says of `evacuate_vms: auto`. */
 
+import type { EpochMs } from '#core/base/time.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { type FencingStatus, fencingStatusOf } from '#core/decide/host/fencing-status.ts';
 import { areBeingStarted, operatorsObjection } from '#core/decide/vms/auto-start.ts';
@@ -7,7 +8,7 @@ import { whyLeft } from '#core/decide/vms/count.ts';
 import { queuesThatMayHold } from '#core/decide/vms/queued-requests.ts';
 import type { Incident } from '#core/model/incident.ts';
 import { allStrayGuests, recoveryOf, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { hangingVmsOf } from '#core/model/vm-list.ts';
+import { downVmsOf, hangingVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import type { NotifiedHostFacts } from '../../../model/finding-facts.ts';
 import { hasTriedTooLong, vmsToEvacuate } from '../../../outage/auto-evacuation.ts';
@@ -18,18 +19,23 @@ const mayBeProvenAgain = (status: FencingStatus): boolean =>
 	(status.kind === 'proven' || (status.kind === 'refuted' && status.by === 'ran-again')) &&
 	(status.source === 'bmc' || status.source === 'block');
 
+/** Returns the queues in which the rebuild of a VM may wait. `sentAt` dates Nova's open record, if it has one. */
+export function waitOfRebuild(id: string, sentAt: EpochMs | undefined, host: string, world: World) {
+	const list = vmListOf(host, world.stored);
+	// The failed host closes the record when it boots, although the request still waits.
+	const at = sentAt ?? list?.queued_requests?.find((request) => request.id === id)?.at;
+	if (at !== undefined) return { queues: queuesThatMayHold(at, host, world) };
+	return { queues: [], ...(list?.back_at === undefined && { by_owner: true as const }) };
+}
+
 /** Returns the first VM of the host whose rebuild will probably never end. */
 export function hangingRebuildOf(host: string, world: World): NotifiedHostFacts['hanging'] {
-	const [vm] = hangingVmsOf(vmListOf(host, world.stored), world.now);
+	const list = vmListOf(host, world.stored);
+	const [vm] = list ? hangingVmsOf(list) : [];
 	if (!vm?.rebuild) return undefined;
-	const { since, record, on } = vm.rebuild;
-	return {
-		id: vm.id,
-		name: vm.name,
-		hosts: on ? [on] : [],
-		queues: queuesThatMayHold(since, host, world),
-		...(record === undefined && { by_owner: true }),
-	};
+	const [{ id, name }, { since, record, on }] = [vm, vm.rebuild];
+	const sentAt = record === undefined ? undefined : since;
+	return { id, name, hosts: on ? [on] : [], ...waitOfRebuild(id, sentAt, host, world) };
 }
 
 /**
@@ -67,5 +73,5 @@ export function hasAbandonedVms(host: string, world: World): boolean {
 	// Until Nova has been read after the host's boot and its return to service, the list is out of date.
 	const { served_at = 0 } = recoveryOf(host, list, world.stored)?.record ?? {};
 	const isUnread = list.back_at && world.now - Math.max(list.back_at, served_at) < confirmationMs;
-	return !isUnread && !areBeingStarted(facts, list, world);
+	return !isUnread && downVmsOf(list).length > 0 && !areBeingStarted(facts, list, world);
 }

@@ -131,7 +131,7 @@ function waitOf(outage: Outage): DownVmsStage {
 	if (runsUnseenByConsul(facts, world)) return 'unheard';
 	if (list.back_at === undefined && facts.incident?.state !== 'notified') return 'unreported';
 	const down = downVmsOf(list);
-	if (down.length > 0 && areBeingStarted(facts, list, world)) return 'starting';
+	if (areBeingStarted(facts, list, world)) return 'starting';
 	const isUnchecked = !isCheckedByNova(list) || down.some(({ state }) => state === 'unknown');
 	return list.back_at !== undefined && isUnchecked ? 'unconfirmed' : 'left';
 }
