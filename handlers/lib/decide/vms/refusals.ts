@@ -19,7 +19,7 @@ import { hasFailed, isReplay } from './evacuations.ts';
 
 const refusalPattern = /aborted: Insufficient compute resources|instance group policy was violated/;
 /** libvirt's driver reports a lack of these in the same words, but after the ports have moved. */
-const lateShortagePattern = /mdev|vGPU/;
+const lateShortagePattern = /mdev|vGPU|Resource Provider \S+ is missing/;
 
 /** Nova's services date a record and its action at most this far apart. */
 const maxLagMs = 60_000;

@@ -32,6 +32,11 @@ const rows: readonly (readonly [string, ActionEvent[] | null, verdict: string, a
 			[event(`${shortage} mdev-capable resource is not available.`)],
 			'suspect',
 		],
+		[
+			"the driver misses a vGPU's resource provider",
+			[event(`${shortage} Resource Provider 0b5e7c1a is missing.`)],
+			'suspect',
+		],
 		['only one of two attempts on that host was refused', [claim, conflict], 'suspect'],
 		['another host has refused the VM', [{ ...claim, host: 'n3' }], 'suspect'],
 		['Nova hides the error', [event(null)], 'suspect'],
