@@ -6,8 +6,9 @@
 const markup = [
 	// Slack's `<!channel>` and `<URL|label>`, and HTML. Apprise even makes a mention of `!channel>`.
 	/[<>]/g,
-	// A mention, but not the unit `consul@storage`. Discord also finds its two within a word.
-	/(?<![a-z\d])@|@(?=everyone|here)/gi,
+	// A mention, but not the unit `consul@storage`. Discord also finds its two within a word, and
+	// Apprise makes a mention of `@NUMBER` and `@&NUMBER` anywhere.
+	/(?<![a-z\d])@|@(?=everyone|here|[&\d])/gi,
 	// Markdown's `[label](URL)`, but not a range of hosts such as `n[1:4]`.
 	/\](?=\s*\()/g,
 	// Markdown decodes `&#64;` to `@`.
