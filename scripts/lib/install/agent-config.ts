@@ -114,6 +114,7 @@ export type ConsulVersion = readonly [major: number, minor: number, patch: numbe
 /** The Consul versions at which the rendered files change, oldest first. */
 export const firstConsulVersionWith = {
 	tlsSection: [1, 12, 0],
+	tokenName: [1, 12, 0],
 	grpcPort: [1, 14, 0],
 	rejoinLimit: [1, 15, 3],
 	httpLimit: [1, 22, 4],
@@ -308,13 +309,18 @@ export interface SiteInput {
 	 * initial management token.
 	 */
 	readonly tokens?:
-		| { readonly agent: string; readonly default: string; readonly master?: string }
+		| { readonly agent: string; readonly default: string; readonly management?: string }
 		| undefined;
+	readonly version?: ConsulVersion | null;
 }
 
 /** Renders `local.json`: bind address, controllers and keys. Only the agents' user may read it. */
 export function renderSite(input: SiteInput): RenderedFile {
 	const { interface: interfaceName, join, node, gossipKey, tokens, fingerprint } = input;
+	const { management, ...otherTokens } = tokens ?? {};
+	// Consul has renamed this setting. Its value stays, so a running cluster keeps its token.
+	const hasNewName = isAtLeast(input.version ?? null, firstConsulVersionWith.tokenName);
+	const named = { [hasNewName ? 'initial_management' : 'master']: management, ...otherTokens };
 	return jsonFile('local.json', {
 		...(node !== undefined && { node_name: node }),
 		...(interfaceName !== undefined && {
@@ -325,7 +331,12 @@ export function renderSite(input: SiteInput): RenderedFile {
 		...(gossipKey !== undefined && { encrypt: gossipKey, disable_keyring_file: true }),
 		...(fingerprint !== undefined && { node_meta: { [fingerprintMetaKeys.keys]: fingerprint } }),
 		...(tokens && {
-			acl: { enabled: true, default_policy: 'deny', enable_token_persistence: false, tokens },
+			acl: {
+				enabled: true,
+				default_policy: 'deny',
+				enable_token_persistence: false,
+				tokens: named,
+			},
 		}),
 	});
 }

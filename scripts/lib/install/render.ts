@@ -150,7 +150,7 @@ export async function renderAgentFiles(
 		role === 'controller' ? renderServer(input) : renderClient(input),
 		...(tls ? [renderTls(input, join(directory, network))] : []),
 		...(site || hostSecrets
-			? [renderSite({ ...site, gossipKey, ...hostSettings(role, hostSecrets) })]
+			? [renderSite({ ...site, gossipKey, version, ...hostSettings(role, hostSecrets) })]
 			: []),
 		...(role === 'controller'
 			? [await watchesAndChecksFile(config, network, executables, hostSecrets)]
@@ -168,7 +168,7 @@ function hostSettings(role: Role, hostSecrets: HostSecrets | undefined): SiteInp
 		node: host,
 		fingerprint: secrets.token(tokenPurposes.fingerprint),
 		tokens: {
-			...(management && { master: management }),
+			...(management && { management }),
 			agent: secrets.token(tokenPurposes.agent(host)),
 			default: secrets.token(tokenPurposes.agentDefault),
 		},

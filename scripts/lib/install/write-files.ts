@@ -37,7 +37,7 @@ export async function writeOrDiffFiles(
 function maskedDiffLines(before: string, after: string): string[] {
 	const [oldLines, newLines] = [before.split('\n'), after.split('\n')];
 	const maskSecrets = (line: string) =>
-		line.replace(/("(?:encrypt|token|agent|default|master)": )".*"/, '$1"…"');
+		line.replace(/("(?:encrypt|token|agent|default|master|initial_management)": )".*"/, '$1"…"');
 	const onlyIn = (lines: readonly string[], others: readonly string[], sign: string) =>
 		lines.filter((line) => !others.includes(line)).map((line) => `  ${sign} ${maskSecrets(line)}`);
 	return [...onlyIn(oldLines, newLines, '-'), ...onlyIn(newLines, oldLines, '+')];

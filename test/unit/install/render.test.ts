@@ -148,6 +148,26 @@ test('a second run changes nothing, and --check shows differences without secret
 	assert.equal(statSync(local).mode & 0o777, 0o600);
 });
 
+test("Consul's newer name for the management token has the same secret, which --check hides", async (t) => {
+	const directory = makeTempDirectory(t);
+	const config = join(directory, 'hostmonitor.yaml');
+	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
+	const renderFor = (version: string, ...more: string[]) => {
+		writeFileSync(config, text.replace('tls: true', `tls: false\n  consul: ${version}`));
+		const hostArguments = ['--role', 'controller', '--certificates', directory, '--host', 'c1'];
+		return run(...hostArguments, '--out', join(directory, 'out'), '--config', config, ...more);
+	};
+	const readTokens = () =>
+		JSON.parse(readFileSync(join(directory, 'out/storage/local.json'), 'utf8')).acl.tokens;
+	await renderFor('1.8.7');
+	const { master, ...others } = readTokens();
+	const { text: difference } = await renderFor('1.12.0', '--check');
+	assert.match(difference, /initial_management/);
+	assert.ok(!difference.includes(master));
+	await renderFor('1.12.0');
+	assert.deepEqual(readTokens(), { initial_management: master, ...others });
+});
+
 test('a host named by --host gets its tokens, and --check does not print them', async (t) => {
 	const directory = makeTempDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');
