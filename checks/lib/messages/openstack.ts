@@ -50,8 +50,8 @@ const renewCommands = {
 /** By finding code. */
 const cannotActOnVms =
 	'start_vms and evacuate_vms cannot act on VMs, so you must run restart-vms after a failure.';
-export const cinderRemedy =
-	"in cinder.conf, set [keystone_authtoken] service_type to Cinder's type in Keystone's catalog, and restart cinder-api.";
+export const cinderRemedy = (type = "Cinder's type in Keystone's catalog") =>
+	`in cinder.conf, set [keystone_authtoken] service_type to ${type}, and restart cinder-api.`;
 
 const tokenFaultMessages = {
 	'not-admin': {
@@ -63,7 +63,7 @@ const tokenFaultMessages = {
 		summary: 'Cinder refuses the OpenStack credential',
 		outlook:
 			'start_vms and evacuate_vms reboot and evacuate no VM, so you may have to run restart-vms after a failure.',
-		next: cinderRemedy,
+		next: cinderRemedy(),
 	},
 	'cinder-untested': {
 		summary: 'the OpenStack credential lacks the access rule for Cinder',
@@ -239,9 +239,9 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'While that fails, vm_disks: ask holds every failed host.',
 		next: `check Nova's speed, and the permissions and Neutron's service_type in ${permissions}.`,
 	}),
-	'nova-refuses': ({ request, tokenFault }) =>
+	'nova-refuses': ({ request, tokenFault, cinderType }) =>
 		tokenFault
-			? tokenFaultMessages[tokenFault]
+			? { ...tokenFaultMessages[tokenFault], ...(cinderType && { next: cinderRemedy(cinderType) }) }
 			: {
 					summary: `Nova refused ${request}`,
 					outlook: request.includes('/servers/')

@@ -127,7 +127,7 @@ export interface OpenStackFindingFacts {
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
 	/** It has either Nova's `error`, or a `tokenFault` that was found without a request to Nova. */
-	'nova-refuses': { request: string; error?: string; tokenFault?: TokenFault };
+	'nova-refuses': { request: string; error?: string; tokenFault?: TokenFault; cinderType?: string };
 	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
 	'vms-unlisted': { of: string; error: string };
 }

@@ -15,7 +15,11 @@ import { request } from '#core/io/http/http.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse } from '#core/io/openstack/api-request.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
-import { cinderEndpoint, openKeystoneSession } from '#core/io/openstack/keystone-client.ts';
+import {
+	cinderEndpoint,
+	cinderTypes,
+	openKeystoneSession,
+} from '#core/io/openstack/keystone-client.ts';
 import { apiVersionHeader, openGet, readAllPages } from '#core/io/openstack/masakari-requests.ts';
 import { dedicatedRole } from '#core/model/openstack.ts';
 import { actsOnVms } from '#core/model/settings.ts';
@@ -49,7 +53,8 @@ interface AdminClient {
 	readonly isDryRun: boolean;
 	readonly cloud: CloudConfig;
 	readonly urls: ServiceUrls;
-	readonly hasCinder: boolean;
+	/** Cinder's types in the catalog. Empty if the cloud has no Cinder. */
+	readonly cinderTypes: readonly string[];
 	readonly read: ReturnType<typeof openGet>;
 	send(method: string, url: string, body?: object): Promise<unknown>;
 }
@@ -72,7 +77,7 @@ async function openAdmin(
 		isDryRun,
 		cloud,
 		urls: { ...urls, identity },
-		hasCinder: cinderEndpoint(cloud, { catalog }) !== null,
+		cinderTypes: cinderEndpoint(cloud, { catalog }) ? cinderTypes({ catalog }) : [],
 		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), requestOptions),
 		send: async (method, url, body) => {
 			const response = await (method === 'GET' ? requestWithRetries : request)({
@@ -221,13 +226,23 @@ async function ensureCloudsFile(
 	];
 }
 
-/** Tries the monitor's credential on Cinder. Before a first dry run there is no such credential. */
-async function readCinderWarnings(loadMonitors: () => CloudConfig, signal: AbortSignal) {
+/**
+ * Tries the monitor's credential on Cinder. Before a first dry run there is no such credential, so a dry
+ * run names Cinder's types, which the Ansible role compares with cinder.conf.
+ */
+async function readCinderLines(
+	{ cinderTypes, isDryRun }: AdminClient,
+	loadMonitors: () => CloudConfig,
+	signal: AbortSignal,
+) {
 	const monitor = orNullOnError(loadMonitors);
 	const fault = monitor && (await openNovaOf(monitor, signal, 10_000).nova.readTokenFault?.());
-	if (fault !== 'cinder-refuses') return [];
+	const warning = `WARNING: Cinder refuses the credential, so start_vms and evacuate_vms reboot and evacuate no VM. Next: ${cinderRemedy(cinderTypes[0])}`;
 	return [
-		`WARNING: Cinder refuses the credential, so start_vms and evacuate_vms reboot and evacuate no VM. Next: ${cinderRemedy}`,
+		...(isDryRun
+			? [`Cinder's service_type must be: ${cinderTypes.join(' or ')} [cinder-types]`]
+			: []),
+		...(fault === 'cinder-refuses' ? [warning] : []),
 	];
 }
 
@@ -343,13 +358,13 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const changes = await addHostsToSegment(admin, hosts, segment);
 	const needs = {
 		actsOnVms: actsOnVms(settings),
-		hasCinder: admin.hasCinder,
+		hasCinder: admin.cinderTypes.length > 0,
 		renews: values.renew === true,
 	};
 	if (keysDirectory !== undefined)
 		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, needs)));
 	if (needs.actsOnVms && needs.hasCinder)
-		changes.push(...(await readCinderWarnings(loadMonitors, call.signal)));
+		changes.push(...(await readCinderLines(admin, loadMonitors, call.signal)));
 	return {
 		output:
 			changes.length > 0 ? changes : 'Nothing to do: all hosts are already in a failover segment.',

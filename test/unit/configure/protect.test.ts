@@ -5,7 +5,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { openNovaOf } from '#cli/cli/operator-credentials.ts';
 import { dispatch } from '#cli/main.ts';
+import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { minimalConfig } from '#test/fixtures/samples/config.ts';
 import { catalogOf } from '#test/support/stand-in/keystone.ts';
 import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
@@ -60,6 +62,10 @@ async function open(t: TestContext, { hasCredentialOf050 = false, hasDedicatedRo
 	return {
 		protect,
 		addCinder,
+		openMonitorsNova: () => {
+			const { cloud } = loadCloud('monitor', { OS_CLIENT_CONFIG_FILE: join(dir, 'clouds.yaml') });
+			return openNovaOf(cloud, t.signal, 10_000).nova;
+		},
 		addCredential,
 		credentialIds: () => keystone.credentials.map(({ id }) => id),
 	};
@@ -146,7 +152,16 @@ for (const [status, warns] of [
 		addCinder(status);
 		const { id, text } = await protect(auto);
 		assert.notEqual(id, withoutRule.id);
-		assert.equal(/^WARNING: Cinder refuses .* service_type/m.test(text), warns);
+		assert.equal(/^WARNING: Cinder refuses .* service_type to volumev3,/m.test(text), warns);
+		const dryRun = await protect(auto, '--dry-run');
+		assert.match(dryRun.text, /^Cinder's service_type must be: volumev3 \[cinder-types]$/m);
 		assert.equal((await protect('')).id, manual.id);
 	});
 }
+
+test("the credential's own token shows which service_type Cinder needs", async (t) => {
+	const { protect, addCinder, openMonitorsNova } = await open(t);
+	addCinder(401);
+	await protect(auto);
+	assert.equal(await openMonitorsNova().readCinderType?.(), 'volumev3');
+});

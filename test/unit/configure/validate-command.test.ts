@@ -286,11 +286,12 @@ test('validate --online names what is wrong with the token, also in mode observe
 			readActions: async () => novaError(404, 'No'),
 			startVm: () => assert.fail(),
 			readTokenFault: async () => fault,
+			readCinderType: async () => 'block-storage',
 		};
 		const { findings } = await checkStartPermission(nova, 'observe');
 		assert.deepEqual(
-			findings.map(({ code, why }) => code === 'nova-refuses' && why.tokenFault),
-			[fault],
+			findings.map(({ code, why }) => code === 'nova-refuses' && [why.tokenFault, why.cinderType]),
+			[[fault, fault === 'cinder-refuses' ? 'block-storage' : undefined]],
 		);
 	}
 });

@@ -9,6 +9,7 @@ import {
 	parseCredential,
 	parseTokenResponse,
 	selectEndpoint,
+	serviceTypes,
 	type TokenDetails,
 	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
@@ -117,12 +118,16 @@ export function cinderEndpoint(
 	return (found.ok && versionedEndpoint(found.url, 'v3')) || null;
 }
 
+/** Returns the values of `service_type` with which Cinder accepts access rules. The best is first. */
+export const cinderTypes = ({ catalog = [] }: Pick<TokenDetails, 'catalog'>): string[] =>
+	serviceTypes['block-storage'].filter((name) => catalog.some(({ type }) => type === name));
+
 function cinderFieldOf(cloud: CloudConfig, issued: TokenDetails): Pick<CachedToken, 'cinder'> {
 	const [url, rules] = [cinderEndpoint(cloud, issued), issued.application_credential?.access_rules];
 	if (!url || !rules) return {};
-	return {
-		cinder: { url, is_test_allowed: rules.some(({ path }) => path === cinderTestRule.path) },
-	};
+	const is_test_allowed = rules.some(({ path }) => path === cinderTestRule.path);
+	const [type] = cinderTypes(issued);
+	return { cinder: { url, is_test_allowed, ...(type && { type }) } };
 }
 
 /** OpenStack's policies compare the names of roles without regard to case. */

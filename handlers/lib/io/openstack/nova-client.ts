@@ -96,6 +96,8 @@ export interface Nova {
 	evacuateVm(id: string, isStillAllowed?: () => boolean): Promise<NovaResult<null>>;
 	/** Tests beforehand whether the token is fit for those two calls. A simulated Nova has no token. */
 	readTokenFault?(): Promise<TokenFault | 'unknown' | null>;
+	/** The `service_type` that Cinder needs, by the token's catalog. */
+	readCinderType?(): Promise<string | undefined>;
 }
 
 /** Below Nova's default `max_limit`, so that a shorter page is the last. */
@@ -275,6 +277,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const authorization = await authorizeAction().catch(() => null);
 			return authorization?.roles ? readTokenFault(authorization, requestOptions) : 'unknown';
 		},
+		readCinderType: async () => (await authorize().catch(() => null))?.cinder?.type,
 		readEvacuatedHosts: () =>
 			read('/os-migrations', { migration_type: 'evacuation', status: 'done' }, parseSourceHosts),
 		readEvacuations: (host) =>

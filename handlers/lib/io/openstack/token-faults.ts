@@ -66,5 +66,8 @@ export async function readActionRefusal(
 	if ('os-start' in action && isAdmin(authorization)) return null;
 	const fault = await readTokenFault(authorization, requestOptions);
 	const isRefused = fault === 'not-admin' || fault === 'cinder-refuses';
-	return isRefused ? `not sent to Nova: ${refusalTexts[fault]}` : null;
+	const type = fault === 'cinder-refuses' && authorization.cinder?.type;
+	return isRefused
+		? `not sent to Nova: ${refusalTexts[fault]}${type ? `, which has ${type}` : ''}`
+		: null;
 }

@@ -62,7 +62,14 @@ const cachedTokenShape = shape.object({
 	/** In lower case. Compat 0.8.0: that release stores none, and logs in again if it finds them. */
 	roles: shape.optional(shape.listOf(shape.text)),
 	/** Set if Cinder could refuse the token: the catalog has Cinder, and the token has access rules. */
-	cinder: shape.optional(shape.object({ url: shape.text, is_test_allowed: shape.boolean })),
+	cinder: shape.optional(
+		shape.object({
+			url: shape.text,
+			is_test_allowed: shape.boolean,
+			/** Its type in the catalog. Compat 0.9.0: that release stores none. */
+			type: shape.optional(shape.text),
+		}),
+	),
 });
 
 /** The last login with a password that Keystone has refused, as `cache_dir` has it. */

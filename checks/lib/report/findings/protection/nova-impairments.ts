@@ -11,8 +11,12 @@ import { finding } from '../findings.ts';
 import { shortageFindings } from './capacity-findings.ts';
 import { unmonitoredFindings } from './coverage.ts';
 
-export const tokenFaultFinding = (tokenFault: TokenFault) =>
-	finding('nova-refuses', levels.warning, { request: 'POST /servers/ID/action', tokenFault });
+export const tokenFaultFinding = (tokenFault: TokenFault, cinderType?: string) =>
+	finding('nova-refuses', levels.warning, {
+		request: 'POST /servers/ID/action',
+		tokenFault,
+		...(cinderType && { cinderType }),
+	});
 
 /** `undecided` has the codes of which a failed read tells nothing. */
 export function decideNovaImpairments(
